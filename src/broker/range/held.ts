@@ -2,6 +2,7 @@
 // in the order they came and leave in that order. Bounded twice: by the time their producer allows, and by the bytes that
 // one broker holds in all its ranges together, so that a stuck disk cannot take the memory.
 
+import { Fifo } from '../../base/fifo.ts'
 import type { ProduceSink } from '../sinks.ts'
 import type { RangeLeader } from './leader.ts'
 
@@ -53,8 +54,8 @@ export class Holding {
 }
 
 export class HeldQueue {
-  private queue: HeldProduce[] = []
-  private head = 0
+  /** The budget is its bound. */
+  private readonly queue = new Fifo<HeldProduce>(Number.POSITIVE_INFINITY)
   private readonly budget: HeldBudget
 
   constructor(budget: HeldBudget) {
@@ -62,7 +63,7 @@ export class HeldQueue {
   }
 
   get size(): number {
-    return this.queue.length - this.head
+    return this.queue.size
   }
 
   /** False when the broker holds too much already. */
@@ -76,30 +77,23 @@ export class HeldQueue {
   }
 
   peek(): HeldProduce | undefined {
-    return this.queue[this.head]
+    return this.queue.peek()
   }
 
   shift(): HeldProduce | undefined {
-    const held = this.queue[this.head]
-    if (held === undefined) return undefined
-    this.head++
-    this.budget.bytes -= held.batch.length
-    if (this.head === this.queue.length) {
-      this.queue = []
-      this.head = 0
-    } else if (this.head >= 1024 && 2 * this.head > this.queue.length) {
-      this.queue = this.queue.slice(this.head)
-      this.head = 0
-    }
+    const held = this.queue.shift()
+    if (held !== undefined) this.budget.bytes -= held.batch.length
     return held
   }
 
   /** Takes out those whose deadline has passed, keeping the order of the others. */
   expire(now: number, tell: (held: HeldProduce) => void): void {
-    const late = this.queue.filter((held, i) => i >= this.head && held.deadline <= now)
-    if (late.length === 0) return
-    this.queue = this.queue.slice(this.head).filter((held) => held.deadline > now)
-    this.head = 0
+    const late: HeldProduce[] = []
+    for (let left = this.queue.size; left > 0; left--) {
+      const held = this.queue.shift() as HeldProduce
+      if (held.deadline <= now) late.push(held)
+      else this.queue.push(held)
+    }
     for (const held of late) {
       this.budget.bytes -= held.batch.length
       tell(held)
