@@ -404,6 +404,7 @@ export class RangeCare {
     const others = replicas.filter((node) => node !== holder)
     const text = failed.length === 0 ? 'nothing of it moves any more' : 'not all have it'
     this.report.say('warn', `a staging failed: ${text}`, { holder, replicas, failed })
+    if (staging.plan.cramped === true) return this.open.crampFailed(nowMs)
     if (failed.length === 0 || failed.length >= others.length) this.open.holderFailed(holder)
     for (const { node } of failed) this.avoided.failed(node, nowMs)
     this.failed(nowMs)
@@ -426,7 +427,8 @@ export class RangeCare {
       staging.staged === undefined &&
       nowMs - staging.movedMs >= longMs
     ) {
-      open.holderFailed(staging.plan.holder)
+      if (staging.plan.cramped === true) open.crampFailed(nowMs)
+      else open.holderFailed(staging.plan.holder)
     }
     this.staging = undefined
     this.proposal = undefined

@@ -10,6 +10,8 @@ import type { EndReason, FenceAnswer, Forceable, LeadersEnd, SegmentTiming } fro
 const GIVEN_FRESH_MS = 1000
 /** Of a holder with whom staging failed so often, another one is taken if there is one. */
 const HOLDER_FAILURES = 2
+/** Full disks that did not take what was staged are left alone for so long. */
+const CRAMP_AGAIN_MS = 10_000
 
 interface Given {
   readonly end: LeadersEnd
@@ -50,6 +52,7 @@ export class OpenSegment {
   /** There was time enough for answers, and no end follows from them. */
   stuck = false
   private readonly holderFailures = new Map<NodeId, number>()
+  private crampAfterMs = 0
 
   constructor(
     { segment }: CareView,
@@ -129,7 +132,16 @@ export class OpenSegment {
     this.holderFailures.set(node, (this.holderFailures.get(node) ?? 0) + 1)
   }
 
+  /** A staging on brokers without room failed, which is held against nobody. */
+  crampFailed(nowMs: number): void {
+    this.crampAfterMs = nowMs + CRAMP_AGAIN_MS
+  }
+
   // ---- what follows
+
+  mayCramp(nowMs: number): boolean {
+    return nowMs >= this.crampAfterMs
+  }
 
   /** The leader's end, while it repeats it. */
   private freshlyGiven(nowMs: number): LeadersEnd | undefined {

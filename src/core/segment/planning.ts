@@ -39,6 +39,7 @@ export function planEnd(known: Known, nowMs: number): Plan | undefined {
     tailFrom: Math.min(open.highWatermark, found.end),
     without: unreliable(known, found.given, nowMs),
     distrusted: found.given && blame.distrusts(open, candidates),
+    mayCramp: open.mayCramp(nowMs),
     failedHolder: (node) => open.setAside(node),
   })
 }

@@ -21,6 +21,8 @@ export interface StagePlan {
   readonly tailFrom: number
   /** The first leads. */
   readonly replicas: readonly NodeId[]
+  /** Some of them have no room. */
+  readonly cramped?: boolean
   /** As of which the end is meant. */
   readonly attempt: number
 }

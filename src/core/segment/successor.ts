@@ -3,6 +3,7 @@
 //   holder   has exactly the end                            leads the successor, unless it is distrusted, or leaves
 //   kept     replicas that are well: only empty seats are filled
 //   without  who failed lately; before too few are left taken all the same, who failed longest ago first
+//   full     replicas without room stay where the others are too few: retention frees only what is sealed
 
 import type { NodeId } from '../../model/ids.ts'
 import type { Candidates, CareView } from './care-types.ts'
@@ -20,6 +21,8 @@ interface Facts {
   readonly without: ReadonlySet<NodeId>
   /** The leader that gave the end is what failed. */
   readonly distrusted: boolean
+  /** Replicas without room may be tried. */
+  readonly mayCramp: boolean
   failedHolder(node: NodeId): boolean
 }
 
@@ -30,6 +33,8 @@ export type Plan =
       readonly why: EndReason
       readonly tailFrom: number
       readonly replicas: readonly NodeId[]
+      /** Some of them have no room. */
+      readonly cramped?: boolean
     }
   | { readonly tooFew: number }
 
@@ -56,10 +61,27 @@ export function planSuccessor(facts: Facts): Plan {
     out.delete(node)
     replicas = pick()
   }
-  if (replicas.length < least) return { tooFew: replicas.length }
+  if (replicas.length < least) {
+    const all = [...fullReplicas(facts, alive), ...replicas].slice(0, replicationFactor)
+    if (all.length < least) return { tooFew: replicas.length }
+    return { holder, end, why, tailFrom, replicas: all, cramped: true }
+  }
   if (distrusted && replicas[0] === leader)
     replicas = [...replicas.slice(1), ...replicas.slice(0, 1)]
   return { holder, end, why, tailFrom, replicas }
+}
+
+/**
+ * The first is to lead: who failed last, if any did. It refuses produce, so the successor stays empty. Under a leader with room every
+ * produce would fail a follower and end another segment, whose tail takes of the reserve.
+ */
+function fullReplicas(facts: Facts, alive: readonly NodeId[]): readonly NodeId[] {
+  const { candidates, end, mayCramp } = facts
+  if (end === 0 || !mayCramp) return []
+  const failed = [...facts.without]
+  return alive
+    .filter((node) => candidates.diskFull?.(node) === true && !candidates.leaving(node))
+    .toSorted((a, b) => failed.indexOf(b) - failed.indexOf(a))
 }
 
 /** The old leader last when it failed, since whatever ails it may not be over; who only restarted leads on. */
