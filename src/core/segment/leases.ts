@@ -7,7 +7,7 @@
 // The broker counts from when it asked, the coordinator for longer from when it answered: so the coordinator never takes a lease
 // for over that the broker still counts. Below the index the broker may lead less than it thinks.
 //
-// Of two answers in a row the older counts too while its time lasts: its index may be applied already when the newer one's is not.
+// Every answer counts while its time lasts: its index may be applied already when those of newer ones are not.
 
 import { keyText, type SegmentKey } from '../../model/segment-key.ts'
 
@@ -19,8 +19,8 @@ interface Lease {
 
 interface ShardLease {
   seq: number
-  newest: Lease
-  older: Lease | undefined
+  /** Oldest first: no more than are asked for within `ttl`. */
+  readonly answers: Lease[]
 }
 
 interface ShardAt {
@@ -57,37 +57,30 @@ export class LeaseBook {
       const newest = { untilMs: sentMs + this.ttlMs, index, withheld: keys }
       const lease = this.leases.get(shard)
       if (lease === undefined) {
-        this.leases.set(shard, { seq, newest, older: undefined })
+        this.leases.set(shard, { seq, answers: [newest] })
       } else if (lease.seq < seq) {
         lease.seq = seq
-        lease.older = lease.newest
-        lease.newest = newest
+        lease.answers.push(newest)
+        while ((lease.answers[0] as Lease).untilMs < sentMs) lease.answers.shift()
       }
     }
   }
 
   /** Whether anything was confirmed of the shard that still counts. */
   has(shard: number, nowMs: number): boolean {
-    return nowMs < (this.leases.get(shard)?.newest.untilMs ?? nowMs)
+    return nowMs < (this.leases.get(shard)?.answers.at(-1)?.untilMs ?? nowMs)
   }
 
   /** Whether the leader of the segment may accept anything now. `appliedIndex`: of the shard, here. */
   leased(shard: number, key: SegmentKey, appliedIndex: number, nowMs: number): boolean {
     const lease = this.leases.get(shard)
     if (lease === undefined) return false
-    const { newest, older } = lease
-    // What an answer withholds no answer before it gives, and what it gives is not what that one withheld.
-    if (withholds(newest, key)) return false
-    if (holds(newest, appliedIndex, nowMs)) return true
-    return holds(older, appliedIndex, nowMs) && !withholds(older, key)
+    for (let i = lease.answers.length - 1; i >= 0; i--) {
+      const { untilMs, index, withheld } = lease.answers[i] as Lease
+      // What an answer withholds no answer before it gives.
+      if (withheld.size > 0 && withheld.has(keyText(key))) return false
+      if (appliedIndex >= index) return nowMs < untilMs
+    }
+    return false
   }
-}
-
-function withholds(lease: Lease | undefined, key: SegmentKey): boolean {
-  const { size } = lease?.withheld ?? NONE
-  return size > 0 && lease?.withheld.has(keyText(key)) === true
-}
-
-function holds(lease: Lease | undefined, appliedIndex: number, nowMs: number): boolean {
-  return lease !== undefined && nowMs < lease.untilMs && appliedIndex >= lease.index
 }

@@ -75,3 +75,15 @@ test('an answer that was overtaken, comes too late, or answers nothing that was 
   book.answered(2, [{ shard: SHARD + 1, index: 10 }], [])
   assert.equal(book.leased(SHARD + 1, KEY, 10, 100 + TTL), false)
 })
+
+test('who is steadily some answers behind a busy shard has a lease, but not of what a later answer withheld', () => {
+  const book = new LeaseBook(TTL)
+  for (let seq = 1; seq <= 50; seq++) {
+    const nowMs = 100 * seq
+    book.requested(seq, nowMs)
+    book.answered(seq, [{ shard: SHARD, index: seq }], seq === 45 ? [KEY] : [])
+    assert.equal(book.leased(SHARD, OTHER, seq - 5, nowMs), seq > 5)
+    assert.equal(book.leased(SHARD, KEY, seq - 5, nowMs), seq > 5 && seq < 45)
+    assert.equal(book.leased(SHARD, OTHER, seq - TTL / 100, nowMs), false)
+  }
+})
