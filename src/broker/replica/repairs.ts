@@ -12,6 +12,7 @@ import type { Entry } from '../../model/entry.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { keyText, type SegmentKey } from '../../model/segment-key.ts'
 import type { Timer } from '../../ports/clock.ts'
+import type { LogFields } from '../../ports/log.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { RangeContext } from '../range/context.ts'
 import { changedSegments } from '../topics/changed.ts'
@@ -25,9 +26,18 @@ const RETRY_MS_MOST = 30_000
 
 interface Wanted {
   readonly key: SegmentKey
+  /** For the log: what was wrong, and how many entries came from whom, over all tries. */
+  readonly why: string
+  copied: number
+  readonly sources: Set<NodeId>
   retryMs: number
   running: boolean
   timer: Timer | undefined
+}
+
+interface Fetched {
+  readonly source: NodeId
+  readonly entries: readonly Entry[]
 }
 
 export class Repairs {
@@ -80,7 +90,15 @@ export class Repairs {
     if (isWhole(log, endEntry) || this.sources(segment).length === 0) return
     const text = keyText(key)
     if (this.wanted.has(text)) return
-    this.wanted.set(text, { key, retryMs: RETRY_MS_LEAST, running: false, timer: undefined })
+    this.wanted.set(text, {
+      key,
+      why: whatIsWrong(log, endEntry),
+      copied: 0,
+      sources: new Set(),
+      retryMs: RETRY_MS_LEAST,
+      running: false,
+      timer: undefined,
+    })
     this.pump()
   }
 
@@ -106,9 +124,12 @@ export class Repairs {
     const { log } = this.context
     let done = false
     try {
-      done = await this.copy(key)
+      done = await this.copy(wanted)
     } catch (error) {
-      log.warn('a segment could not be repaired and will be tried again', { ...key, err: error })
+      log.warn('a segment could not be repaired and will be tried again', {
+        ...this.about(key),
+        err: error,
+      })
     }
     this.running--
     wanted.running = false
@@ -124,9 +145,9 @@ export class Repairs {
   }
 
   /** True: it is whole, or need not be. */
-  private async copy(key: SegmentKey): Promise<boolean> {
+  private async copy(wanted: Wanted): Promise<boolean> {
     const { store } = this.context
-    let copied = 0
+    const { key } = wanted
     for (;;) {
       const segment = this.segmentOf(key)
       if (this.stopped || segment?.endEntry === undefined) return true
@@ -137,22 +158,34 @@ export class Repairs {
         // An operator may have ended it where this copy is whole.
         if (isOverruled(found, endEntry) || !(await store.acquit(key, endEntry))) return false
         this.context.log.info('a damaged segment is whole up to its end, and is served again', {
-          ...key,
+          ...this.about(key),
         })
       }
       const log = await this.openCopy(key, segment.endEntry)
       if (log === undefined) continue
       if (isWhole(log, segment.endEntry)) {
-        if (copied > 0) this.context.log.info('a segment was repaired', { ...key, entries: copied })
+        this.tellRepaired(wanted)
         return true
       }
-      const entries = await this.fetch(key, segment, log.end)
-      if (entries.length === 0) return false
+      const fetched = await this.fetch(key, segment, log.end)
+      if (fetched === undefined) return false
+      const { source, entries } = fetched
       if (store.find(key) !== log) continue
       await this.roomFor(entries)
       await log.install(entries)
-      copied += entries.length
+      wanted.copied += entries.length
+      wanted.sources.add(source)
     }
+  }
+
+  private about(key: SegmentKey): LogFields {
+    return { topic: this.context.metadata.state.topics.get(key.topicId)?.name, ...key }
+  }
+
+  private tellRepaired({ key, why, copied, sources }: Wanted): void {
+    if (copied === 0) return
+    const fields = { ...this.about(key), entries: copied, sources: [...sources] }
+    this.context.log.info(`a segment was repaired: ${why}`, fields)
   }
 
   /**
@@ -174,7 +207,7 @@ export class Repairs {
     const found = store.find(key)
     if (found !== undefined && isLost(found, end)) {
       log.warn('a damaged segment is copied anew from others', {
-        ...key,
+        ...this.about(key),
         damage: found.damage ?? 'it goes beyond the end',
       })
       await store.replaceSegment(key)
@@ -190,24 +223,29 @@ export class Repairs {
   }
 
   /** The next entries from whoever has them first. */
-  private async fetch(key: SegmentKey, segment: Segment, from: number): Promise<readonly Entry[]> {
+  private async fetch(
+    key: SegmentKey,
+    segment: Segment,
+    from: number,
+  ): Promise<Fetched | undefined> {
     const { endEntry = 0, replicas, tail } = segment
     const { nodeId } = this.context
     if (tail !== undefined && from >= tail.from) {
       const own = tail.holders.includes(nodeId) ? await this.ownTail(key, tail.token) : undefined
       const wanted = own?.filter(({ entryNumber }) => entryNumber >= from) ?? []
       // Each in memory of its own: they are views of the whole tail, which the last of them would keep alive.
-      if (wanted.length > 0) return wanted.map((one) => ({ ...one, batch: one.batch.slice() }))
+      const copies = wanted.map((one) => ({ ...one, batch: one.batch.slice() }))
+      if (copies.length > 0) return { source: nodeId, entries: copies }
       for (const node of tail.holders) {
         const entries = await this.ask(node, key, tail.token, from, endEntry)
-        if (entries.length > 0) return entries
+        if (entries.length > 0) return { source: node, entries }
       }
     }
     for (const node of replicas) {
       const entries = await this.ask(node, key, undefined, from, endEntry)
-      if (entries.length > 0) return entries
+      if (entries.length > 0) return { source: node, entries }
     }
-    return []
+    return undefined
   }
 
   /** A damaged one is as none: others keep it too. */
@@ -217,7 +255,11 @@ export class Repairs {
       return await store.loadTail(key, token)
     } catch (error) {
       if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
-      log.error('a tail that is kept for repair is damaged', { ...key, token, err: error })
+      log.error('a tail that is kept for repair is damaged', {
+        ...this.about(key),
+        token,
+        err: error,
+      })
       return undefined
     }
   }
@@ -261,6 +303,12 @@ export class Repairs {
 /** Nothing of it can be used when others have all. */
 function isLost(log: SegmentLog, end: number): boolean {
   return log.damage !== undefined || isOverruled(log, end)
+}
+
+function whatIsWrong(log: SegmentLog | undefined, end: number): string {
+  if (log === undefined) return 'it was missing'
+  if (log.damage !== undefined) return 'it was damaged'
+  return isOverruled(log, end) ? 'it went beyond the end' : `it had ${log.end} of ${end} entries`
 }
 
 function isWhole(log: SegmentLog | undefined, end: number): boolean {

@@ -28,7 +28,7 @@ import type {
   RollEffect,
 } from './care-types.ts'
 import { Asking, type AskReason, reasonToAsk } from './ends.ts'
-import { OpenSegment } from './open-segment.ts'
+import { type Gone, leaderFailed, OpenSegment } from './open-segment.ts'
 import { planEnd } from './planning.ts'
 import { Proposal } from './proposing.ts'
 import { isDamaged, Report, tellForced } from './report.ts'
@@ -230,7 +230,7 @@ export class RangeCare {
     return out
   }
 
-  private fence(why: EndReason, nowMs: number): void {
+  private fence({ why, cause }: Gone, nowMs: number): void {
     const { leader, replicas } = this.open
     if (this.open.setAside(leader)) {
       // Who cannot hand on what it has to anyone said of others what is true of itself. Those that are ill do not answer the fence.
@@ -239,7 +239,7 @@ export class RangeCare {
     }
     this.open.fence(why, nowMs)
     this.asking.done()
-    const text = `fences a segment, whose leader cannot go on: ${why}`
+    const text = `fences a segment, whose leader cannot go on: ${cause}`
     // After a restart that is how every range goes on.
     this.report.say(why === 'restarted' ? 'info' : 'warn', text, { leader, replicas })
   }
@@ -264,7 +264,7 @@ export class RangeCare {
   private unanswered(reason: AskReason | undefined, nowMs: number): void {
     const text = 'a leader has given no end, though it was asked for one'
     this.report.say('warn', text, { leader: this.open.leader, why: reason?.why })
-    if (reason?.urgent === true) this.fence('leader-failed', nowMs)
+    if (reason?.urgent === true) this.fence(leaderFailed('it gives no end'), nowMs)
   }
 
   /** An end is given, or being found by the fence: who gets the successor? */

@@ -27,6 +27,16 @@ export interface FoundEnd {
   readonly given: boolean
 }
 
+/** Why a leader is fenced: as the reason of the end, and for people. */
+export interface Gone {
+  readonly why: EndReason
+  readonly cause: string
+}
+
+export function leaderFailed(cause: string): Gone {
+  return { why: 'leader-failed', cause }
+}
+
 export class OpenSegment {
   readonly leader: NodeId
   readonly replicas: readonly NodeId[]
@@ -219,18 +229,22 @@ export class OpenSegment {
   }
 
   /** Why the leader is taken to have failed. */
-  leaderGone(candidates: Candidates, nowMs: number, timing: SegmentTiming): EndReason | undefined {
+  leaderGone(candidates: Candidates, nowMs: number, timing: SegmentTiming): Gone | undefined {
     const unfit = this.unfits.get(this.leader)
-    if (unfit !== undefined) return unfit
-    if (this.leaderStopped) return 'restarted'
+    if (unfit !== undefined) return { why: unfit, cause: unfit }
+    if (this.leaderStopped) return { why: 'restarted', cause: 'restarted' }
     if (this.given !== undefined) {
-      if (nowMs - this.given.heardMs >= timing.frozenTimeoutMs) return 'leader-failed'
-      if (this.setAside(this.leader)) return 'leader-failed'
+      if (nowMs - this.given.heardMs >= timing.frozenTimeoutMs) {
+        return leaderFailed('it gave an end and fell silent')
+      }
+      if (this.setAside(this.leader)) return leaderFailed('it cannot stage a successor')
     }
     if (this.freshlyGiven(nowMs) !== undefined) return undefined
     const silentMs = nowMs - this.confirmedMs
-    if (silentMs >= timing.leaseGraceMs) return 'leader-failed'
+    if (silentMs >= timing.leaseGraceMs) return leaderFailed('its lease has run out')
     const dead = !candidates.alive(this.leader)
-    return dead && silentMs >= timing.replicaAckTimeoutMs ? 'leader-failed' : undefined
+    return dead && silentMs >= timing.replicaAckTimeoutMs
+      ? leaderFailed('it is found dead')
+      : undefined
   }
 }

@@ -153,7 +153,7 @@ export class SealedCare {
     if (this.proposal !== undefined) this.repeat(this.proposal, nowMs, out)
     else if (nowMs >= this.pausedUntilMs) {
       const next = this.next(candidates, nowMs)
-      if (next !== undefined) this.propose(next, nowMs, out)
+      if (next !== undefined) this.propose(next, candidates, nowMs, out)
     }
     const to = this.quiet ? [] : this.inspections.due(this.living(candidates), nowMs)
     if (to.length > 0) out.push({ kind: 'inspect', to })
@@ -285,18 +285,38 @@ export class SealedCare {
     return this.view.segment.replicas.filter((node) => candidates.alive(node))
   }
 
-  private propose(effect: SettleEffect | ReassignEffect, nowMs: number, out: SealedEffect[]): void {
+  private propose(
+    effect: SettleEffect | ReassignEffect,
+    candidates: Candidates,
+    nowMs: number,
+    out: SealedEffect[],
+  ): void {
     this.proposal = { effect, dueMs: nowMs + SILENT_MS }
     if (effect.kind === 'settle') this.report.trouble = undefined
     else {
-      const text =
-        effect.change === 'add'
-          ? 'gives a sealed segment to another broker, since a replica is lost, drained or missing'
-          : 'takes a sealed segment from a broker: the others are proven'
+      const text = this.explain(effect, candidates, nowMs)
       const { replicas } = this.view.segment
       this.report.say('info', text, { broker: effect.replica, replicas })
     }
     out.push(effect)
+  }
+
+  private explain(
+    { change, replica, seen }: ReassignEffect,
+    candidates: Candidates,
+    nowMs: number,
+  ): string {
+    const causes = (change === 'add' ? seen : [replica])
+      .filter((node) => this.gone(node, candidates, nowMs))
+      .map((node) => {
+        if (candidates.leaving(node)) return `${node} is drained or removed`
+        return candidates.alive(node) ? `the copy of ${node} makes no progress` : `${node} is lost`
+      })
+    const count = `it is on ${seen.length} of ${this.view.policy.replicationFactor} brokers`
+    const why = causes.length > 0 ? causes.join(', ') : count
+    return change === 'add'
+      ? `gives a sealed segment to another broker: ${why}`
+      : `takes a sealed segment from a broker: ${why}`
   }
 
   /** It compares and sets: to make it again is safe. But what was to be dropped may be needed by now. */

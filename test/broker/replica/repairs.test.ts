@@ -10,8 +10,9 @@ import type { Topic } from '../../../src/core/metadata/types.ts'
 import type { Entry } from '../../../src/model/entry.ts'
 import { type NodeId, nodeId, topicId } from '../../../src/model/ids.ts'
 import type { SegmentKey } from '../../../src/model/segment-key.ts'
+import { type SimLog, simLog } from '../../../src/sim/ports/log.ts'
 import { LISTENER, Model, plain, until } from '../../storage/segment/rig.ts'
-import { keptLog, manualClock } from '../../storage/support/ports.ts'
+import { manualClock } from '../../storage/support/ports.ts'
 import { MemoryStore } from '../support/memory-store.ts'
 
 const [OWN, OTHER, THIRD] = ['a', 'b', 'c'].map((digit) => nodeId(digit.repeat(32))) as [
@@ -33,6 +34,7 @@ interface World {
   readonly store: MemoryStore
   readonly repairs: Repairs
   readonly topic: Topic
+  readonly log: SimLog
   readonly clock: ReturnType<typeof manualClock>
   /** What each other replica has, of the segment itself and by token. */
   readonly others: Map<string, readonly Entry[]>
@@ -41,15 +43,20 @@ interface World {
 function world(tailFrom?: number): World {
   const store = new MemoryStore()
   const clock = manualClock()
+  const log = simLog()
   const others = new Map<string, readonly Entry[]>()
   const tail =
     tailFrom === undefined ? undefined : { from: tailFrom, holders: [OWN, THIRD], token: TOKEN }
   const segment = { segment: 1, endEntry: END, replicas: [OWN, OTHER], digest: '', tail }
-  const topic = { topicId: KEY.topicId, ranges: [{ range: 0, segments: [segment] }] } as unknown
+  const topic = {
+    name: 't',
+    topicId: KEY.topicId,
+    ranges: [{ range: 0, segments: [segment] }],
+  } as unknown
   const context = {
     store,
     clock,
-    log: keptLog(),
+    log,
     nodeId: OWN,
     metadata: { state: { topics: new Map([[KEY.topicId, topic]]) } },
     seals: { has: () => true },
@@ -60,7 +67,14 @@ function world(tailFrom?: number): World {
       return some.filter(({ entryNumber }) => entryNumber >= from).slice(0, 5)
     },
   } as unknown as FetchClient
-  return { store, clock, others, repairs: new Repairs(context, fetches), topic: topic as Topic }
+  return {
+    store,
+    clock,
+    log,
+    others,
+    repairs: new Repairs(context, fetches),
+    topic: topic as Topic,
+  }
 }
 
 /** Time goes on until it is whole, or has had every chance to be. */
@@ -129,4 +143,29 @@ test('a damaged tail here is as none: others keep it too', async () => {
   w.others.set(`${THIRD}${TOKEN}`, entries().slice(8))
   assert.ok(await repaired(w))
   await until(() => w.repairs.underWay === 0)
+})
+
+test('the log says of a repair which topic, why, and from whom', async () => {
+  for (const [why, kept, damage] of [
+    ['it was missing', 0, undefined],
+    ['it had 9 of 12 entries', 9, undefined],
+    ['it was damaged', END, 'a bit was flipped'],
+  ] as const) {
+    const w = world()
+    if (kept > 0) {
+      const log = w.store.create(KEY, LISTENER)
+      for (const entry of entries().slice(0, kept)) log.append(entry)
+      await log.seal(END)
+      log.damage = damage
+    }
+    w.others.set(OTHER, entries())
+    assert.ok(await repaired(w))
+    await until(() => w.repairs.underWay === 0)
+    const copied = damage === undefined ? END - kept : END
+    assert.deepEqual(w.log.lines.at(-1), {
+      level: 'info',
+      message: `a segment was repaired: ${why}`,
+      fields: { topic: 't', ...KEY, entries: copied, sources: [OTHER] },
+    })
+  }
 })

@@ -1,0 +1,37 @@
+// What the coordinator logs of rolls, fences and repairs says why.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { node } from '../../core/metadata/support.ts'
+import { World } from './world.ts'
+
+function logged(world: World, line: string): void {
+  const { lines } = world.machine(1).log
+  assert.ok(lines.includes(line), `'${line}' is not among:\n${lines.join('\n')}`)
+}
+
+test('a planned roll, and each change of who holds the sealed segment, is logged with its reason', async () => {
+  const world = new World(3)
+  const topicId = world.create('a', [2])
+  await world.run(500)
+  world.machine(2).giveEnd({ topicId, range: 0, segment: 1 }, 0, 'old')
+  await world.run(1000)
+  logged(world, 'a segment has ended: old')
+  world.command({ kind: 'AlterTopic', topicId, changes: { replicationFactor: 2 } })
+  await world.run(5000)
+  logged(world, 'gives a sealed segment to another broker: it is on 1 of 2 brokers')
+  world.command({ kind: 'SetNodeRole', nodeId: node(2), role: 'draining' })
+  await world.run(3000)
+  logged(world, `gives a sealed segment to another broker: ${node(2)} is drained or removed`)
+  logged(world, `takes a sealed segment from a broker: ${node(2)} is drained or removed`)
+})
+
+test('a fail-over is logged with what the leader failed at', async () => {
+  const world = new World(2)
+  world.create('a', [2, 1])
+  await world.run(500)
+  world.cut.add(node(2))
+  await world.run(4000)
+  logged(world, 'fences a segment, whose leader cannot go on: its lease has run out')
+  logged(world, 'a segment has ended: leader-failed')
+})
