@@ -92,7 +92,15 @@ export class Broker {
     const shardAt = (shard: number): ShardAt => {
       return { shard, index: parts.metadata.appliedOf(shard) }
     }
-    this.replicas = new LocalReplicas({ context, runtimes, stager, repairs, boot, shardAt })
+    this.replicas = new LocalReplicas({
+      stopped: () => this.stopped,
+      context,
+      runtimes,
+      stager,
+      repairs,
+      boot,
+      shardAt,
+    })
     this.control = parts.control(this.replicas)
     for (const topic of parts.metadata.state.topics.values()) {
       this.runtimes.add(new TopicRuntime(this.context, topic, true))

@@ -71,6 +71,8 @@ export type StageReport = StageOutcome | { readonly moved: number }
 /** How much of a sealed segment a replica holds. */
 export type InspectAnswer =
   | { readonly kind: 'whole'; readonly digest: string }
-  /** Entries below `end`, which may be none. */
-  | { readonly kind: 'part'; readonly end: number }
+  /** Entries below `end`, which may be none. With `ahead` its copy waits for others: so many entries has the broker copied in all. */
+  | { readonly kind: 'part'; readonly end: number; readonly ahead?: number }
+  /** No answer yet: its digest is being made, or waits for others. So many has the broker made in all. */
+  | { readonly kind: 'reading'; readonly digested: number }
   | { readonly kind: 'damaged'; readonly why: string }

@@ -25,7 +25,7 @@ export class Errands {
   private readonly boot: number
   private readonly log: Log
   private readonly send: (to: NodeId, message: SegmentMessage) => void
-  /** Fences and inspections under way: whoever asks again meanwhile is answered once. */
+  /** Fences and inspections under way: none is begun again for who asks again meanwhile. */
   private readonly underWay = new Set<string>()
 
   constructor(options: ControlOptions, send: (to: NodeId, message: SegmentMessage) => void) {
@@ -61,6 +61,10 @@ export class Errands {
           return { kind: 'fence-answer', key, answer }
         })
       case 'inspect':
+        if (this.underWay.has(nameOf(from, message))) {
+          const answer = { kind: 'reading', digested: replicas.digested() } as const
+          return this.send(from, { kind: 'inspect-answer', key, boot, answer })
+        }
         return this.answer(from, message, async () => {
           const answer = await replicas.inspect(key)
           return { kind: 'inspect-answer', key, boot, answer }
@@ -69,7 +73,7 @@ export class Errands {
   }
 
   private answer(from: NodeId, asked: Errand, find: () => Promise<SegmentMessage>): void {
-    const name = `${asked.kind} ${keyText(asked.key)} ${from}`
+    const name = nameOf(from, asked)
     if (this.underWay.has(name)) return
     this.underWay.add(name)
     find().then(
@@ -87,4 +91,8 @@ export class Errands {
       },
     )
   }
+}
+
+function nameOf(from: NodeId, { kind, key }: Errand): string {
+  return `${kind} ${keyText(key)} ${from}`
 }

@@ -104,7 +104,8 @@ export class SealedCares {
   tick(): void {
     for (const one of Array.from(this.under.values())) {
       this.step(one)
-      if (this.waiting.size === 0 || this.now - one.sinceMs < PATIENCE_MS) continue
+      const stillMs = this.now - Math.max(one.sinceMs, one.care.progressMs)
+      if (this.waiting.size === 0 || stillMs < PATIENCE_MS) continue
       this.forget(one)
       this.see(one.led, one.key)
     }

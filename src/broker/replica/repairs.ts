@@ -10,6 +10,7 @@ import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import type { Entry } from '../../model/entry.ts'
 import type { NodeId } from '../../model/ids.ts'
+import type { InspectAnswer } from '../../model/segment-ends.ts'
 import { keyText, type SegmentKey } from '../../model/segment-key.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { LogFields } from '../../ports/log.ts'
@@ -46,6 +47,8 @@ export class Repairs {
   private readonly fetches: FetchClient | undefined
   private readonly wanted = new Map<string, Wanted>()
   private running = 0
+  /** Entries, of all segments. */
+  private copied = 0
   private stopped = false
 
   constructor(context: RangeContext, fetches: FetchClient | undefined) {
@@ -69,6 +72,13 @@ export class Repairs {
   lookAt(key: SegmentKey): void {
     const segment = this.segmentOf(key)
     if (segment !== undefined) this.look(key, segment)
+  }
+
+  /** What a coordinator is told of a copy that has the entries below `end` only. */
+  part(key: SegmentKey, end: number): InspectAnswer {
+    const wanted = this.wanted.get(keyText(key))
+    const queued = wanted !== undefined && !wanted.running && wanted.timer === undefined
+    return queued ? { kind: 'part', end, ahead: this.copied } : { kind: 'part', end }
   }
 
   private segmentOf({ topicId, range, segment }: SegmentKey): Segment | undefined {
@@ -173,6 +183,7 @@ export class Repairs {
       if (store.find(key) !== log) continue
       await this.roomFor(entries)
       await log.install(entries)
+      this.copied += entries.length
       wanted.copied += entries.length
       wanted.sources.add(source)
     }

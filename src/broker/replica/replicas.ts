@@ -1,10 +1,12 @@
 // What coordinators ask of this broker's replicas (types.ts), answered from the ranges that it runs.
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
+import { Lanes } from '../../base/lanes.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { EndReason, FenceAnswer, InspectAnswer } from '../../model/segment-ends.ts'
 import { placeOfKey, type SegmentKey } from '../../model/segment-key.ts'
 import { EntryDigest } from '../../storage/segment/digest.ts'
+import type { SegmentLog } from '../../storage/types.ts'
 import type { ShardAt, StageOrder, UnfitSegment } from '../../wire/peer/segments.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { RangeCopy } from '../range/copy.ts'
@@ -15,6 +17,9 @@ import type { Repairs } from './repairs.ts'
 import type { Stager } from './stager.ts'
 import type { Replicas } from './types.ts'
 
+/** Made at a time: each reads a whole segment from the disk that the log needs. */
+const DIGESTS_MAX = 2
+
 export interface LocalReplicasOptions {
   readonly context: RangeContext
   readonly runtimes: TopicRuntimes
@@ -24,10 +29,13 @@ export interface LocalReplicasOptions {
   readonly boot: number
   /** With what this broker has applied of it. */
   shardAt(shard: number): ShardAt
+  stopped(): boolean
 }
 
 export class LocalReplicas implements Replicas {
   private readonly options: LocalReplicasOptions
+  private readonly digesting = new Lanes(DIGESTS_MAX)
+  private digests = 0
 
   constructor(options: LocalReplicasOptions) {
     this.options = options
@@ -88,6 +96,28 @@ export class LocalReplicas implements Replicas {
   }
 
   async inspect(key: SegmentKey): Promise<InspectAnswer> {
+    const found = this.look(key)
+    return 'kind' in found ? found : await this.digesting.run(() => this.prove(key))
+  }
+
+  private async prove(key: SegmentKey): Promise<InspectAnswer> {
+    // It may have waited long for its turn.
+    if (this.options.stopped()) throw new EastGuardError('NOT_READY', 'the broker stops')
+    const found = this.look(key)
+    if ('kind' in found) return found
+    try {
+      const digest = await found.digest()
+      this.digests++
+      return { kind: 'whole', digest }
+    } catch (error) {
+      if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
+      this.options.repairs.lookAt(key)
+      return { kind: 'damaged', why: error.message }
+    }
+  }
+
+  /** What can be said without reading the segment, or else the log that has to be read. */
+  private look(key: SegmentKey): InspectAnswer | SegmentLog {
     const { context, runtimes, repairs } = this.options
     const topic = runtimes.get(key.topicId)?.topic
     const range = topic === undefined ? undefined : rangeByNumber(topic, key.range)
@@ -101,19 +131,16 @@ export class LocalReplicas implements Replicas {
     if (log === undefined) {
       return end === 0
         ? { kind: 'whole', digest: new EntryDigest(placeOfKey(key)).hex() }
-        : { kind: 'part', end: 0 }
+        : repairs.part(key, 0)
     }
     if (log.damage !== undefined) return { kind: 'damaged', why: log.damage }
     // What is not durable is no proof: on the strength of it another copy may go.
-    if (log.durableEnd < end || !log.sealed)
-      return { kind: 'part', end: Math.min(log.durableEnd, end) }
-    try {
-      return { kind: 'whole', digest: await log.digest() }
-    } catch (error) {
-      if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
-      repairs.lookAt(key)
-      return { kind: 'damaged', why: error.message }
-    }
+    if (log.durableEnd < end || !log.sealed) return repairs.part(key, Math.min(log.durableEnd, end))
+    return log
+  }
+
+  digested(): number {
+    return this.digests
   }
 
   /** Those that somebody waits for come first. */

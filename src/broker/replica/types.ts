@@ -32,6 +32,8 @@ export interface Replicas {
   stage(order: Omit<StageOrder, 'kind'>): void
   /** Rejects like `fence`. */
   inspect(key: SegmentKey): Promise<InspectAnswer>
+  /** How many digests this start has made: while that grows, an inspection that waits comes nearer to its turn. */
+  digested(): number
   /** Open segments of which this broker has a replica that cannot go on: from before its start, fenced, damaged. Those that a producer waits for come first; the caller takes as many as it can use. */
   unfit(): Iterable<UnfitSegment>
   /** Shards in which this broker leads open segments, with what it has applied of each. */

@@ -1,5 +1,9 @@
 // What the replicas of a sealed segment say that they hold, each for its present start, and whom to ask when. A replica that
-// copies is asked less and less often; one that has said that it is whole is asked again before that counts as old.
+// copies is asked less and less often; one that is whole is asked again only when a decision needs its proof, for it has to read
+// the whole segment to answer.
+//
+// Brokers make few digests at a time, so the proofs for one decision may come minutes apart. They do not age while one of the
+// replicas is still reading: otherwise they might never be fresh together.
 
 import type { NodeId } from '../../model/ids.ts'
 import { pauseMs } from './avoided.ts'
@@ -15,6 +19,10 @@ interface Inspection {
   answeredMs: number
   /** When it last said something new, or was first asked. */
   movedMs: number | undefined
+  /** Its broker's counts of work done, as last told while this segment waited. */
+  ahead: number
+  digested: number
+  /** Since it last said something of another kind, or that it is whole. */
   asked: number
   nextMs: number
 }
@@ -22,6 +30,12 @@ interface Inspection {
 export class Inspections {
   private readonly timing: SegmentTiming
   private readonly byNode = new Map<NodeId, Inspection>()
+  /** When a copy, a digest, or what they wait for last moved on. */
+  progressMs = 0
+  /** Whose proofs are needed, and as of when their age is counted. */
+  private needed: readonly NodeId[] = []
+  private asOfMs = 0
+  private readingUntilMs = 0
 
   constructor(timing: SegmentTiming) {
     this.timing = timing
@@ -49,22 +63,47 @@ export class Inspections {
   /** True: it is in another state than before. */
   answered(node: NodeId, answer: InspectAnswer, nowMs: number): boolean {
     const held = this.of(node)
+    if (movesOn(held, answer)) {
+      held.movedMs = nowMs
+      this.progressMs = nowMs
+    }
+    if (answer.kind === 'reading') {
+      held.digested = answer.digested
+      if (this.needed.includes(node)) this.readingUntilMs = nowMs + PROOF_MS
+      return false
+    }
+    if (answer.kind === 'part') held.ahead = answer.ahead ?? held.ahead
     const news = held.answer?.kind !== answer.kind
-    const more =
-      held.answer?.kind === 'part' && answer.kind === 'part' && held.answer.end < answer.end
-    if (news || more) held.movedMs = nowMs
-    if (news) held.asked = 0
+    if (news) held.movedMs = nowMs
+    if (news || answer.kind === 'whole') held.asked = 0
     held.answer = answer
     held.answeredMs = nowMs
-    held.nextMs = nowMs + this.pause(held)
+    held.nextMs = nowMs + (answer.kind === 'whole' ? ASK_AGAIN_MS : this.pause(held))
     return news
   }
 
-  /** Who is to be asked (again). */
-  due(nodes: readonly NodeId[], nowMs: number): readonly NodeId[] {
+  /** The replicas on whose proofs the next decision rests; none while none is due. */
+  need(nodes: readonly NodeId[], nowMs: number): void {
+    if (nodes.join() !== this.needed.join()) this.readingUntilMs = 0
+    this.needed = nodes
+    this.age(nowMs)
+  }
+
+  private age(nowMs: number): void {
+    if (nowMs >= this.readingUntilMs) this.asOfMs = nowMs
+  }
+
+  /** Who is to be asked (again). `doubted`: also though it is whole, and its proof is not needed. */
+  due(nodes: readonly NodeId[], doubted: readonly NodeId[], nowMs: number): readonly NodeId[] {
+    this.age(nowMs)
     return nodes.filter((node) => {
       const held = this.of(node)
       if (nowMs < held.nextMs) return false
+      if (rests(held)) {
+        const old = this.needed.includes(node) && this.asOfMs - held.answeredMs >= ASK_AGAIN_MS
+        if (!old && !doubted.includes(node)) return false
+        held.movedMs = nowMs
+      }
       held.asked++
       held.movedMs ??= nowMs
       held.nextMs = nowMs + this.pause(held)
@@ -85,21 +124,26 @@ export class Inspections {
     return found
   }
 
-  proves(node: NodeId, digest: string, nowMs: number): boolean {
-    const held = this.byNode.get(node)
-    if (held?.answer?.kind !== 'whole' || held.answer.digest !== digest) return false
-    return nowMs - held.answeredMs < PROOF_MS
+  /** By its last word, however old. */
+  holds(node: NodeId, digest: string): boolean {
+    const answer = this.byNode.get(node)?.answer
+    return answer?.kind === 'whole' && answer.digest === digest
   }
 
-  /** It is not whole, and has not come nearer to it for so long. */
+  /** All whose proofs are needed have answered not long ago. */
+  get fresh(): boolean {
+    return this.needed.every((node) => this.asOfMs - this.of(node).answeredMs < PROOF_MS)
+  }
+
+  /** It is not whole, or owes a proof, and has not come nearer to it for so long. */
   stalled(node: NodeId, nowMs: number, forMs: number): boolean {
     const held = this.byNode.get(node)
-    if (held?.movedMs === undefined || held.answer?.kind === 'whole') return false
+    if (held?.movedMs === undefined || rests(held)) return false
     return nowMs - held.movedMs >= forMs
   }
 
-  private pause({ answer, asked }: Inspection): number {
-    return answer?.kind === 'whole' ? ASK_AGAIN_MS : pauseMs(asked + 1, this.timing.retryMs)
+  private pause({ asked }: Inspection): number {
+    return pauseMs(asked + 1, this.timing.retryMs)
   }
 
   private of(node: NodeId): Inspection {
@@ -110,6 +154,8 @@ export class Inspections {
         answer: undefined,
         answeredMs: 0,
         movedMs: undefined,
+        ahead: 0,
+        digested: 0,
         asked: 0,
         nextMs: 0,
       }
@@ -117,4 +163,16 @@ export class Inspections {
     }
     return held
   }
+}
+
+/** It is whole, and was not asked since it said so. */
+function rests({ answer, asked }: Inspection): boolean {
+  return answer?.kind === 'whole' && asked === 0
+}
+
+function movesOn(held: Inspection, answer: InspectAnswer): boolean {
+  if (answer.kind === 'reading') return answer.digested > held.digested
+  if (answer.kind !== 'part') return false
+  if ((answer.ahead ?? 0) > held.ahead) return true
+  return held.answer?.kind === 'part' && answer.end > held.answer.end
 }

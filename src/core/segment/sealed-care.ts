@@ -6,9 +6,10 @@
 //
 //   a replica is lost for repair_delay_ms, or drained ──> ReassignSegment add ──> it copies, and proves the digest ──> ReassignSegment drop
 //
-// A replica is proven when it is alive and has said, in its present start and not long ago, that it is whole with the digest that
+// A replica is proven when it is alive and has said, in its present start, that it is whole with the digest that
 // holds: the settled one, else the one on which all agree who are whole. Digests that differ are not put to a vote. Nothing is ever
-// dropped before as many others are proven as there should be: so the last good copy cannot be.
+// dropped before as many others are proven as there should be: so the last good copy cannot be. Before a settling or a drop, the
+// proofs that it rests on are renewed if they are old.
 
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { pauseMs } from './avoided.ts'
@@ -84,6 +85,11 @@ export class SealedCare {
     return this.report.trouble
   }
 
+  /** When a replica last came nearer to its proof. */
+  get progressMs(): number {
+    return this.inspections.progressMs
+  }
+
   // ---- what is heard
 
   applied(view: SealedView): void {
@@ -153,11 +159,32 @@ export class SealedCare {
     if (this.proposal !== undefined) this.repeat(this.proposal, nowMs, out)
     else if (nowMs >= this.pausedUntilMs) {
       const next = this.next(candidates, nowMs)
-      if (next !== undefined) this.propose(next, candidates, nowMs, out)
+      this.inspections.need(this.witnesses(next, candidates, nowMs), nowMs)
+      if (next !== undefined && this.inspections.fresh) this.propose(next, candidates, nowMs, out)
     }
-    const to = this.quiet ? [] : this.inspections.due(this.living(candidates), nowMs)
+    const to = this.quiet
+      ? []
+      : this.inspections.due(this.living(candidates), this.doubted(), nowMs)
     if (to.length > 0) out.push({ kind: 'inspect', to })
     return [...this.report.take(), ...out]
+  }
+
+  /** The replicas on whose proofs a change rests. */
+  private witnesses(
+    change: SettleEffect | ReassignEffect | undefined,
+    candidates: Candidates,
+    nowMs: number,
+  ): readonly NodeId[] {
+    if (change === undefined || (change.kind === 'reassign' && change.change === 'add')) return []
+    const dropped = change.kind === 'reassign' ? change.replica : undefined
+    return this.view.segment.replicas.filter(
+      (node) => node !== dropped && !this.gone(node, candidates, nowMs) && this.whole(node),
+    )
+  }
+
+  /** Those that are not known to have the digest that holds. */
+  private doubted(): readonly NodeId[] {
+    return this.view.segment.replicas.filter((node) => !this.whole(node))
   }
 
   /** The change that is due, if any. */
@@ -251,11 +278,15 @@ export class SealedCare {
   }
 
   private proven(node: NodeId, nowMs: number): boolean {
+    return this.whole(node) && !this.inspections.stalled(node, nowMs, this.timing.repairDelayMs)
+  }
+
+  private whole(node: NodeId): boolean {
     const { digest, replicas } = this.view.segment
-    if (digest !== '') return this.inspections.proves(node, digest, nowMs)
+    if (digest !== '') return this.inspections.holds(node, digest)
     const found = this.inspections.digests(replicas)
     const [one] = found.keys()
-    return found.size === 1 && one !== undefined && this.inspections.proves(node, one, nowMs)
+    return found.size === 1 && one !== undefined && this.inspections.holds(node, one)
   }
 
   /** It is to hold nothing; or it will not come back, or not become whole, as far as this can be known. */

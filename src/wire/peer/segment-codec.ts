@@ -15,6 +15,8 @@
 //   19 inspect-answer   key │ number boot │ u8 0 │ text digest            whole
 //                                         │ u8 1 │ number end             part
 //                                         │ u8 2 │ text                   damaged
+//                                         │ u8 3 │ number end │ number ahead part, queued
+//                                         │ u8 4 │ number digested        reading
 //
 //   key       16B topic id │ number range │ number segment
 //   shards    u32 count, { u32 shard │ number index }
@@ -79,6 +81,8 @@ const MOVED = 2
 const WHOLE = 0
 const PART = 1
 const DAMAGED = 2
+const QUEUED = 3
+const READING = 4
 
 export function writeSegmentMessage(w: ByteWriter, message: SegmentMessage): void {
   if (message.kind === 'lease-request') {
@@ -307,8 +311,13 @@ function writeInspected(w: ByteWriter, answer: InspectAnswer): void {
       w.u8(WHOLE).text(answer.digest)
       return
     case 'part':
-      w.u8(PART)
+      w.u8(answer.ahead === undefined ? PART : QUEUED)
       writeNumber(w, answer.end)
+      if (answer.ahead !== undefined) writeNumber(w, answer.ahead)
+      return
+    case 'reading':
+      w.u8(READING)
+      writeNumber(w, answer.digested)
       return
     case 'damaged':
       w.u8(DAMAGED).text(answer.why)
@@ -321,6 +330,10 @@ function readInspected(r: ByteReader): InspectAnswer {
       return { kind: 'whole', digest: r.text() }
     case PART:
       return { kind: 'part', end: readNumber(r) }
+    case QUEUED:
+      return { kind: 'part', end: readNumber(r), ahead: readNumber(r) }
+    case READING:
+      return { kind: 'reading', digested: readNumber(r) }
     case DAMAGED:
       return { kind: 'damaged', why: r.text() }
     default:

@@ -35,3 +35,21 @@ describe('a sealed segment of which a replica is lost that nobody can replace', 
     assert.equal(world.sealed(other)?.digest, 'd')
   })
 })
+
+describe('a replica that is asked again while it reads a segment', () => {
+  it('says that it does, and reads it once', async () => {
+    const world = new World(2)
+    const topicId = world.create('a', [1, 2], 2)
+    const machine = world.machine(2)
+    let reads = 0
+    machine.inspect = () => new Promise(() => void reads++)
+    await world.run(500)
+    world.machine(1).giveEnd({ topicId, range: 0, segment: 1 }, 0, 'full')
+    await world.run(2000)
+    const said = machine.sent.flatMap(({ message }) =>
+      message.kind === 'inspect-answer' ? [message.answer] : [],
+    )
+    assert.deepEqual(said.at(-1), { kind: 'reading', digested: 0 })
+    assert.equal(reads, 1)
+  })
+})

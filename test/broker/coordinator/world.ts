@@ -55,6 +55,8 @@ export class Machine {
   readonly waited: Set<string> = new Set()
   /** Sealed segments that it does not have all of. */
   readonly lacks: Set<string> = new Set()
+  /** Takes the place of answers that come at once. */
+  inspect: Replicas['inspect'] | undefined
   private readonly world: World
 
   constructor(world: World, number: number) {
@@ -96,9 +98,11 @@ export class Machine {
         })
       },
       inspect: (key) => {
+        if (this.inspect !== undefined) return this.inspect(key)
         const lacks = this.lacks.has(keyText(key))
         return Promise.resolve(lacks ? { kind: 'part', end: 0 } : { kind: 'whole', digest: 'd' })
       },
+      digested: () => 0,
       unfit: () => this.unfit(),
       ledShards: () => {
         const shards = new Set(this.led().map(({ topicId }) => shardOfTopic(topicId, SHARDS)))

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { InspectAnswer } from '../../../src/model/segment-ends.ts'
 import { MemoryLog } from '../support/memory-store.ts'
 import { A, B, Rig } from './rig.ts'
 
@@ -41,4 +42,42 @@ test('who meets damage in a sealed segment is sent to others, and the copy is me
   log.damage = 'a bit has flipped'
   assert.equal(await rig.read(B), 'NOT_REPLICA')
   await rig.until('B is whole', async () => (await rig.read(B)).length === 3)
+})
+
+test('a broker digests two segments at a time, however many it is asked for', async () => {
+  await using rig = await Rig.make({ segmentEntries: 1 })
+  for (let i = 0; i < 6; i++) await rig.produce(A, `${i}`)
+  const { replicas, store } = rig.node(A)
+  let [running, most] = [0, 0]
+  const answers = [1, 2, 3, 4].map((segment) => {
+    const key = { ...rig.key, segment }
+    const log = store.find(key) ?? assert.fail()
+    log.digest = async () => {
+      most = Math.max(most, ++running)
+      await new Promise((resolve) => setImmediate(resolve))
+      running--
+      return 'd'
+    }
+    return replicas.inspect(key)
+  })
+  await Promise.all(answers)
+  assert.equal(most, 2)
+  assert.equal(replicas.digested(), 4)
+})
+
+test('a copy that waits for its turn tells how far those ahead of it have come', async () => {
+  await using rig = await Rig.make({ segmentEntries: 1 })
+  for (let i = 0; i < 6; i++) await rig.produce(A, `${i}`)
+  const { replicas, store } = rig.node(B)
+  const keys = [1, 2, 3].map((segment) => ({ ...rig.key, segment }))
+  const inspect = (): Promise<InspectAnswer[]> =>
+    Promise.all(keys.map((key) => replicas.inspect(key)))
+  const none = { kind: 'part', end: 0 }
+  for (const ahead of [0, 3]) {
+    for (const key of keys) await store.replaceSegment(key)
+    assert.deepEqual(await inspect(), [none, none, { ...none, ahead }])
+    await rig.until('B is whole', async () =>
+      (await inspect()).every(({ kind }) => kind === 'whole'),
+    )
+  }
 })

@@ -256,6 +256,8 @@ const SEGMENT: {
     answer: fc.oneof(
       fc.record({ kind: fc.constant('whole' as const), digest: text }),
       fc.record({ kind: fc.constant('part' as const), end: whole }),
+      fc.record({ kind: fc.constant('part' as const), end: whole, ahead: whole }),
+      fc.record({ kind: fc.constant('reading' as const), digested: whole }),
       fc.record({ kind: fc.constant('damaged' as const), why: text }),
     ),
   }),
