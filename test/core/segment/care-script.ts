@@ -276,7 +276,7 @@ export class CareScript {
   }
 }
 
-function named(text: string): string {
+export function named(text: string): string {
   return text.replaceAll(/[0-9a-f]{32}/g, (id) => nameOf(id as NodeId))
 }
 

@@ -5,7 +5,10 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { CARE_DIALOGUES } from './care-dialogues.ts'
+import { LEASE_DIALOGUES } from './lease-dialogues.ts'
+import { SEALED_DIALOGUES } from './sealed-dialogues.ts'
 
+const DIALOGUES = { ...CARE_DIALOGUES, ...SEALED_DIALOGUES, ...LEASE_DIALOGUES }
 const DIR = 'test/core/segment/care-transcripts'
 const rewrite = process.env['REWRITE_TRANSCRIPTS'] === '1'
 
@@ -13,7 +16,7 @@ const fileOf = (name: string): string => `${name.replaceAll(' ', '-')}.txt`
 
 if (rewrite) mkdirSync(DIR, { recursive: true })
 
-for (const [name, play] of Object.entries(CARE_DIALOGUES)) {
+for (const [name, play] of Object.entries(DIALOGUES)) {
   test(`the coordinator of a range, as a dialogue: ${name}`, () => {
     const told = `${play().lines.join('\n')}\n`
     const path = join(DIR, fileOf(name))
@@ -23,7 +26,7 @@ for (const [name, play] of Object.entries(CARE_DIALOGUES)) {
 }
 
 test('every transcript of the coordinator has a script', () => {
-  const known = new Set(Object.keys(CARE_DIALOGUES).map(fileOf))
+  const known = new Set(Object.keys(DIALOGUES).map(fileOf))
   const others = readdirSync(DIR).filter((file) => file.endsWith('.txt') && !known.has(file))
   if (rewrite) for (const file of others) rmSync(join(DIR, file))
   else assert.deepEqual(others, [])

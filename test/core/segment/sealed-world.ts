@@ -1,4 +1,4 @@
-// The coordinator's machine of one sealed segment, alone.
+// The coordinator's machine of one sealed segment, alone. What is said becomes lines of a dialogue.
 
 import type { Candidates } from '../../../src/core/segment/care-types.ts'
 import {
@@ -8,7 +8,7 @@ import {
 } from '../../../src/core/segment/sealed-care.ts'
 import { type InspectAnswer, SEGMENT_TIMING } from '../../../src/core/segment/types.ts'
 import { type NodeId, topicId } from '../../../src/model/ids.ts'
-import { idOf, nameOf } from './care-script.ts'
+import { idOf, named, nameOf } from './care-script.ts'
 
 export const WHOLE: InspectAnswer = { kind: 'whole', digest: 'd' }
 export const PART: InspectAnswer = { kind: 'part', end: 3 }
@@ -30,6 +30,8 @@ export class World {
   /** Who was inspected, each as often as it was. */
   readonly asked: string[] = []
   readonly silent: Set<NodeId> = new Set()
+  readonly lines: string[] = []
+  private readonly said = new Map<NodeId, string>()
   names: string
   /** What is proposed while the log stands still. */
   waiting: Change[] | undefined
@@ -78,6 +80,7 @@ export class World {
 
   private does(effect: SealedEffect): void {
     if (effect.kind === 'log') {
+      this.line(`    log, ${effect.level}: ${named(effect.text)}`)
       if (effect.level === 'error') this.alarms.push(effect.text)
       return
     }
@@ -124,10 +127,24 @@ export class World {
   answer(node: NodeId): void {
     this.asked.push(nameOf(node))
     if (this.silent.has(node) || this.dead.has(node)) return
-    this.care.inspected(node, this.holds.get(node) ?? PART, this.nowMs, this.boots.get(node) ?? 0)
+    const answer = this.holds.get(node) ?? PART
+    const text = `${nameOf(node)}, inspected: ${tell(answer)}`
+    // What is only said again is no news, unless the segment was read for it.
+    if (answer.kind === 'whole' || text !== this.said.get(node)) this.line(text)
+    this.said.set(node, text)
+    this.care.inspected(node, answer, this.nowMs, this.boots.get(node) ?? 0)
+  }
+
+  note(text: string): void {
+    this.lines.push(`# ${text}`)
+  }
+
+  line(text: string): void {
+    this.lines.push(`${String(this.nowMs).padStart(6)}  ${text}`)
   }
 
   private apply(segment: SealedView['segment']): void {
+    this.line(`the log: ${this.told.at(-1)}; on ${segment.replicas.map(nameOf).join('')}`)
     this.view = { ...this.view, segment }
     this.care.applied(this.view)
   }
@@ -135,4 +152,19 @@ export class World {
 
 function ids(names: string): readonly NodeId[] {
   return names.split('').map(idOf)
+}
+
+function tell(answer: InspectAnswer): string {
+  switch (answer.kind) {
+    case 'whole':
+      return `whole, digest ${answer.digest}`
+    case 'part':
+      return answer.ahead === undefined
+        ? `${answer.end} entries`
+        : `waits for its turn, ${answer.ahead} entries of others are copied`
+    case 'reading':
+      return 'still reading'
+    case 'damaged':
+      return `damaged, ${answer.why}`
+  }
 }
