@@ -35,6 +35,8 @@ interface World {
   readonly repairs: Repairs
   readonly topic: Topic
   readonly log: SimLog
+  /** From which entry on others were asked. */
+  readonly fetched: number[]
   readonly clock: ReturnType<typeof manualClock>
   /** What each other replica has, of the segment itself and by token. */
   readonly others: Map<string, readonly Entry[]>
@@ -44,6 +46,7 @@ function world(tailFrom?: number): World {
   const store = new MemoryStore()
   const clock = manualClock()
   const log = simLog()
+  const fetched: number[] = []
   const others = new Map<string, readonly Entry[]>()
   const tail =
     tailFrom === undefined ? undefined : { from: tailFrom, holders: [OWN, THIRD], token: TOKEN }
@@ -63,6 +66,7 @@ function world(tailFrom?: number): World {
   } as unknown as RangeContext
   const fetches = {
     fetch: async (node: NodeId, _key: SegmentKey, token: string | undefined, from: number) => {
+      fetched.push(from)
       const some = others.get(`${node}${token ?? ''}`) ?? []
       return some.filter(({ entryNumber }) => entryNumber >= from).slice(0, 5)
     },
@@ -72,6 +76,7 @@ function world(tailFrom?: number): World {
     clock,
     log,
     others,
+    fetched,
     repairs: new Repairs(context, fetches),
     topic: topic as Topic,
   }
@@ -99,6 +104,8 @@ test('what is missing at the end comes from another replica, or from the tail th
     if (from === 'own tail') w.store.tails.set(`${KEY.topicId}/0/1.${TOKEN}`, entries().slice(8))
     if (from === 'tail elsewhere') w.others.set(`${THIRD}${TOKEN}`, entries().slice(8))
     assert.ok(await repaired(w), from)
+    assert.deepEqual(w.fetched, from === 'own tail' ? [] : [9], 'what is here is not fetched')
+    assert.equal(w.store.find(KEY), log)
     assert.deepEqual(plain(w.store.find(KEY)?.entries), plain(entries()), from)
   }
 })
@@ -130,6 +137,7 @@ test('a damaged copy makes way when another replica has all of the segment, and 
   assert.equal(w.store.find(KEY), damaged, 'it may be the only one with the last entry')
   w.others.set(OTHER, entries())
   assert.ok(await repaired(w))
+  assert.deepEqual(w.fetched.slice(-3), [0, 5, 10], 'nothing of it is used')
   assert.notEqual(w.store.find(KEY), damaged)
   assert.deepEqual(plain(w.store.find(KEY)?.entries), plain(entries()))
 })
