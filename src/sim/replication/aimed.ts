@@ -1,5 +1,6 @@
 // Trouble for one range, aimed at what brokers are to it when it strikes. A plan cannot know who leads; it is written as if `b1` led
 // the range and b2 and b3 followed, b4 held nothing of it and coordinated it if any such broker does, and b5 held nothing either.
+// With three brokers, the steps for b4 and b5 are left out.
 //
 // Faults that are drawn one by one seldom meet like this, and each of these is where a rule of PROTOCOLS §5 is needed:
 //
@@ -29,7 +30,8 @@ const REPLICAS = [LEADER, ...FOLLOWERS] as const
 /** By then a mark stands behind the last group of a log. Before that nobody can tell damage to the group from a power cut's. */
 const MARKED_MS = 50
 
-export function aimedSteps(chance: Prng, aim: Aim): AimedStep['steps'] {
+export function aimedSteps(chance: Prng, aim: Aim, brokers: number): AimedStep['steps'] {
+  const others = OTHERS.filter((broker) => broker < brokers)
   const forMs = 2500 + chance.below(5000)
   const cut = (from: number, to: number, afterMs: number = 0): StruckStep => {
     const hosts = { from: brokerHost(from), to: brokerHost(to) }
@@ -47,13 +49,13 @@ export function aimedSteps(chance: Prng, aim: Aim): AimedStep['steps'] {
     case 'deserted':
       return [
         ...FOLLOWERS.map((broker) => cut(LEADER, broker, chance.below(50))),
-        ...OTHERS.map((broker) => slow(broker, 50 + chance.below(500))),
+        ...others.map((broker) => slow(broker, 50 + chance.below(500))),
       ]
     case 'unheard': {
       const from = brokerHost(LEADER)
       const late = { latencyMs: 400 + chance.below(300), bytesPerMs: 200, forMs, afterMs: 0 }
       return [
-        ...OTHERS.map((broker) => cut(LEADER, broker)),
+        ...others.map((broker) => cut(LEADER, broker)),
         ...FOLLOWERS.map((broker) => {
           return { kind: 'slow-link' as const, from, to: brokerHost(broker), ...late }
         }),
@@ -76,7 +78,7 @@ export function aimedSteps(chance: Prng, aim: Aim): AimedStep['steps'] {
     case 'unfenced':
       return [
         { kind: 'pause', broker: LEADER, forMs, timersFirst: chance.below(2) === 0, afterMs: 0 },
-        ...FOLLOWERS.flatMap((follower) => OTHERS.map((other) => cut(other, follower))),
+        ...FOLLOWERS.flatMap((follower) => others.map((other) => cut(other, follower))),
       ]
   }
 }

@@ -1,4 +1,4 @@
-// The brokers of a run: five that find one another by SWIM, each on a machine of its own. One whose disk was lost, or whose old
+// The brokers of a run: three or five that find one another by SWIM, each on a machine of its own. One whose disk was lost, or whose old
 // copy the others refuse, comes again as a new node.
 
 import { SEGMENT_TIMING } from '../../core/segment/types.ts'

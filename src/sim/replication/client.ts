@@ -4,15 +4,24 @@ import { EastGuardClient } from '../../client/client.ts'
 import { CLIENT_PORT } from '../cluster/machines.ts'
 import { brokerHost } from '../cluster/step.ts'
 import type { ProcessPorts } from '../process.ts'
-import { BROKERS } from './plan.ts'
 
 export const PATIENCE_MS = 6000
 
+export interface ClientOptions {
+  readonly ports: ProcessPorts
+  /** How many there are. */
+  readonly brokers: number
+}
+
 /** `near`: the broker whose replicas it prefers. */
-export function connect(host: string, ports: ProcessPorts, near?: number): EastGuardClient {
+export function connect(
+  host: string,
+  { ports, brokers }: ClientOptions,
+  near?: number,
+): EastGuardClient {
   return new EastGuardClient(
     {
-      seeds: Array.from({ length: BROKERS }, (_, i) => `${brokerHost(i)}:${CLIENT_PORT}`),
+      seeds: Array.from({ length: brokers }, (_, i) => `${brokerHost(i)}:${CLIENT_PORT}`),
       clientName: host,
       connectTimeoutMs: 300,
       requestTimeoutMs: PATIENCE_MS,

@@ -6,8 +6,7 @@ import { pause } from '../../client/timing.ts'
 import { codeOf } from '../client-error.ts'
 import type { Judge } from '../judge.ts'
 import type { Machine, Watcher } from '../machine.ts'
-import type { ProcessPorts } from '../process.ts'
-import { connect, PATIENCE_MS } from './client.ts'
+import { type ClientOptions, connect, PATIENCE_MS } from './client.ts'
 
 const NAME = 'passing'
 const LIVES_MAX = 6
@@ -21,11 +20,10 @@ const POLICY = {
   retentionMs: -1,
 } as const
 
-export interface PassingTopicOptions {
+export interface PassingTopicOptions extends ClientOptions {
   readonly host: string
   /** The number of its producer, for the judge. */
   readonly number: number
-  readonly ports: ProcessPorts
   readonly nowMs: () => number
   readonly judge: Judge
   readonly watcher: Watcher
@@ -39,7 +37,7 @@ export class PassingTopic {
 
   constructor(options: PassingTopicOptions) {
     this.options = options
-    this.client = connect(options.host, options.ports)
+    this.client = connect(options.host, options)
   }
 
   async work(untilMs: number): Promise<void> {

@@ -59,7 +59,6 @@ export interface ReplicationPlan {
   readonly steps: readonly TimedStep[]
 }
 
-export const BROKERS = 5
 /** Clients are at work for so long. */
 export const RUN_MS = 60_000
 export const CALM_AT_MS = 40_000
@@ -107,6 +106,8 @@ const HARMLESS: readonly Kind[] = ['wall', 'reset', 'slow-link']
 
 export function replicationPlan(seed: number): ReplicationPlan {
   const chance = prng(seed)
+  // Of three brokers none is spare: a segment goes on with two replicas, and its coordinator is one of them.
+  const brokers = seed % 3 === 0 ? 3 : 5
   const mode = chance.below(2) === 0 ? 'safety' : 'liveness'
   const loss = chance.below(2) === 0 ? LOSSES[chance.below(LOSSES.length)] : undefined
   const topics = topicPlans(chance, loss !== undefined)
@@ -114,15 +115,15 @@ export function replicationPlan(seed: number): ReplicationPlan {
   const readers = READERS.map((reader, i) => ({
     ...reader,
     host: `r${i + 1}`,
-    near: chance.below(BROKERS),
+    near: chance.below(brokers),
   }))
   const clients = [...writers, ...readers].map(({ host }) => host)
-  const hosts = { brokers: BROKERS, clients }
+  const hosts = { brokers, clients }
   return {
     seed,
     mode,
     shards: 1 + chance.below(2),
-    brokers: Array.from({ length: BROKERS }, () => drawnClock(chance)),
+    brokers: Array.from({ length: brokers }, () => drawnClock(chance)),
     settings: storagePlan(chance.u32()).settings,
     drainTimeoutMs: chance.below(2) === 0 ? 200 : 3000,
     frozenTimeoutMs: chance.below(2) === 0 ? SEGMENT_TIMING.frozenTimeoutMs : 1000,
@@ -202,18 +203,23 @@ function steps(
     if (chance.below(2) === 0) add({ kind: 'kill', broker: loser, downMs: 100 }, atMs + 500)
     add({ kind: 'restore', broker: loser, downMs }, atMs + 1000 + chance.below(15_000))
   }
-  if (loss !== 'restore') made.push(...aimed(chance, untilMs, loss))
+  if (loss !== 'restore') made.push(...aimed(chance, hosts, untilMs, loss))
   return made.sort((a, b) => a.atMs - b.atMs)
 }
 
 /** `unsure` is the one that loses something. */
-function aimed(chance: Prng, untilMs: number, loss: Loss | undefined): readonly TimedStep[] {
+function aimed(
+  chance: Prng,
+  hosts: Hosts,
+  untilMs: number,
+  loss: Loss | undefined,
+): readonly TimedStep[] {
   const harmless = AIMS.filter((aim) => aim !== 'unsure')
   const some = chance.below(2) === 0 ? 1 + chance.below(3) : 0
   const aims = Array.from({ length: some }, () => harmless[chance.below(harmless.length)] as Aim)
   if (loss === 'log') aims.push('unsure')
   return aims.map((aim) => {
-    const steps = aimedSteps(chance, aim)
+    const steps = aimedSteps(chance, aim, hosts.brokers)
     return { kind: 'aimed', range: chance.float(), steps, atMs: chance.below(untilMs) }
   })
 }

@@ -7,8 +7,7 @@ import { pause } from '../../client/timing.ts'
 import { codeOf } from '../client-error.ts'
 import type { Judge, Reading } from '../judge.ts'
 import type { Watcher } from '../machine.ts'
-import type { ProcessPorts } from '../process.ts'
-import { connect, PATIENCE_MS } from './client.ts'
+import { type ClientOptions, connect, PATIENCE_MS } from './client.ts'
 import type { ReaderPlan, TopicPlan } from './plan.ts'
 
 const REST_MS_MAX = 20_000
@@ -22,10 +21,9 @@ const NEVER: ReadonlySet<string> = new Set([
   'INTERNAL',
 ])
 
-export interface ReaderOptions {
+export interface ReaderOptions extends ClientOptions {
   readonly plan: ReaderPlan
   readonly topic: TopicPlan
-  readonly ports: ProcessPorts
   readonly seed: number
   readonly nowMs: () => number
   readonly judge: Judge
@@ -46,10 +44,10 @@ export class Reader {
   private readonly reached = new Map<number, number>()
 
   constructor(options: ReaderOptions) {
-    const { plan, ports, seed } = options
+    const { plan, seed } = options
     this.options = options
     this.chance = prng(seed)
-    this.client = connect(plan.host, ports, plan.near)
+    this.client = connect(plan.host, options, plan.near)
   }
 
   async work(untilMs: number): Promise<void> {

@@ -1,4 +1,4 @@
-// One run of one plan: five whole brokers, writers and readers by the SDK, and records that three brokers hold.
+// One run of one plan: three or five whole brokers, writers and readers by the SDK, and records that three brokers hold.
 //
 //   brokers find one another ─> topics are made ─> clients at work, steps at their times ────────> 60 s ─> all is judged
 //                                 liveness: at 40 s trouble ends, and within a bound all is as it should be [I14]
@@ -23,7 +23,7 @@ import { Disks, type Due } from './disks.ts'
 import { Ends, missingOf } from './ends.ts'
 import type { SegmentFiles } from './files.ts'
 import { PassingTopic } from './passing-topic.ts'
-import { BROKERS, CALM_AT_MS, type ReplicationPlan, RUN_MS, type TopicPlan } from './plan.ts'
+import { CALM_AT_MS, type ReplicationPlan, RUN_MS, type TopicPlan } from './plan.ts'
 import { Reader } from './reader.ts'
 import type { AimedStep, DataStep, ReplicationStep } from './step.ts'
 import { Writer } from './writer.ts'
@@ -94,7 +94,7 @@ class Run extends Stage {
       onDiskLost: (broker) => this.brokers.noteLoss(broker),
     })
     const { ports } = world.process('operator')
-    this.operator = new Operator({ ports, brokers: BROKERS, watcher: this })
+    this.operator = new Operator({ ports, brokers: machines.length, watcher: this })
     this.dataFaults = new DataFaults({
       world,
       machines,
@@ -125,6 +125,7 @@ class Run extends Stage {
     const { plan, judge, world } = this
     return {
       ports: world.process(host).ports,
+      brokers: plan.brokers.length,
       seed: plan.seed * 31 + salt,
       nowMs: () => world.clock.monotonic(),
       judge,
@@ -216,7 +217,7 @@ class Run extends Stage {
   }
 
   private async makeTopics(): Promise<string | undefined> {
-    const client = connect('operator', this.world.process('maker').ports)
+    const client = connect('operator', this.common('maker', 0))
     for (const topic of this.plan.topics) {
       const policy = {
         partitions: topic.partitions,

@@ -8,18 +8,16 @@ import { pause } from '../../client/timing.ts'
 import { rejectionOf } from '../client-error.ts'
 import type { Judge } from '../judge.ts'
 import type { Watcher } from '../machine.ts'
-import type { ProcessPorts } from '../process.ts'
-import { connect, PATIENCE_MS } from './client.ts'
+import { type ClientOptions, connect, PATIENCE_MS } from './client.ts'
 import type { TopicPlan, WriterPlan } from './plan.ts'
 
 const RECORDS_MAX = 10
 const RECORD_BYTES_MAX = 200
 
-export interface WriterOptions {
+export interface WriterOptions extends ClientOptions {
   readonly plan: WriterPlan
   readonly topic: TopicPlan
   readonly number: number
-  readonly ports: ProcessPorts
   readonly seed: number
   readonly nowMs: () => number
   readonly judge: Judge
@@ -38,10 +36,10 @@ export class Writer {
   private readonly sending = new Set<Promise<void>>()
 
   constructor(options: WriterOptions) {
-    const { plan, ports, seed } = options
+    const { plan, seed } = options
     this.options = options
     this.chance = prng(seed)
-    this.client = connect(plan.host, ports)
+    this.client = connect(plan.host, options)
     this.producer = this.client.producer({
       acks: plan.acks,
       deliveryTimeoutMs: PATIENCE_MS,
