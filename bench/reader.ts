@@ -23,6 +23,8 @@ export interface ReaderOptions {
     readonly end: number
   }[]
   readonly again: boolean
+  /** A push has come whole. */
+  readonly onRead?: (nextOffset: number) => void
 }
 
 export class RawReader {
@@ -103,6 +105,7 @@ export class RawReader {
   private take(head: Uint8Array, batchBytes: number): void {
     if (operationOf(head) !== OPERATION.CONSUME_DATA || requestIdOf(head) !== this.stream) return
     const data = readConsumeData(head)
+    this.options.onRead?.(data.nextOffset)
     this.bytes += batchBytes
     this.open += batchBytes
     const { end } = this.options.partitions[data.index] as { readonly end: number }

@@ -1,6 +1,6 @@
 // tail: what the cache holds, read again and again by one consumer, from one partition and from 64 in one range; of several
 // brokers from the leader and from a follower. The limit is loopback TCP with frames of the same size. `disk` is what the
-// broker read from files meanwhile, of all it sent.
+// broker read from files meanwhile, of all it sent. With several brokers tail-latency.ts follows.
 
 import { readFileSync } from 'node:fs'
 import type { BrokerProcess } from '../../test/support/broker-process.ts'
@@ -11,6 +11,7 @@ import { RawReader } from '../reader.ts'
 import { replicasOf } from '../replicas.ts'
 import type { Result } from '../report.ts'
 import { type Measured, makeBatch, policyOn, withBrokers } from '../workload.ts'
+import { tailLatency } from './tail-latency.ts'
 
 /** Well within the cache (cache_bytes 64 MiB). */
 const HELD_BYTES = 24 * 1024 * 1024
@@ -29,7 +30,9 @@ export async function tail(dir: string, seconds: number, brokers: number): Promi
     results.push(...(await withBrokers(dir, brokers, run)))
   }
   const limit = (before + (await probeLoopback(batch.length, 2))) / 2 / 1e6
-  return results.map((result) => ({ ...result, limit, ratio: result.value / limit }))
+  const rates = results.map((result) => ({ ...result, limit, ratio: result.value / limit }))
+  if (brokers === 1) return rates
+  return [...rates, ...(await withBrokers(dir, brokers, (all) => tailLatency(all, seconds)))]
 }
 
 async function measure(
