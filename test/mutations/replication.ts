@@ -1,73 +1,70 @@
-// What the simulator of replicated records must find: rules of PROTOCOLS §4 and §5 that are broken in whole brokers.
+// Rules of PROTOCOLS §4 and §5, each broken in the code that brokers run. Its judge is a simulator where one finds it soon, else a test.
 
-import type { Mutation } from './storage.ts'
+import assert from 'node:assert/strict'
+import { type Judge, REPLICATION, SEGMENT, SHARDS, STORAGE } from './judges.ts'
+import { SEGMENT_MUTATIONS } from './segment.ts'
+import type { JudgedMutation } from './storage.ts'
 
-export const REPLICATION_MUTATIONS: readonly Mutation[] = [
+function ofSegments(name: string): JudgedMutation {
+  const mutation = SEGMENT_MUTATIONS.find((one) => one.name === name)
+  assert.ok(mutation !== undefined, name)
+  return { ...mutation, judge: SEGMENT }
+}
+
+function onThreeBrokers(test: string): Judge {
+  return { file: 'test/broker/replica/replication.test.js', test }
+}
+
+function dialogue(test: string): Judge {
+  return { file: 'test/core/segment/care-transcripts.test.js', test }
+}
+
+export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   // Replicas.
   {
     name: 'acknowledge before one follower',
+    judge: REPLICATION,
     file: 'src/core/segment/leader.js',
     find: 'for (const { acked } of this.following)',
     replace: 'for (const { acked } of this.following.slice(1))',
   },
-  {
-    name: 'accept a gap',
-    file: 'src/core/segment/follower.js',
-    find: 'if (entryNumber !== next) {',
-    replace: 'if (entryNumber < next) {',
-    also: [
-      {
-        file: 'src/broker/range/follower.js',
-        find: 'if (baseOffset !== next) {',
-        replace: 'if (false) {',
-      },
-      // Nobody sends one unless it goes on elsewhere than the follower said.
-      {
-        file: 'src/broker/replica/outgoing.js',
-        find: 'this.next = next;',
-        replace: 'this.next = this.end;',
-      },
-    ],
-  },
-  {
-    name: 'serve above the high watermark',
-    file: 'src/core/segment/follower.js',
-    find: 'return Math.min(this.heardHighWatermark, this.durableEnd);',
-    replace: 'return this.durableEnd;',
-  },
+  ofSegments('accept a gap'),
+  ofSegments('serve above the high watermark'),
   {
     name: 'a follower that answers out of range',
+    judge: onThreeBrokers('a follower answers out of range for nothing'),
     file: 'src/broker/read/cursor.js',
     find: 'if (this.offset <= end || !this.knowsTheEnd || this.mayBeSealed)',
     replace: 'if (this.offset <= end)',
   },
+  ofSegments('accept without a lease'),
   {
-    name: 'accept without a lease',
+    name: 'accept without asking for the lease',
+    judge: onThreeBrokers('without a lease nothing is accepted'),
     file: 'src/broker/range/leader.js',
     find: 'if (!context.leased(copy.key))\n            return false;',
     replace: '',
   },
-  {
-    name: 'resume after a time-out with an end outstanding',
-    file: 'src/core/segment/leader.js',
-    find: 'this.wantsCancel = nowMs - this.frozenSinceMs >= timing.frozenTimeoutMs;',
-    replace: 'if (nowMs - this.frozenSinceMs >= timing.frozenTimeoutMs) this.goOn();',
-  },
+  ofSegments('resume after a time-out with an end outstanding'),
   // Fences.
+  ofSegments('skip the fence'),
   {
-    name: 'skip the fence',
+    name: 'answer a fence without telling the follower',
+    judge: onThreeBrokers('a fenced follower takes nothing more'),
     file: 'src/broker/replica/replicas.js',
     find: 'await fenceLive(copy);',
     replace: '',
   },
   {
     name: 'fence in memory only',
+    judge: onThreeBrokers('a fence is answered when what it found in flight is durable'),
     file: 'src/broker/replica/replicas.js',
     find: 'await copy.openLog().fence();',
     replace: '',
   },
   {
     name: 'answer a fence before earlier entries of the same sync',
+    judge: onThreeBrokers('a fence is answered when what it found in flight is durable'),
     file: 'src/broker/replica/replicas.js',
     find: 'await copy.openLog().fence();',
     replace: 'void copy.openLog().fence();',
@@ -77,49 +74,33 @@ export const REPLICATION_MUTATIONS: readonly Mutation[] = [
       replace: 'end: log?.end ?? 0,',
     },
   },
-  {
-    name: 'believe an unsure answer',
-    file: 'src/core/segment/fencing.js',
-    find: 'if (answer.unsure === undefined && counts(node))',
-    replace: 'if (counts(node))',
-    also: {
-      file: 'src/core/segment/fencing.js',
-      find: 'return answer?.unsure === undefined && answer?.end',
-      replace: 'return answer?.end',
-    },
-  },
+  ofSegments('believe an unsure answer'),
   {
     name: "let an answer outlive its sender's boot",
+    judge: dialogue('an answer of an earlier start'),
     file: 'src/core/segment/fencing.js',
     find: 'if (held === undefined || held.answer.boot >= boot)\n            return;',
     replace: 'return;',
   },
-  {
-    name: 'guess the end when nobody answers',
-    file: 'src/core/segment/fencing.js',
-    find: 'if (end < 0)\n            return undefined;',
-    replace: 'if (end < 0)\n            return { end: 0, holders: [...this.replicas] };',
-    also: {
-      file: 'src/core/segment/fencing.js',
-      find: 'return nowMs - first >= timing.fenceWaitMs;',
-      replace: 'return nowMs - Math.min(first, this.sinceMs) >= timing.fenceWaitMs;',
-    },
-  },
+  ofSegments('guess the end when nobody answers'),
   // Ends.
   {
     name: 'seal below a reported high watermark',
+    judge: dialogue('readable entries are missing'),
     file: 'src/core/segment/report.js',
     find: 'export function isDamaged(',
     replace: 'export function isDamaged() { return false; }\nexport function wasDamaged(',
   },
   {
     name: 'count an end whose tail is on too few disks',
+    judge: REPLICATION,
     file: 'src/broker/replica/stager.js',
     find: 'await Promise.all(stored)',
     replace: '[await stored[0]]',
   },
   {
     name: 'take a staged segment for committed',
+    judge: REPLICATION,
     file: 'src/broker/replica/stager.js',
     find: 'job.outcome = await this.outcome(job);',
     replace:
@@ -129,26 +110,18 @@ export const REPLICATION_MUTATIONS: readonly Mutation[] = [
       '            job.copy.role.moved?.();\n' +
       '        }',
   },
-  {
-    name: 'ignore the attempt',
-    file: 'src/core/metadata/segments.js',
-    find: 'if (open.attempt !== given.attempt) {',
-    replace: 'if (false) {',
-  },
+  ofSegments('ignore the attempt'),
   {
     name: "a new coordinator that acts before its own term's entry",
+    judge: SHARDS,
     file: 'src/broker/shards/memberships.js',
     find: 'this.host.copyOf(shard).appliedTerm === raft.term ? raft.term : undefined',
     replace: 'raft.term',
   },
-  {
-    name: 'drop the old replica before the proof of the new one',
-    file: 'src/core/segment/sealed-care.js',
-    find: 'const proven = staying.filter((node) => candidates.alive(node) && this.proven(node, nowMs));',
-    replace: 'const proven = staying;',
-  },
+  ofSegments("drop the old replica before the new one's proof"),
   {
     name: 'ignore which replicas a change was right for',
+    judge: { file: 'test/core/metadata/machine.test.js', test: 'of two changes of one segment' },
     file: 'src/core/metadata/segments.js',
     find: 'if (seen.length > 0 && seen.join() !== segment.replicas.join()) {',
     replace: 'if (false) {',
@@ -156,6 +129,7 @@ export const REPLICATION_MUTATIONS: readonly Mutation[] = [
   // Clocks.
   {
     name: 'tell the age of records by the own wall clock',
+    judge: REPLICATION,
     file: 'src/broker/wall-clocks.js',
     find: 'return middle([...others, this.ports.clock.wall()])[0];',
     replace: 'return this.ports.clock.wall();',
@@ -163,14 +137,31 @@ export const REPLICATION_MUTATIONS: readonly Mutation[] = [
   // Restarts.
   {
     name: 'answer from recovery before it is durable',
+    judge: STORAGE,
     file: 'src/storage/segment/writer.js',
     find: 'this.unconfirmed = unconfirmed;',
     replace: 'this.unconfirmed = false;',
   },
   {
     name: 'resume an open segment after a restart',
+    judge: REPLICATION,
     file: 'src/broker/range/copy.js',
     find: 'this.fenced = fenced || context.store.find(this.key) !== undefined;',
     replace: 'this.fenced = false;',
+  },
+  // Latency.
+  {
+    name: 'send the entries of all segments first in, first out',
+    judge: { file: 'test/broker/data/bounds.test.js', test: 'waits at most twice as long' },
+    file: 'src/broker/data/outlet.js',
+    find: 'this.blocked = !connection.write(buffers);',
+    replace: 'connection.write(buffers);',
+  },
+  {
+    name: 'tell followers the high watermark late',
+    judge: { file: 'test/broker/replica/tail-latency.test.js', test: 'tail latency' },
+    file: 'src/broker/replica/channels.js',
+    find: 'this.clock.after(NEWS_MS,',
+    replace: 'this.clock.after(15,',
   },
 ]

@@ -68,9 +68,9 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   // Leases.
   {
     name: 'accept without a lease',
-    file: 'test/core/segment/judge/leading.js',
-    find: ' || !process.leased(this.number)',
-    replace: '',
+    file: 'src/core/segment/leases.js',
+    find: 'leased(shard, key, appliedIndex, nowMs) {',
+    replace: 'leased(shard, key, appliedIndex, nowMs) { return true;',
   },
   {
     name: 'confirm the lease of a segment that is fenced',
@@ -96,20 +96,12 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     find: 'led.last.get(node) ?? led.electedAtMs',
     replace: 'led.last.get(node) ?? Number.NEGATIVE_INFINITY',
   },
-  {
-    name: "act before an entry of the coordinator's own term",
-    file: 'test/core/segment/judge/world.js',
-    find: 'this.coordinators.push(coordinator);',
-    replace: 'this.coordinators.push(coordinator);\n        coordinator.begins();',
-  },
   // Ends.
   {
     name: 'skip the fence',
-    file: 'test/core/segment/judge/following.js',
-    find: 'machine.fence();',
-    replace:
-      'answer({ boot: process.boot, end: machine.durableEnd, highWatermark: machine.highWatermark, unsure: undefined });\n' +
-      '        return;',
+    file: 'src/core/segment/follower.js',
+    find: 'this.fencedAt ??= this.next;',
+    replace: 'this.fenceIsDurable = true;',
   },
   {
     name: 'believe an unsure answer',

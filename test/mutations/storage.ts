@@ -1,5 +1,7 @@
 // What the storage simulator must find: each a rule of PROTOCOLS §3 that is broken, as a change of the compiled code.
 
+import type { Judge } from './judges.ts'
+
 export interface Edit {
   /** Below build/. */
   readonly file: string
@@ -12,6 +14,10 @@ export interface Mutation extends Edit {
   readonly name: string
   /** For a rule that stands in several places. */
   readonly also?: Edit | readonly Edit[]
+}
+
+export interface JudgedMutation extends Mutation {
+  readonly judge: Judge
 }
 
 export const STORAGE_MUTATIONS: readonly Mutation[] = [

@@ -1,0 +1,113 @@
+// Who finds a broken rule: a simulator, seed after seed, or a test. A failure counts only if the unchanged code passes the same
+// seed or test.
+
+import { spawn } from 'node:child_process'
+import { join } from 'node:path'
+
+interface Simulator {
+  readonly name: string
+  /** Below build/. Takes --seed and --count, says `seed <n>: ...` of the first that it finds wrong and then exits with 1. */
+  readonly main: string
+  /** One of those that `main` knows, if it knows several. */
+  readonly scenario?: string
+  /** How many are tried unless --seeds says otherwise. */
+  readonly seeds: number
+}
+
+interface Test {
+  /** Below build/. */
+  readonly file: string
+  /** A pattern for the names of the tests in it that are run. */
+  readonly test: string
+}
+
+export type Judge = Simulator | Test
+
+function wholeBrokers(scenario: string, seeds: number): Simulator {
+  return { name: `${scenario} simulator`, main: 'test/sim/main.js', scenario, seeds }
+}
+
+function part(name: string, folder: string): Simulator {
+  return { name: `${name} simulator`, main: `test/${folder}/main.js`, seeds: 5000 }
+}
+
+export const STORAGE: Judge = wholeBrokers('storage', 2000)
+export const CLUSTER: Judge = wholeBrokers('cluster', 2000)
+export const MEMBERSHIP: Judge = wholeBrokers('membership', 2000)
+export const REPLICATION: Judge = wholeBrokers('replication', 150)
+export const SHARDS: Judge = part('shards', 'broker/shards')
+export const RAFT: Judge = part('raft', 'core/raft')
+export const SEGMENT: Judge = part('segment', 'core/segment')
+export const SWIM: Judge = part('swim', 'core/swim')
+
+const UNCHANGED = 'build'
+const FAILED_SEED = /^seed (\d+): (?!0 violations).*\n/m
+const FAILED_TEST = /^ *not ok \d+ - (.*)\n/m
+
+export interface Finding {
+  readonly by: string
+  /** What the judge said. */
+  readonly what: string
+}
+
+/** Undefined: it finds nothing wrong with the code in `dir`. */
+export async function findIn(
+  dir: string,
+  judge: Judge,
+  seeds?: number,
+): Promise<Finding | undefined> {
+  if ('file' in judge) {
+    const flags = ['--test-reporter=tap', `--test-name-pattern=${judge.test}`]
+    await mustPass([...flags, join(UNCHANGED, judge.file)], FAILED_TEST)
+    const failed = await firstFailure([...flags, join(dir, judge.file)], FAILED_TEST)
+    return failed && { by: judge.file, what: failed[0].trim() }
+  }
+  const failed = await firstFailure(seedsOf(dir, judge, 1, seeds ?? judge.seeds), FAILED_SEED)
+  if (failed === undefined) return undefined
+  const seed = Number(failed[1])
+  await mustPass(seedsOf(UNCHANGED, judge, seed, 1), FAILED_SEED)
+  return { by: `${judge.name}, seed ${seed}`, what: failed[0].trim() }
+}
+
+function seedsOf(
+  dir: string,
+  { main, scenario }: Simulator,
+  first: number,
+  count: number,
+): readonly string[] {
+  const which = scenario === undefined ? [] : ['--scenario', scenario]
+  return [join(dir, main), ...which, '--seed', String(first), '--count', String(count)]
+}
+
+const passed = new Set<string>()
+
+async function mustPass(words: readonly string[], failure: RegExp): Promise<void> {
+  const command = words.join(' ')
+  if (passed.has(command)) return
+  const failed = await firstFailure(words, failure)
+  if (failed !== undefined) throw new Error(`${command} fails without a mutation: ${failed[0]}`)
+  passed.add(command)
+}
+
+/** Rejects when it fails without naming a seed or a test, as code does that cannot be loaded. */
+function firstFailure(
+  words: readonly string[],
+  failure: RegExp,
+): Promise<RegExpExecArray | undefined> {
+  return new Promise((resolve, reject) => {
+    const child = spawn(process.execPath, words, { stdio: ['ignore', 'pipe', 'inherit'] })
+    let text = ''
+    child.stdout.on('data', (chunk: Buffer) => {
+      text += chunk.toString()
+      // What follows is only for people.
+      if (failure.test(text)) child.kill('SIGKILL')
+    })
+    child.on('error', reject)
+    child.on('close', (code) => {
+      const found = failure.exec(text)
+      if (code === 0) resolve(undefined)
+      else if (found === null) reject(new Error(`${words.join(' ')} ended with ${code}:\n${text}`))
+      else resolve(found)
+    })
+  })
+}

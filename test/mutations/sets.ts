@@ -1,0 +1,25 @@
+// All mutations, each with its judge, by the names that `npm run mutations -- --judge` takes.
+
+import { CLUSTER_MUTATIONS, SHARDS_MUTATIONS } from './cluster.ts'
+import { CLUSTER, type Judge, MEMBERSHIP, RAFT, SEGMENT, SHARDS, STORAGE, SWIM } from './judges.ts'
+import { MEMBERSHIP_MUTATIONS } from './membership.ts'
+import { RAFT_MUTATIONS } from './raft.ts'
+import { REPLICATION_MUTATIONS } from './replication.ts'
+import { SEGMENT_MUTATIONS } from './segment.ts'
+import { type JudgedMutation, type Mutation, STORAGE_MUTATIONS } from './storage.ts'
+import { SWIM_MUTATIONS } from './swim.ts'
+
+function judgedBy(judge: Judge, mutations: readonly Mutation[]): readonly JudgedMutation[] {
+  return mutations.map((mutation) => ({ ...mutation, judge }))
+}
+
+export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
+  storage: judgedBy(STORAGE, STORAGE_MUTATIONS),
+  cluster: judgedBy(CLUSTER, CLUSTER_MUTATIONS),
+  membership: judgedBy(MEMBERSHIP, MEMBERSHIP_MUTATIONS),
+  replication: REPLICATION_MUTATIONS,
+  'broker/shards': judgedBy(SHARDS, SHARDS_MUTATIONS),
+  'core/raft': judgedBy(RAFT, RAFT_MUTATIONS),
+  'core/segment': judgedBy(SEGMENT, SEGMENT_MUTATIONS),
+  'core/swim': judgedBy(SWIM, SWIM_MUTATIONS),
+}
