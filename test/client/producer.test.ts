@@ -317,6 +317,19 @@ test('a batch whose answer was lost is never sent under a new epoch', async () =
   await w.until(w.client.close())
 })
 
+test('a batch that is given up behind one whose time ran out says what the broker said', async () => {
+  const w = await world()
+  w.broker.create('t', 1)
+  const producer = w.client.producer({ deliveryTimeoutMs: 1000 })
+  await w.until(producer.send({ topic: 't', value: '0' }))
+  w.broker.refuse = () => 'NOT_ENOUGH_REPLICAS'
+  producer.send({ topic: 't', value: '1' }).catch(() => undefined)
+  await w.pass(500)
+  const behind = producer.send({ topic: 't', value: '2' })
+  await assert.rejects(w.until(behind), /may or may not be stored.*ended with NOT_ENOUGH_REPLICAS/)
+  await w.until(w.client.close())
+})
+
 test('what is larger than a batch may be is refused at once', async () => {
   const w = await world()
   w.broker.create('t', 1, { maxMessageBytes: 2048 })

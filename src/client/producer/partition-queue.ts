@@ -289,10 +289,15 @@ export class PartitionQueue {
   }
 
   private giveUpInDoubt(batch: ProducerBatch): void {
+    const { trouble } = batch
+    const why =
+      trouble === undefined
+        ? ''
+        : `; the last attempt ended with ${trouble.code}: ${trouble.message}`
     const error = new EastGuardError(
       'OUT_OF_ORDER_SEQUENCE',
-      `a batch for ${this.topic}/${this.partition} may or may not be stored: its answer was lost, and one before it is missing`,
-      { hint: 'read the topic, or send again where a double does no harm' },
+      `a batch for ${this.topic}/${this.partition} may or may not be stored: its answer was lost, and one before it is missing${why}`,
+      { cause: trouble, hint: 'read the topic, or send again where a double does no harm' },
     )
     batch.failed(tell(error, true))
     this.options.settled(batch)
