@@ -69,8 +69,8 @@ export class RawClient {
     })
   }
 
-  static async connect(port: number): Promise<RawClient> {
-    const socket = connect({ port, host: '127.0.0.1', noDelay: true })
+  static async connect(port: number, host: string = '127.0.0.1'): Promise<RawClient> {
+    const socket = connect({ port, host, noDelay: true })
     await new Promise<void>((resolve, reject) => {
       socket.once('connect', resolve).once('error', reject)
     })
@@ -78,8 +78,8 @@ export class RawClient {
   }
 
   /** Connected, and greeted. */
-  static async ready(port: number): Promise<RawClient> {
-    const client = await RawClient.connect(port)
+  static async ready(port: number, host?: string): Promise<RawClient> {
+    const client = await RawClient.connect(port, host)
     await client.ask(hello, { versionMin: 1, versionMax: 1, clientName: 'test', clusterId: '' })
     return client
   }

@@ -1,24 +1,36 @@
 // A client on one of the hosts, a process of its own there: it is cut off with its host. It writes when it is told to, to the second
 // partition of a topic, and says what came of it.
 //
-//   parent ── { topic, value, patient } ──>   <── { value, ms, offset | code, message, maybeStored } ──
+//   parent ── { topic, value, way } ──>   <── { value, ms, offset | code, message } ──
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { EastGuard, EastGuardError, type Producer } from '../../../src/index.ts'
+import type { TopicId } from '../../../src/model/ids.ts'
+import { ACKS_ALL } from '../../../src/wire/native/produce.ts'
+import { batchOf, RawClient, slotOf } from '../../broker/support/raw-client.ts'
 import type { Host } from './hosts.ts'
 
 const PARTITION = 1
 
 /** When who is cut off must have been told so: a lease, the patience of who leads without one, and what timers may be late. */
-const TOLD_MS = 5000
+export const TOLD_MS = 5000
 /** For when it should work: longer than all that a cluster does by itself. */
 const PATIENT_MS = 60_000
+
+/** One request to one broker, without the SDK and with all the time it wants: when it is answered, and how, is up to the broker. */
+interface Direct {
+  readonly host: string
+  readonly port: number
+  readonly topicId: TopicId
+}
+
+export type Way = 'patient' | 'impatient' | Direct
 
 interface Asked {
   readonly topic: string
   readonly value: string
-  readonly patient: boolean
+  readonly way: Way
 }
 
 export interface Told {
@@ -68,17 +80,35 @@ class Writer {
     this.patient = client.producer({ acks: 'all', deliveryTimeoutMs: PATIENT_MS })
   }
 
-  async write({ topic, value, patient }: Asked): Promise<Told> {
-    const producer = patient ? this.patient : this.impatient
+  async write({ topic, value, way }: Asked): Promise<Told> {
     const beganMs = performance.now()
     const ms = (): number => Math.round(performance.now() - beganMs)
     try {
-      const { offset } = await producer.send({ topic, value, partition: PARTITION })
+      const { offset } = await (typeof way === 'string'
+        ? this[way].send({ topic, value, partition: PARTITION })
+        : sendDirect(way, value))
       return { value, ms: ms(), offset }
     } catch (error) {
       const code = error instanceof EastGuardError ? error.code : 'not ours'
       return { value, ms: ms(), code, message: String(error) }
     }
+  }
+}
+
+async function sendDirect(
+  { host, port, topicId }: Direct,
+  value: string,
+): Promise<{ readonly offset: number }> {
+  const client = await RawClient.ready(port, host)
+  const late = setTimeout(() => client.close(), PATIENT_MS)
+  try {
+    const slot = slotOf(topicId, PARTITION, batchOf([value], undefined, Date.now()))
+    const [result] = await client.produce([slot], ACKS_ALL, PATIENT_MS)
+    if (result?.error !== undefined) throw new EastGuardError(result.error, result.message)
+    return { offset: result?.baseOffset ?? -1 }
+  } finally {
+    clearTimeout(late)
+    client.close()
   }
 }
 

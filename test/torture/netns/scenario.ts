@@ -9,12 +9,13 @@
 import { type Prng, prng } from '../../../src/base/prng.ts'
 import type { BrokerInfo, ClusterInfo } from '../../../src/client/api.ts'
 import { EastGuard } from '../../../src/index.ts'
-import { LocalCluster } from '../../support/local-cluster.ts'
+import type { TopicId } from '../../../src/model/ids.ts'
+import { type LocalBroker, LocalCluster } from '../../support/local-cluster.ts'
 import { pause, secondsSince, within } from '../../support/time.ts'
 import { Waits } from '../metadata/waits.ts'
 import { cut, DATA_PORT, type Fault, last, type Roles } from './faults.ts'
 import { type Host, Hosts } from './hosts.ts'
-import { Islander, type Told } from './islander.ts'
+import { Islander, TOLD_MS, type Told, type Way } from './islander.ts'
 import { TopicLoad } from './load.ts'
 
 const BROKERS = 3
@@ -32,10 +33,18 @@ const FLAGS = [
 const LAPSED_MS = 2500
 const WHOLE_MS = 60_000
 const LED_MS = 10_000
+/** A leader has lost its lease; a follower names the leader. */
+const BROKERS_REASON = /does not confirm to this broker that it leads|is led by node/
+/** What the leader said, or, beside a follower, that the leader is out of reach. */
+const SDKS_REASON = {
+  leader: /does not confirm to this broker that it leads|without a lease|METADATA_UNAVAILABLE/,
+  follower: /got no answer from|the broker does not answer|CONNECTION_|METADATA_UNAVAILABLE/,
+}
 
 /** Who is who in a round. */
 interface Cast {
   readonly topic: string
+  readonly topicId: TopicId
   readonly roles: Roles
 }
 
@@ -123,7 +132,7 @@ class Run {
     const { topic, roles } = cast
     for (const host of hosts.all) await this.writes(host, topic, 'before it was cut off')
     // So that its hasty producer has an id.
-    for (const host of hosts.all) await this.write(host, topic, false)
+    for (const host of hosts.all) await this.write(host, topic, 'impatient')
     const sinceMs = performance.now()
     const { minority, gapMs } = await cut(fault, hosts, roles)
     const alone = minority === undefined ? '' : this.isTold(minority, cast)
@@ -178,10 +187,10 @@ class Run {
     const host = (is: (broker: BrokerInfo) => boolean): Host =>
       this.hostOf(info?.brokers.find(is)?.displayName)
     const coordinator = host(({ leads }) => leads > 0)
-    for (const { name, ranges } of topics) {
+    for (const { name, topicId, ranges } of topics) {
       const node = ranges[0]?.segments.at(-1)?.replicas[0]
       const leader = host(({ nodeId }) => nodeId === node)
-      if (leader !== coordinator) return { topic: name, roles: { leader, coordinator } }
+      if (leader !== coordinator) return { topic: name, topicId, roles: { leader, coordinator } }
     }
     throw new Error('all topics are led by their coordinator')
   }
@@ -193,34 +202,62 @@ class Run {
     return host
   }
 
-  /** Two writes of its client: one that begins as it is cut off, one when its lease is over. */
-  private async isTold(host: Host, { topic, roles }: Cast): Promise<string> {
-    const first = this.write(host, topic, false)
-    await pause(LAPSED_MS)
-    const both = await Promise.all([first, this.write(host, topic, false)])
-    for (const { value, offset, code, message = '' } of both) {
-      if (offset !== undefined) {
-        this.violations.push(`${host.host} is cut off, and was told that ${value} is written`)
-      } else if (!told(host === roles.leader).test(message)) {
-        this.violations.push(
-          `${host.host} is cut off, and was told no more than ${code}: ${message}`,
-        )
-      }
+  /** Writes of its client: as it is cut off, and when its lease is over. */
+  private async isTold(host: Host, cast: Cast): Promise<string> {
+    const after = async (ms: number): Promise<string> => {
+      await pause(ms)
+      const [tookMs] = await Promise.all([
+        this.brokerRefuses(host, cast),
+        this.sdkFails(host, cast),
+      ])
+      return `${tookMs} ms`
     }
-    return `, who is cut off told after ${both.map(({ ms }) => `${ms} ms`).join(' and ')}`
+    const both = await Promise.all([0, LAPSED_MS].map(after))
+    return `, the broker that is cut off refused after ${both.join(' and ')}`
+  }
+
+  /** Resolves with how long that took. */
+  private async brokerRefuses(host: Host, { topic, topicId }: Cast): Promise<number> {
+    const { port } = this.cluster.brokers[this.hosts.all.indexOf(host)] as LocalBroker
+    const beganMs = performance.now()
+    const told = await this.write(host, topic, { host: host.host, port, topicId })
+    this.judgeRefusal(host, told, BROKERS_REASON)
+    const starvedMs = Math.round(this.waits.between(beganMs, performance.now()))
+    if (told.code !== 'NOT_LEADER' || told.ms > TOLD_MS + starvedMs) {
+      const after = `${told.ms} ms (${starvedMs} for a processor)`
+      this.violations.push(
+        `${host.host} is cut off, and its broker said ${told.code} after ${after}`,
+      )
+    }
+    return told.ms
+  }
+
+  /** It tries for as long as it is allowed to, so only its words are judged. */
+  private async sdkFails(host: Host, { topic, roles }: Cast): Promise<void> {
+    const reason = SDKS_REASON[host === roles.leader ? 'leader' : 'follower']
+    this.judgeRefusal(host, await this.write(host, topic, 'impatient'), reason)
+  }
+
+  private judgeRefusal({ host }: Host, told: Told, reason: RegExp): void {
+    const { value, offset, code, message = '' } = told
+    if (offset !== undefined) {
+      this.violations.push(`${host} is cut off, and was told that ${value} is written`)
+    } else if (!reason.test(message)) {
+      this.violations.push(`${host} is cut off, and was told no more than ${code}: ${message}`)
+    }
   }
 
   private async writes(host: Host, topic: string, when: string): Promise<void> {
-    const { code, message, ms } = await this.write(host, topic, true)
+    const { code, message, ms } = await this.write(host, topic, 'patient')
     if (code === undefined) return
     this.violations.push(`${host.host} cannot write ${when}: ${code} after ${ms} ms: ${message}`)
   }
 
-  private async write(host: Host, topic: string, patient: boolean): Promise<Told> {
+  private async write(host: Host, topic: string, way: Way): Promise<Told> {
     const islander = this.islanders.get(host)
     if (islander === undefined) throw new Error(`nobody is on ${host.host}`)
     const value = `${host.host} ${++this.values}`
-    const told = await islander.write({ topic, value, patient })
+    const told = await islander.write({ topic, value, way })
     this.told.set(topic, [...(this.told.get(topic) ?? []), told])
     return told
   }
@@ -277,11 +314,4 @@ class Run {
       this.violations.push(`${topic} at ${at}: '${value}' is ${instead}, not at ${offset}`)
     }
   }
-}
-
-/** That the broker does not lead as far as it knows, or, where it is another's client, that the leader does not answer. */
-function told(leads: boolean): RegExp {
-  return leads
-    ? /does not confirm to this broker that it leads|METADATA_UNAVAILABLE|may or may not be stored/
-    : /got no answer from|CONNECTION_|METADATA_UNAVAILABLE|may or may not be stored/
 }
