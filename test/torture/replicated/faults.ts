@@ -2,6 +2,7 @@
 // it with all its brokers running; that they come to be well again is for the caller to see.
 
 import { cp, rm, stat } from 'node:fs/promises'
+import { EXIT_DATA_DIR } from '../../../src/app/exit-codes.ts'
 import type { Prng } from '../../../src/base/prng.ts'
 import type { ClusterInfo } from '../../../src/client/api.ts'
 import { EastGuard } from '../../../src/index.ts'
@@ -37,6 +38,8 @@ export interface Scene {
   violation(what: string): void
   /** Resolves when all is well with what there is. */
   well(): Promise<void>
+  /** Resolves when the topic has acknowledged, at acks=all and in less than `ms`, a record that is sent from now on. */
+  acknowledges(ms: number): Promise<void>
   /** Everything, from each replica. */
   readAll(): Promise<void>
   /** Has the brokers forget what they keep in memory of records: it is read from their disks then. */
@@ -77,12 +80,12 @@ export async function strike(fault: Fault, scene: Scene): Promise<string> {
       return pauseLeader(leader as LocalBroker, PAST_LEASE_MS + downMs)
     case 'slow-follower':
       await follower.fault({ kind: 'slow-syncs', ms: SLOW_SYNC_MS })
-      await pause(brief ? DISK_MS / 2 : DISK_MS)
+      await goesOnWithout(scene, follower)
       await follower.fault({ kind: 'slow-syncs', ms: 0 })
       return `${follower.name} took ${SLOW_SYNC_MS} ms for each sync`
     case 'full-follower':
       await follower.fault({ kind: 'full', full: true })
-      await pause(brief ? DISK_MS / 2 : DISK_MS)
+      await goesOnWithout(scene, follower)
       await follower.fault({ kind: 'full', full: false })
       return `the disk of ${follower.name} was full`
     case 'full-leader':
@@ -107,6 +110,14 @@ async function kill(
   for (const victim of victims) await cluster.start(victim)
   await Promise.all(victims.map((victim) => victim.ready()))
   return `${victims.map(({ name }) => name).join(', ')} killed, away for ${downMs} ms`
+}
+
+/** The fault lasts until writes are acknowledged, and sooner than a slow disk could have synced them: it cannot be waited out. */
+async function goesOnWithout(scene: Scene, follower: LocalBroker): Promise<void> {
+  await pause(scene.brief ? DISK_MS / 2 : DISK_MS)
+  await scene.acknowledges(SLOW_SYNC_MS).catch(() => {
+    scene.violation(`writes to ${scene.topic} wait for the disk of ${follower.name}`)
+  })
 }
 
 /** Others have room, and take over; it takes part again when it has room itself. */
@@ -181,7 +192,10 @@ async function oldCopy(scene: Scene, follower: LocalBroker): Promise<string> {
   await cluster.start(follower)
   try {
     const code = await follower.ended(REFUSES_MS)
-    if (code === 0) scene.violation(`${follower.name} ended with 0 on an older copy of its data`)
+    const log = follower.process?.log() ?? ''
+    if (code !== EXIT_DATA_DIR || !log.includes('data directory is an older copy')) {
+      scene.violation(`${follower.name} ended with ${code}, not as an older copy:\n${log}`)
+    }
   } catch {
     scene.violation(`${follower.name} runs on an older copy of its data directory`)
     await follower.end('SIGKILL')

@@ -152,14 +152,16 @@ class Run {
     writers.begin()
     await pause(options.brief ? 500 : 1000 + random.below(2000))
     gaps.begin(TOPICS)
+    const topic = TOPICS[random.below(TOPICS.length)] as string
     const scene = {
       cluster,
       random,
       topics: TOPICS,
-      topic: TOPICS[random.below(TOPICS.length)] as string,
+      topic,
       brief: options.brief,
       violation: (what: string) => void this.violations.push(what),
       well: async () => void (await untilWell(cluster, [], WELL_MS)),
+      acknowledges: (ms: number) => this.acknowledges(topic, ms),
       readAll: () => this.read(true),
       forgetful: () => this.forgetful(),
     }
@@ -246,6 +248,14 @@ class Run {
     await within(WORKS_MS, `acknowledgements in every topic, after: ${told}`, () =>
       gaps.allSince(TOPICS, since),
     )
+  }
+
+  private async acknowledges(topic: string, ms: number): Promise<void> {
+    const since = performance.now()
+    await within(WORKS_MS, `an acknowledgement in ${topic} within ${ms} ms`, () => {
+      const last = this.writers.last.get(topic)
+      return last !== undefined && last.sentMs > since && last.tookMs < ms
+    })
   }
 
   private async rested(told: string): Promise<void> {

@@ -15,6 +15,8 @@ const THINK_BRIEF_MS = 25
 const DELIVERY_MS = 150_000
 
 export class Writers {
+  /** By topic, the record that was acknowledged last at acks=all. */
+  readonly last: Map<string, { readonly sentMs: number; readonly tookMs: number }> = new Map()
   private readonly client: EastGuard
   private readonly lanes: readonly Lane[]
   private readonly producers: readonly Producer[]
@@ -70,10 +72,14 @@ export class Writers {
     while (!this.stopped) {
       const number = lane.send()
       const value = makeValue(this.seed, lane.producer, number)
+      const sentMs = performance.now()
       try {
         const { offset } = await producer.send({ topic, partition, value })
         lane.acknowledge(number, offset)
-        if (lane.firm) this.gaps.acknowledged(topic)
+        if (lane.firm) {
+          this.gaps.acknowledged(topic)
+          this.last.set(topic, { sentMs, tookMs: performance.now() - sentMs })
+        }
       } catch (error) {
         if (!this.stopped) lane.failed(number, error)
         return
