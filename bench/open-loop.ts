@@ -59,7 +59,7 @@ export async function openLoop(
   }
   let sent = 0
   while (!over) {
-    const due = Math.floor(((performance.now() - began) * perSecond) / 1000)
+    const due = 1 + Math.floor(((performance.now() - began) * perSecond) / 1000)
     for (; sent < due; sent++) {
       const settled: Promise<void> = one(sent).finally(() => waiting.delete(settled))
       waiting.add(settled)
