@@ -20,11 +20,7 @@ export async function offsetsAt(
   deadline: Deadline,
 ): Promise<PartitionOffset[]> {
   const asked = await ask(cluster, topic, partitions, atNumber(at), deadline)
-  const beyond = partitions.filter((partition) => asked.get(partition)?.offset === -1)
-  if (beyond.length === 0) return partitions.map((partition) => found(asked, partition))
-  // Nothing is that young: the end is where the first such record will be.
-  const ends = await ask(cluster, topic, beyond, AT_LATEST, deadline)
-  return partitions.map((partition) => found(ends.has(partition) ? ends : asked, partition))
+  return partitions.map((partition) => found(asked, partition))
 }
 
 export interface LogRange {

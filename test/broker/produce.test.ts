@@ -359,6 +359,6 @@ test('offsets are found by time inside a batch, across segments, and at both end
   assert.deepEqual(await find(0), [0, 1000])
   assert.deepEqual(await find(1021), [7, 1021])
   assert.deepEqual(await find(1023), [9, 1030])
-  assert.deepEqual(await find(1053), [-1, -1])
+  assert.deepEqual(await find(1053), [18, -1])
   client.close()
 })

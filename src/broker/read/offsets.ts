@@ -10,13 +10,11 @@ import type { SegmentLog } from '../../storage/types.ts'
 import type { Cursor } from './cursor.ts'
 
 export interface FoundOffset {
-  /** -1: no record is that young. */
   readonly offset: number
-  /** -1 where it is not known. */
+  /** Of the record that was found by its time; else -1. */
   readonly timestamp: number
 }
 
-const NONE: FoundOffset = { offset: -1, timestamp: -1 }
 /** What a batch may grow to when it is opened for its timestamps. */
 const OPENED_BYTES_MAX = 256 * 1024 * 1024
 
@@ -56,9 +54,8 @@ export async function offsetByTime(
       return offsetByTime(compute, cursor, timestamp)
     }
   }
-  // Who has all that is old need not lead: the first record so young comes no sooner than what is known here ends. To be sent
-  // to the leader, which may lack what is old, would be to be sent in a circle.
-  return cursor.endUnknown === undefined ? NONE : { offset: known, timestamp: -1 }
+  // The first record so young comes no sooner. An end that was asked for afterwards might lie behind it.
+  return { offset: known, timestamp: -1 }
 }
 
 async function firstInSegment(

@@ -58,3 +58,13 @@ test('nor does one that is dropped while another is searched', async () => {
   }
   assert.equal((await rig.node(A).broker.findOffset(rig.key.topicId, 0, 0)).offset, 2)
 })
+
+test('who finds no record so young is told where the search ended: what commits meanwhile is not passed over', async () => {
+  await using rig = await sealed(1)
+  logOf(rig, 1).readByTime = async () => {
+    await rig.produce(A, 'meanwhile')
+    return undefined
+  }
+  const found = await rig.node(A).broker.findOffset(rig.key.topicId, 0, Number.MAX_SAFE_INTEGER)
+  assert.deepEqual(found, { offset: 1, timestamp: -1 })
+})

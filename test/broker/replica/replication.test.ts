@@ -400,15 +400,14 @@ test('who waits at the end of a follower is not sent elsewhere by a roll', async
   assert.deepEqual(told, [[]])
 })
 
-test('a time that no record has reached is told by the leader alone; a follower says up to where it knows of none', async () => {
+test('of a time that no record has reached, leader and follower say up to where they know of none', async () => {
   await using rig = await Rig.make()
   for (let i = 0; i < 2; i++) await rig.produce(A, `${i}`)
   await rig.until('B knows', async () => (await rig.read(B)).length === 2)
   const { topicId } = rig.key
   const later = rig.clock.wall() + 1_000_000
-  const none = { offset: -1, timestamp: -1 }
-  assert.deepEqual(await rig.node(A).broker.findOffset(topicId, 0, later), none)
   const known = { offset: 2, timestamp: -1 }
+  assert.deepEqual(await rig.node(A).broker.findOffset(topicId, 0, later), known)
   assert.deepEqual(await rig.node(B).broker.findOffset(topicId, 0, later), known)
 })
 
@@ -420,7 +419,7 @@ test('a segment that ended without entries keeps no time from being found', asyn
   await rig.until('and has ended', () => rig.segments().length === 3)
   const { topicId } = rig.key
   const later = rig.clock.wall() + 1_000_000
-  const none = { offset: -1, timestamp: -1 }
+  const none = { offset: 1, timestamp: -1 }
   assert.deepEqual(await rig.node(A).broker.findOffset(topicId, 0, later), none)
 })
 

@@ -330,7 +330,7 @@ export class FakeBroker {
         for (const { timestamp, offset } of readRecords(batch))
           if (timestamp >= at) return { error: undefined, offset, timestamp }
       }
-      return { error: undefined, offset: -1, timestamp: -1 }
+      return { error: undefined, offset: found.end, timestamp: -1 }
     })
     answer(responseFrame(listOffsets, requestIdOf(frame), { partitions }))
   }
