@@ -262,19 +262,20 @@ export class Broker {
     return new Cursor(this.context, runtime, partition, offset, client)
   }
 
-  /** `at`: 'earliest', 'latest' or a timestamp in milliseconds. Rejects with an EastGuardError. */
+  /** `at`: 'earliest', 'latest' or a timestamp in milliseconds, which is looked for from `fromSegment` on. Rejects with an EastGuardError. */
   async findOffset(
     topicId: TopicId,
     partition: number,
     at: 'earliest' | 'latest' | number,
     client: ReadingClient = readingClient(),
+    fromSegment: number = 0,
   ): Promise<FoundOffset> {
     const cursor = this.cursor(topicId, partition, 0, client)
     if (cursor instanceof EastGuardError) throw cursor
     try {
       if (at === 'earliest') return await earliestOffset(cursor)
       if (at === 'latest') return await latestOffset(cursor)
-      return await offsetByTime(this.parts.ports.compute, cursor, at)
+      return await offsetByTime(this.parts.ports.compute, cursor, at, fromSegment)
     } catch (error) {
       throw toEastGuardError(error)
     }

@@ -4,12 +4,14 @@ import { Backoff } from '../base/backoff.ts'
 import { EastGuardError, ERRORS, type ErrorCode } from '../base/errors.ts'
 import type { Address } from '../ports/streams.ts'
 import { AT_EARLIEST, AT_LATEST, listOffsets } from '../wire/native/list-offsets.ts'
+import { resumeSearch } from '../wire/native/resume-search.ts'
 import type { OffsetAt, PartitionOffset } from './api.ts'
 import type { Cluster } from './cluster.ts'
 import { mostTelling } from './failures.ts'
 import { outOfReach } from './out-of-reach.ts'
-import { addressName, inRequests, routeTo, type TopicRoute } from './route.ts'
+import { inRequests, routeTo, type TopicRoute } from './route.ts'
 import { type Deadline, pause } from './timing.ts'
+import { Trail } from './trail.ts'
 
 /** In the order of `partitions`. Retries what may pass until the deadline; rejects with the first other error. */
 export async function offsetsAt(
@@ -109,19 +111,24 @@ async function askOn(
   const what = `listing offsets of '${name}'`
   const backoff = new Backoff(ports.random, settings.backoffMs, settings.backoffMaxMs)
   const results = new Map<number, PartitionOffset>()
-  const sentTo = new Map<number, Address>()
+  const trails = new Map(asking.left.map((partition) => [partition, new Trail()]))
   for (;;) {
     const { route, left } = asking
-    const groups = [...byLeader(route, left, sentTo)].flatMap(([leader, group]) =>
+    const groups = [...byLeader(route, left, trails)].flatMap(([leader, group]) =>
       inRequests(group).map((some) => [leader, some] as const),
     )
     const answers = await Promise.all(
       groups.map(([leader, group]) => {
-        const request = { partitions: group.map((partition) => ({ topicId, partition, at })) }
-        return cluster.call(what, listOffsets, request, deadline, leader)
+        const partitions = group.map((partition) => {
+          return { topicId, partition, at, fromSegment: trails.get(partition)?.fromSegment ?? 0 }
+        })
+        const resumed = at >= 0 && partitions.some(({ fromSegment }) => fromSegment > 0)
+        const message: typeof listOffsets = resumed ? resumeSearch : listOffsets
+        return cluster.call(what, message, { partitions }, deadline, leader)
       }),
     )
     let failure: EastGuardError | undefined
+    let further = false
     const again: number[] = []
     for (const [i, answer] of answers.entries()) {
       const group = groups[i]?.[1] ?? []
@@ -137,16 +144,14 @@ async function askOn(
         failure = failureOf(result.error, `${what}, partition ${partition}`)
         if (!failure.retriable) throw failure
         if (result.error === 'NOT_LEADER') cluster.denyRoute(route)
-        const address = result.redirect?.brokers[0]?.address
-        // Who is sent to the very broker that refused it is told nothing.
-        if (address === undefined || isSame(address, groups[i]?.[0])) sentTo.delete(partition)
-        else sentTo.set(partition, address)
+        if (trails.get(partition)?.follow(route, groups[i]?.[0], result) === true) further = true
         again.push(partition)
       }
     }
     if (failure === undefined) return results
     asking.left = again
     asking.trouble = mostTelling(asking.trouble, failure)
+    if (further) continue
     const restMs = backoff.next()
     if (ports.clock.monotonic() + restMs >= deadline.atMs) throw failure
     await pause(ports.clock, restMs, deadline.signal)
@@ -156,10 +161,6 @@ async function askOn(
       throw new EastGuardError('UNKNOWN_TOPIC', `the topic '${name}' was deleted and made anew`)
     }
   }
-}
-
-function isSame(a: Address, b: Address | undefined): boolean {
-  return b !== undefined && addressName(a) === addressName(b)
 }
 
 /** A broker that has not heard of the topic yet is behind: the look-up before the next attempt tells whether it is gone. */
@@ -173,11 +174,11 @@ function failureOf(code: ErrorCode, what: string): EastGuardError {
 function byLeader(
   route: TopicRoute,
   partitions: readonly number[],
-  sentTo: ReadonlyMap<number, Address>,
+  trails: ReadonlyMap<number, Trail>,
 ): Map<Address | undefined, number[]> {
   const groups = new Map<Address | undefined, number[]>()
   for (const partition of partitions) {
-    const leader = sentTo.get(partition) ?? routeTo(route, partition).leader
+    const leader = trails.get(partition)?.to ?? routeTo(route, partition).leader
     const group = groups.get(leader)
     if (group === undefined) groups.set(leader, [partition])
     else group.push(partition)

@@ -5,6 +5,7 @@ import { segmentsOf } from '../../core/metadata/lookup.ts'
 import { RecordReader, recordsSection } from '../../model/batch/decode.ts'
 import { batchCodec, maxTimestamp } from '../../model/batch/header.ts'
 import type { Entry } from '../../model/entry.ts'
+import { NO_REDIRECT, redirectError } from '../../model/redirect.ts'
 import type { Compute } from '../../ports/compute.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { Cursor } from './cursor.ts'
@@ -31,16 +32,25 @@ export async function earliestOffset(cursor: Cursor): Promise<FoundOffset> {
   return { offset: cursor.logStart, timestamp: -1 }
 }
 
+/** The segment that a NOT_REPLICA names is where another broker goes on: nothing before it is so young. */
 export async function offsetByTime(
   compute: Compute,
   cursor: Cursor,
   timestamp: number,
+  fromSegment: number,
 ): Promise<FoundOffset> {
   // Before anything is looked at: what is committed meanwhile may have been passed over.
   await cursor.learnEnd()
   const known = await cursor.highWatermark()
-  const { topic } = cursor.runtime
-  for (const { range, segment, endOffset } of segmentsOf(topic, cursor.partition)) {
+  // Likewise: later it might name a segment beyond those that are searched.
+  const { broken } = cursor
+  const segments = segmentsOf(cursor.runtime.topic, cursor.partition)
+  if (segments.every(({ segment }) => segment.segment < fromSegment)) {
+    const message = `this broker has not heard of segment ${fromSegment} yet`
+    throw redirectError('NOT_REPLICA', message, NO_REDIRECT)
+  }
+  for (const { range, segment, firstOffset, endOffset } of segments) {
+    if (segment.segment < fromSegment || endOffset === firstOffset) continue
     // Which may rise while others are searched.
     if (endOffset !== undefined && endOffset <= cursor.logStart) continue
     const log = cursor.logOf(range, segment)
@@ -51,9 +61,10 @@ export async function offsetByTime(
     } catch (error) {
       const why = cursor.unreadable(log, error)
       if (why !== undefined) throw why
-      return offsetByTime(compute, cursor, timestamp)
+      return offsetByTime(compute, cursor, timestamp, segment.segment)
     }
   }
+  if (broken !== undefined) throw broken
   // The first record so young comes no sooner. An end that was asked for afterwards might lie behind it.
   return { offset: known, timestamp: -1 }
 }

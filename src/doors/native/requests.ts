@@ -24,6 +24,7 @@ import {
 import { type ListTopicsResponse, listTopics } from '../../wire/native/list-topics.ts'
 import type { Message } from '../../wire/native/message.ts'
 import { statusOf } from '../../wire/native/redirect.ts'
+import { resumeSearch } from '../../wire/native/resume-search.ts'
 import { setBrokerRole } from '../../wire/native/set-broker-role.ts'
 
 const NO_TOKEN = '0'.repeat(32)
@@ -81,6 +82,11 @@ const HANDLERS: ReadonlyMap<number, Handler> = new Map([
   handler(listOffsets, async (broker, request, client) => ({
     partitions: await Promise.all(request.partitions.map((asked) => find(broker, asked, client))),
   })),
+  handler(resumeSearch, async (broker, request, client) => ({
+    partitions: await Promise.all(
+      request.partitions.map((asked) => find(broker, asked, client, asked.fromSegment)),
+    ),
+  })),
   handler(allocateProducerId, async (broker) => ({
     producerId: await broker.topics.allocateProducerId(),
     epoch: 0,
@@ -122,10 +128,12 @@ async function find(
   broker: Broker,
   { topicId, partition, at }: ListOffsetsRequest['partitions'][number],
   client: ReadingClient,
+  fromSegment?: number,
 ): Promise<ListedOffset> {
   const place = at === AT_LATEST ? 'latest' : at === AT_EARLIEST ? 'earliest' : at
   try {
-    return { error: undefined, ...(await broker.findOffset(topicId, partition, place, client)) }
+    const found = await broker.findOffset(topicId, partition, place, client, fromSegment)
+    return { error: undefined, ...found }
   } catch (error) {
     return { ...statusOf(toEastGuardError(error)), offset: -1, timestamp: -1 }
   }

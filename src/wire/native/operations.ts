@@ -24,6 +24,7 @@ export const OPERATION = {
   ADD_PARTITIONS: 16,
   SET_BROKER_ROLE: 17,
   FORCE_END: 18,
+  RESUME_SEARCH: 19,
 } as const
 export type OperationName = keyof typeof OPERATION
 

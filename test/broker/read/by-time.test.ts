@@ -3,9 +3,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
+import type { NodeId } from '../../../src/model/ids.ts'
+import { redirectIn } from '../../../src/model/redirect.ts'
 import type { SegmentKey } from '../../../src/model/segment-key.ts'
-import { A, Rig } from '../replica/rig.ts'
+import { A, B, C, Rig } from '../replica/rig.ts'
 import type { MemoryLog } from '../support/memory-store.ts'
+import { batchOf } from '../support/raw-client.ts'
 
 /** So many sealed segments with one record each, and an open one. */
 async function sealed(segments: number): Promise<Rig> {
@@ -67,4 +70,36 @@ test('who finds no record so young is told where the search ended: what commits 
   }
   const found = await rig.node(A).broker.findOffset(rig.key.topicId, 0, Number.MAX_SAFE_INTEGER)
   assert.deepEqual(found, { offset: 1, timestamp: -1 })
+})
+
+test('a time is found though no broker holds all segments: each says where the next goes on', async () => {
+  await using rig = await Rig.make({ segmentEntries: 1 })
+  let leader = A
+  // Segments 2 to 5; segment n has one record of the time n.
+  const placements = [
+    [A, B],
+    [B, C],
+    [C, A],
+    [A, B],
+  ] as const
+  for (const [i, next] of placements.entries()) {
+    rig.placement = next
+    await rig.produceBatch(leader, batchOf(['r'], undefined, i + 1))
+    await rig.until('the next segment is open', () => rig.segments().length === i + 2)
+    leader = next[0]
+  }
+  const search = (at: NodeId, time: number, from: number): Promise<string> =>
+    rig
+      .node(at)
+      .broker.findOffset(rig.key.topicId, 0, time, undefined, from)
+      .then(
+        ({ offset }) => `offset ${offset}`,
+        (error: EastGuardError) => `${error.code} ${redirectIn(error).segment}`,
+      )
+  assert.equal(await search(A, 4, 0), 'NOT_REPLICA 3')
+  assert.equal(await search(B, 4, 3), 'NOT_REPLICA 4')
+  assert.equal(await search(C, 4, 4), 'offset 3')
+  assert.equal(await search(C, 9, 4), 'NOT_REPLICA 5', 'it does not hold the open one')
+  assert.equal(await search(A, 9, 5), 'offset 4')
+  assert.equal(await search(A, 9, 6), 'NOT_REPLICA -1', 'it lags behind who sent the client')
 })

@@ -55,8 +55,10 @@ test('nor does it say that there is no record so young before it has learned tha
   await using rig = await Rig.make({ minInsyncReplicas: 1 })
   const again = await aloneAndRestarted(rig)
   again.broker.parts.metadata.fresh = () => goOnAtB(rig)
-  const found = await offsetByTime(nodeCompute, cursorAt(rig, again), Number.MAX_SAFE_INTEGER)
-  assert.equal(found.offset, 1)
+  const found = offsetByTime(nodeCompute, cursorAt(rig, again), Number.MAX_SAFE_INTEGER, 0)
+  await assert.rejects(found, (error: EastGuardError) => {
+    return error.code === 'NOT_REPLICA' && error.detail['segment'] === 3
+  })
 })
 
 test('the only replica of a segment that has restarted says of nobody that he is out of range', async () => {

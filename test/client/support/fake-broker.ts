@@ -35,7 +35,6 @@ import {
   responseFrame,
 } from '../../../src/wire/native/header.ts'
 import { hello } from '../../../src/wire/native/hello.ts'
-import { AT_EARLIEST, AT_LATEST, listOffsets } from '../../../src/wire/native/list-offsets.ts'
 import { OPERATION } from '../../../src/wire/native/operations.ts'
 import {
   PRODUCE_SLOTS_AT,
@@ -50,6 +49,7 @@ import {
   slotPartition,
 } from '../../../src/wire/native/produce.ts'
 import { FakePartition, type FakeTopic, judge, placed, refusal, topicById } from './fake-log.ts'
+import { listedOffsets } from './fake-offsets.ts'
 import { LoneRuling, type Ruling } from './fake-ruling.ts'
 import { FakeStreams } from './fake-streams.ts'
 
@@ -278,7 +278,8 @@ export class FakeBroker {
         return
       }
       case OPERATION.LIST_OFFSETS:
-        this.listOffsets(frame, answer)
+      case OPERATION.RESUME_SEARCH:
+        answer(listedOffsets(this.ruling, frame))
         return
       case OPERATION.PRODUCE:
         this.produce(connection, frame)
@@ -312,27 +313,6 @@ export class FakeBroker {
 
   private byId(id: string): FakeTopic | undefined {
     return topicById(this.topics, id)
-  }
-
-  private listOffsets(frame: Uint8Array, answer: (response: Uint8Array) => void): void {
-    const request = readRequest(listOffsets, frame)
-    const partitions = request.partitions.map(({ topicId: id, partition, at }) => {
-      const topic = this.byId(id)
-      const found = topic?.partitions[partition]
-      if (topic === undefined || found === undefined) {
-        return { error: 'UNKNOWN_TOPIC' as const, offset: -1, timestamp: -1 }
-      }
-      const refused = this.ruling.notLeader(topic, partition)
-      if (refused !== undefined) return { ...refused, offset: -1, timestamp: -1 }
-      if (at === AT_EARLIEST) return { error: undefined, offset: found.start, timestamp: -1 }
-      if (at === AT_LATEST) return { error: undefined, offset: found.end, timestamp: -1 }
-      for (const { batch } of found.batches) {
-        for (const { timestamp, offset } of readRecords(batch))
-          if (timestamp >= at) return { error: undefined, offset, timestamp }
-      }
-      return { error: undefined, offset: found.end, timestamp: -1 }
-    })
-    answer(responseFrame(listOffsets, requestIdOf(frame), { partitions }))
   }
 
   private produce(connection: Connection, frame: Uint8Array): void {

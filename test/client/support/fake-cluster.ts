@@ -147,6 +147,15 @@ class Member implements Ruling {
     return { end: Math.min(next, this.endHere(partition, log)) }
   }
 
+  lacks(partition: number, fromSegment: number, offset: number): Refused | undefined {
+    if (this.stranger) return { error: 'UNKNOWN_TOPIC' }
+    for (const [segment, { replicas, firstOffset }] of this.knows(partition).entries()) {
+      if (segment < fromSegment || firstOffset > offset || replicas.includes(this.index)) continue
+      return { error: 'NOT_REPLICA', redirect: { ...this.redirect(partition, replicas), segment } }
+    }
+    return undefined
+  }
+
   private endHere(partition: number, log: FakePartition): number {
     const leader = this.cluster.leaderOf(partition) === this.index
     return leader && !this.lags ? log.end : (this.heard[partition]?.end ?? 0)

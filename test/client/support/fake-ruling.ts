@@ -17,6 +17,8 @@ export interface Refused extends Redirecting {
 export type FakeBrokerView = DescribeClusterResponse['brokers'][number]
 
 export interface Ruling {
+  /** Why a search that begins at a segment does not come as far as an offset here. Absent: it holds all. */
+  lacks?(partition: number, fromSegment: number, offset: number): Refused | undefined
   readonly node: NodeId
   readonly topics: Map<string, FakeTopic>
   nextProducerId(): number

@@ -11,6 +11,7 @@ import { readRequest } from '../../../src/wire/native/header.ts'
 import { listOffsets } from '../../../src/wire/native/list-offsets.ts'
 import type { Message } from '../../../src/wire/native/message.ts'
 import { produceCount } from '../../../src/wire/native/produce.ts'
+import { resumeSearch } from '../../../src/wire/native/resume-search.ts'
 
 const HEADER = [0, 1, 0, 0, 0, 7]
 
@@ -27,6 +28,7 @@ const LISTS: readonly (readonly [Message<unknown, unknown>, readonly number[], s
   [consume, zeros(13), 'partitions'],
   [fetch, zeros(12), 'partitions'],
   [listOffsets, [], 'partitions'],
+  [resumeSearch, [], 'partitions'],
   [describeTopics, zeros(1), 'names'],
   [createTopic, zeros(2 + 16 + 1), 'policy keys'],
 ]

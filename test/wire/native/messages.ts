@@ -31,6 +31,7 @@ import { listTopics } from '../../../src/wire/native/list-topics.ts'
 import type { Message } from '../../../src/wire/native/message.ts'
 import type { OperationName } from '../../../src/wire/native/operations.ts'
 import type { Redirecting } from '../../../src/wire/native/redirect.ts'
+import { resumeSearch } from '../../../src/wire/native/resume-search.ts'
 import { setBrokerRole } from '../../../src/wire/native/set-broker-role.ts'
 
 export interface MessageCase {
@@ -291,6 +292,23 @@ export const MESSAGES: readonly MessageCase[] = [
     listOffsets,
     fc.record({
       partitions: fc.array(fc.record({ topicId, partition: u32, at: i64 }), { maxLength: 4 }),
+    }),
+    fc.record({
+      partitions: fc.array(
+        redirecting(fc.record({ error: maybeError, offset: i64, timestamp: i64 })),
+        {
+          maxLength: 4,
+        },
+      ),
+    }),
+  ),
+  messageCase(
+    'RESUME_SEARCH',
+    resumeSearch,
+    fc.record({
+      partitions: fc.array(fc.record({ topicId, partition: u32, at: i64, fromSegment: i64 }), {
+        maxLength: 4,
+      }),
     }),
     fc.record({
       partitions: fc.array(
