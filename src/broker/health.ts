@@ -1,8 +1,8 @@
-// Which ranges lack something: from the metadata, which every broker has, and who lives; and from what this broker cannot help
-// as a coordinator.
+// Which ranges lack something: from the metadata, which every broker has, and who lives; and from what coordinators say
+// that they cannot help.
 //
 //   unavailable        nothing can be written: no replica of the open segment lives, or one is missing and too few brokers are
-//                      there for a successor
+//                      there for a successor; or records cannot be read: no replica of a sealed segment lives
 //   under-replicated   some segment of it has fewer replicas that live than the topic's replication factor
 
 import { openOf } from '../core/metadata/lookup.ts'
@@ -25,6 +25,7 @@ export interface Living {
 }
 
 const ISSUES_MAX = 20
+const NOBODY = 'no broker that holds it is alive'
 
 export function healthOf(
   { topics }: MetadataView,
@@ -73,11 +74,22 @@ function issueOf(
   const at = { topic: topic.name, range: range.range }
   const open = openOf(range)
   const ofOpen = troubles.find(({ key }) => key.segment === open?.segment)
-  // Records that cannot be read, or not be believed: worse than that some copies are missing.
+  // Records that cannot be believed: worse than that some copies are missing.
   const ofSealed = troubles.find(({ key }) => key.segment !== open?.segment)
   if (open !== undefined) {
     const why = whyUnavailable(topic, open, living, ofOpen)
     if (why !== undefined) return { ...at, segment: open.segment, kind: 'unavailable', why }
+  }
+  const lost = replicaSetsOf(range).find(
+    ({ replicas, endEntry }) => endEntry !== 0 && !replicas.some((node) => living.alive(node)),
+  )
+  if (lost !== undefined) {
+    return {
+      ...at,
+      segment: lost.segment,
+      kind: 'unavailable',
+      why: `it cannot be read: ${NOBODY}`,
+    }
   }
   if (ofSealed !== undefined) {
     return { ...at, segment: ofSealed.key.segment, kind: 'under-replicated', why: ofSealed.text }
@@ -100,7 +112,7 @@ function whyUnavailable(
   trouble: RangeTrouble | undefined,
 ): string | undefined {
   const there = replicas.filter((node) => living.alive(node)).length
-  if (there === 0) return 'no broker that holds it is alive'
+  if (there === 0) return NOBODY
   if (trouble?.stuck === true) return trouble.text
   if (there === replicas.length) return undefined
   if (living.usable < policy.minInsyncReplicas) {
@@ -109,8 +121,8 @@ function whyUnavailable(
   return trouble?.text
 }
 
-/** By the first segment that has it. Mostly the same brokers hold all of a range, and ranges are many. */
-type ReplicaSets = readonly Pick<Segment, 'segment' | 'replicas'>[]
+/** By the first segment that has it, and the first empty one, which no reader misses. Mostly the same brokers hold all of a range, and ranges are many. */
+type ReplicaSets = readonly Pick<Segment, 'segment' | 'replicas' | 'endEntry'>[]
 const SETS = new WeakMap<Range, ReplicaSets>()
 
 function replicaSetsOf(range: Range): ReplicaSets {
@@ -118,7 +130,7 @@ function replicaSetsOf(range: Range): ReplicaSets {
   if (sets === undefined) {
     const byNodes = new Map<string, Segment>()
     for (const segment of range.segments) {
-      const nodes = segment.replicas.toSorted().join()
+      const nodes = `${segment.replicas.toSorted().join()} ${segment.endEntry === 0}`
       if (!byNodes.has(nodes)) byNodes.set(nodes, segment)
     }
     sets = [...byNodes.values()]

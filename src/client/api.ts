@@ -203,7 +203,7 @@ export interface ClusterInfo {
   /** Parts of the metadata, and those of them that somebody is known to lead: fewer for a moment when a broker is lost. */
   readonly shards: number
   readonly shardsLed: number
-  /** Ranges that have fewer replicas than they should, and those that cannot be written now. */
+  /** Ranges that have fewer replicas than they should, and those that cannot be written, or not all be read, now. */
   readonly underReplicated: number
   readonly unavailable: number
   /** A few of these, the worst first. */

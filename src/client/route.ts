@@ -63,9 +63,10 @@ export function routeOf(
   const partitions: PartitionRoute[] = Array.from({ length: view.policy.partitions }, () => NOWHERE)
   for (const range of view.ranges) {
     if (range.state !== 'active') continue
+    const open = range.segments.at(-1)?.segment ?? 0
     const issue = issues.find(
-      ({ topic, range: number, kind }) =>
-        topic === view.name && number === range.range && kind === 'unavailable',
+      ({ topic, range: number, segment, kind }) =>
+        topic === view.name && number === range.range && segment >= open && kind === 'unavailable',
     )
     partitions.fill(
       rangeRoute(range, replicas, issue?.why),

@@ -109,3 +109,11 @@ test('all are counted, and a few are named, the unavailable first', () => {
   assert.equal(health.issues.length, 20)
   assert.ok(health.issues.every(({ kind }) => kind === 'unavailable'))
 })
+
+test('a range is unavailable when nobody has one of its sealed segments, whatever else it lacks', () => {
+  const state = stateWith([ONE, TWO], [node(4), node(5)], ALL)
+  const nobody = ['unavailable 2: it cannot be read: no broker that holds it is alive']
+  assert.deepEqual(issues(state, ALL), nobody)
+  const key = { topicId: topic(1), range: 0, segment: 2 }
+  assert.deepEqual(issues(state, ALL, [{ key, text: 'as its coordinator says' }]), nobody)
+})

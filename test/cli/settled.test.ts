@@ -95,7 +95,7 @@ test('ranges that cannot be written, or have too few replicas, keep a cluster fr
   const counts = { topics: 0, ranges: 0, segments: 0, shards: 256, shardsLed: 256, issues: [] }
   const info = { clusterId: '', nodeId: '', brokerVersion: '', brokers, ...counts }
   assert.deepEqual(unsettled({ ...info, underReplicated: 1, unavailable: 2 }), [
-    '2 ranges cannot be written',
+    '2 ranges are unavailable',
     '1 range has too few replicas',
   ])
 })

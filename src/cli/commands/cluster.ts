@@ -241,7 +241,7 @@ async function show({ out }: CommandContext, info: ClusterInfo): Promise<void> {
     )
   }
   for (const { topic, range, segment, kind, why } of info.issues) {
-    const what = kind === 'unavailable' ? 'cannot be written' : 'has too few replicas'
+    const what = kind === 'unavailable' ? 'is unavailable' : 'has too few replicas'
     out.note(`${out.red('warning:')} ${topic}, range ${range} ${what}: segment ${segment}: ${why}`)
   }
   const more = info.unavailable + info.underReplicated - info.issues.length

@@ -22,7 +22,9 @@ export function unsettled(info: ClusterInfo): readonly string[] {
     if (diskFull) reasons.push(`the disk of broker ${nodeNumber} is full`)
   }
   if (shardsLed < shards) reasons.push(leaderless(shards - shardsLed, shards))
-  if (unavailable > 0) reasons.push(`${plural(unavailable, 'range')} cannot be written`)
+  if (unavailable > 0) {
+    reasons.push(`${plural(unavailable, 'range')} ${unavailable === 1 ? 'is' : 'are'} unavailable`)
+  }
   if (underReplicated > 0) {
     const have = underReplicated === 1 ? 'has' : 'have'
     reasons.push(`${plural(underReplicated, 'range')} ${have} too few replicas`)

@@ -34,7 +34,7 @@ export interface DescribeClusterResponse {
   /** Parts of the metadata, and those of them that somebody is known to lead. */
   readonly shards: number
   readonly shardsLed: number
-  /** Ranges that have fewer replicas than they should, and those that cannot be written. */
+  /** Ranges that have fewer replicas than they should, and those that cannot be written, or not all be read. */
   readonly underReplicated: number
   readonly unavailable: number
   /** A few of them, the worst first. */
