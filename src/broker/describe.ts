@@ -43,7 +43,7 @@ export function describeCluster(
   }
 }
 
-/** Whoever coordinates them knows more, and may be another broker than the one that is asked. */
+/** Known before whoever coordinates them has ended them, or told that it cannot. */
 export function brokenHere({ unfit }: Pick<Census, 'unfit'>): readonly RangeTrouble[] {
   return Array.from(unfit).flatMap(({ key, status, fault }) => {
     return status === 'broken' ? [{ key, text: `damaged here: ${fault?.message ?? ''}` }] : []

@@ -2,6 +2,7 @@
 //
 //                     ┌─ lease-answer ──────────────> Leases       what may this broker accept?
 //   receive ──────────┼─ ask-end, fence, ... ───────> Errands ───> Replicas
+//                     ├─ troubles ──────────────────> Bulletin
 //                     └─ lease-request, give-end, ... > Coordinator
 //   all of them ──────> Post ──> peers, or this broker itself in a later turn
 
@@ -12,6 +13,7 @@ import { shardOfTopic } from '../../model/shards.ts'
 import type { PeerMessage } from '../../wire/peer/types.ts'
 import { Leases } from '../leases/leases.ts'
 import type { Elsewhere, ReplicaHooks } from '../replica/types.ts'
+import { Bulletin } from './bulletin.ts'
 import { Coordinator } from './coordinator.ts'
 import { Errands } from './errands.ts'
 import { Post } from './post.ts'
@@ -30,6 +32,7 @@ export class Control {
   private readonly leases: Leases
   private readonly errands: Errands
   private readonly coordinator: Coordinator
+  private readonly bulletin: Bulletin
   private stopped = false
 
   constructor(options: ControlOptions) {
@@ -45,6 +48,7 @@ export class Control {
     this.leases = new Leases(options, send)
     this.errands = new Errands(options, send)
     this.coordinator = new Coordinator(options, send)
+    this.bulletin = new Bulletin(options, send, () => this.coordinator.troubles())
     this.hooks = { ...this.errands.hooks, waits: () => this.leases.waits() }
   }
 
@@ -53,9 +57,9 @@ export class Control {
     return this.leases.leased(key)
   }
 
-  /** Of the topics that this broker coordinates. */
+  /** Of the topics that this broker coordinates, and what other coordinators have told of theirs. */
   troubles(): readonly RangeTrouble[] {
-    return this.coordinator.troubles()
+    return this.bulletin.all()
   }
 
   /** Only those that coordinate something are told. */
@@ -89,6 +93,8 @@ export class Control {
     switch (message.kind) {
       case 'lease-answer':
         return this.leases.answered(message)
+      case 'troubles':
+        return this.bulletin.heard(from, message.troubles)
       case 'ask-end':
       case 'end-refused':
       case 'fence':
@@ -142,6 +148,7 @@ export class Control {
     this.stopped = true
     this.leases.stop()
     this.coordinator.stop()
+    this.bulletin.stop()
     this.post.stop()
   }
 }

@@ -2,7 +2,6 @@
 
 import type { SegmentTiming } from '../../core/segment/types.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { SegmentKey } from '../../model/segment-key.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Metrics } from '../../ports/metrics.ts'
@@ -56,10 +55,4 @@ export interface ControlOptions {
   readonly replicas: Replicas
 }
 
-/** A range that is not well, for people. */
-export interface RangeTrouble {
-  readonly key: SegmentKey
-  readonly text: string
-  /** Nothing can be written before a replica returns, or an operator forces an end, though all brokers may be there. */
-  readonly stuck?: boolean
-}
+export type { RangeTrouble } from '../../wire/peer/segments.ts'

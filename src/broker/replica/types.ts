@@ -64,7 +64,7 @@ export interface Control {
    * Throws END_NOT_FORCED. Absent: this broker coordinates nothing.
    */
   forceEnd?(key: SegmentKey, end: number | undefined): Forceable | Elsewhere
-  /** Ranges that this broker coordinates and cannot help. Absent: it has none. */
+  /** Ranges that their coordinators cannot help. Absent: there are none. */
   troubles?(): readonly RangeTrouble[]
   /** The broker has said here that its disk is full. Absent: nobody says so here. */
   diskFull?(node: NodeId): boolean

@@ -17,6 +17,7 @@
 //                                         │ u8 2 │ text                   damaged
 //                                         │ u8 3 │ number end │ number ahead part, queued
 //                                         │ u8 4 │ number digested        reading
+//   20 troubles         u32 count, { key │ text │ bool stuck }
 //
 //   key       16B topic id │ number range │ number segment
 //   shards    u32 count, { u32 shard │ number index }
@@ -56,7 +57,7 @@ import {
   writeNumber,
   writeOptional,
 } from './fields.ts'
-import type { SegmentMessage, ShardAt, UnfitSegment } from './segments.ts'
+import type { RangeTrouble, SegmentMessage, ShardAt, UnfitSegment } from './segments.ts'
 
 export const SEGMENT_KINDS: readonly SegmentMessage['kind'][] = [
   'lease-request',
@@ -70,6 +71,7 @@ export const SEGMENT_KINDS: readonly SegmentMessage['kind'][] = [
   'stage-report',
   'inspect',
   'inspect-answer',
+  'troubles',
 ]
 
 const KEY_BYTES_MIN = 18
@@ -97,6 +99,8 @@ export function writeSegmentMessage(w: ByteWriter, message: SegmentMessage): voi
     writeNumber(w, message.seq)
     writeList(w, message.shards, writeShard)
     writeList(w, message.withheld, writeKey)
+  } else if (message.kind === 'troubles') {
+    writeList(w, message.troubles, writeTrouble)
   } else {
     writeKey(w, message.key)
     writeOfSegment(w, message)
@@ -160,6 +164,7 @@ export function readSegmentMessage(r: ByteReader, kind: SegmentMessage['kind']):
       withheld: readList(r, KEY_BYTES_MIN, readKey),
     }
   }
+  if (kind === 'troubles') return { kind, troubles: readList(r, KEY_BYTES_MIN + 3, readTrouble) }
   return readOfSegment(r, kind)
 }
 
@@ -303,6 +308,14 @@ function readReport(r: ByteReader): StageReport {
     default:
       throw new Truncated(`a staging is reported with ${kind}`)
   }
+}
+
+function writeTrouble(w: ByteWriter, { key, text, stuck = false }: RangeTrouble): void {
+  writeKey(w, key)
+  w.text(text).bool(stuck)
+}
+function readTrouble(r: ByteReader): RangeTrouble {
+  return { key: readKey(r), text: r.text(), stuck: r.bool() }
 }
 
 function writeInspected(w: ByteWriter, answer: InspectAnswer): void {

@@ -116,6 +116,20 @@ interface Inspected extends OfSegment {
   readonly answer: InspectAnswer
 }
 
+/** A range that is not well, for people. */
+export interface RangeTrouble {
+  readonly key: SegmentKey
+  readonly text: string
+  /** Nothing can be written before a replica returns, or an operator forces an end, though all brokers may be there. */
+  readonly stuck?: boolean
+}
+
+/** From a coordinator to every broker: what it cannot help now. It replaces what was said before. */
+interface Troubles {
+  readonly kind: 'troubles'
+  readonly troubles: readonly RangeTrouble[]
+}
+
 export type SegmentMessage =
   | LeaseRequest
   | LeaseAnswer
@@ -128,3 +142,4 @@ export type SegmentMessage =
   | StageReported
   | Inspect
   | Inspected
+  | Troubles

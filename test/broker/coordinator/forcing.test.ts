@@ -101,3 +101,30 @@ describe('an end by force', () => {
     ])
   })
 })
+
+describe('a range that nobody can end', () => {
+  const stuckAt = (world: World, number: number) =>
+    world
+      .machine(number)
+      .control?.troubles()
+      .map((trouble) => trouble.stuck)
+
+  it('is known to every broker until it has been ended, and then nothing more is said', async () => {
+    const { world, topicId } = await stuck()
+    assert.deepEqual([stuckAt(world, 1), stuckAt(world, 2)], [[true], [true]])
+    force(world, 1, topicId, 1, 5)
+    await world.run(1200)
+    assert.deepEqual(stuckAt(world, 2), [])
+    const { sent } = world.machine(1)
+    sent.length = 0
+    await world.run(2000)
+    assert.ok(sent.every(({ message }) => message.kind !== 'troubles'))
+  })
+
+  it('is forgotten when its coordinator says so no more', async () => {
+    const { world } = await stuck()
+    world.stop(world.machine(1))
+    await world.run(3100)
+    assert.deepEqual(stuckAt(world, 2), [])
+  })
+})

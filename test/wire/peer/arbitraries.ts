@@ -248,6 +248,10 @@ const SEGMENT: {
       fc.record({ moved: whole }),
     ),
   }),
+  troubles: fc.record({
+    kind: fc.constant('troubles'),
+    troubles: fc.array(fc.record({ key, text, stuck: fc.boolean() }), { maxLength: 3 }),
+  }),
   inspect: fc.record({ kind: fc.constant('inspect'), key }),
   'inspect-answer': fc.record({
     kind: fc.constant('inspect-answer'),

@@ -1,0 +1,69 @@
+// What coordinators cannot help, told to every broker, so that each describes the cluster alike. It is for people: nothing is
+// decided by it. A coordinator repeats it while there is something, says once that it is over, and is silent while all is well.
+
+import type { NodeId } from '../../model/ids.ts'
+import type { Timer } from '../../ports/clock.ts'
+import { untilBeat } from '../beat.ts'
+import type { Post } from './post.ts'
+import type { ControlOptions, RangeTrouble } from './types.ts'
+
+const EVERY_MS = 1000
+/** What is not repeated for so long is over, or another coordinator's to tell. */
+const HOLDS_MS = 3 * EVERY_MS
+/** Of one coordinator. When there are more, brokers are missing, which everybody sees. */
+const TOLD_MAX = 256
+
+interface Heard {
+  readonly troubles: readonly RangeTrouble[]
+  readonly atMs: number
+}
+
+export class Bulletin {
+  private readonly options: ControlOptions
+  private readonly send: Post['send']
+  private readonly own: () => readonly RangeTrouble[]
+  private readonly byNode = new Map<NodeId, Heard>()
+  private toldSome = false
+  private timer: Timer
+
+  constructor(options: ControlOptions, send: Post['send'], own: () => readonly RangeTrouble[]) {
+    this.options = options
+    this.send = send
+    this.own = own
+    this.timer = this.arm()
+  }
+
+  /** This broker's own first. */
+  all(): readonly RangeTrouble[] {
+    const now = this.options.ports.clock.monotonic()
+    for (const [node, { atMs }] of this.byNode) if (now - atMs >= HOLDS_MS) this.byNode.delete(node)
+    return [...this.own(), ...[...this.byNode.values()].flatMap(({ troubles }) => troubles)]
+  }
+
+  heard(from: NodeId, troubles: readonly RangeTrouble[]): void {
+    this.byNode.set(from, { troubles, atMs: this.options.ports.clock.monotonic() })
+  }
+
+  stop(): void {
+    this.timer.cancel()
+  }
+
+  private arm(): Timer {
+    const { clock } = this.options.ports
+    return clock.after(untilBeat(clock, EVERY_MS), () => {
+      this.timer = this.arm()
+      this.tell()
+    })
+  }
+
+  private tell(): void {
+    const troubles = this.own()
+      .toSorted((a, b) => Number(b.stuck === true) - Number(a.stuck === true))
+      .slice(0, TOLD_MAX)
+    if (troubles.length === 0 && !this.toldSome) return
+    this.toldSome = troubles.length > 0
+    for (const { node, alive } of this.options.brokers()) {
+      if (alive && node !== this.options.nodeId) this.send(node, { kind: 'troubles', troubles })
+    }
+  }
+}
