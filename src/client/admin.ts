@@ -27,6 +27,7 @@ import type {
   PolicyChanges,
 } from './api.ts'
 import type { Cluster } from './cluster.ts'
+import { askHolders } from './holders.ts'
 import { checkNames } from './names.ts'
 import { offsetsAt } from './offsets.ts'
 import { type Deadline, deadlineIn } from './timing.ts'
@@ -108,6 +109,13 @@ export class ClusterAdmin implements Admin {
 
   describeTopic(name: string, options: CallOptions = {}): Promise<TopicView> {
     return this.describe(name, this.deadline(options))
+  }
+
+  describeReplicas(
+    topic: TopicView,
+    options: CallOptions = {},
+  ): Promise<ReadonlyMap<NodeId, TopicView>> {
+    return askHolders(this.cluster, topic, this.deadline(options))
   }
 
   async describeTopics(

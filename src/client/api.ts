@@ -274,6 +274,11 @@ export interface Admin {
   addPartitions(name: string, partitions: number, options?: CallOptions): Promise<TopicView>
   /** Rejects with UNKNOWN_TOPIC. */
   describeTopic(name: string, options?: CallOptions): Promise<TopicView>
+  /**
+   * The topic as each broker describes it that has a replica of one of its segments: `held` is what that broker has. Those that
+   * are down, or do not answer within 3 s, are left out.
+   */
+  describeReplicas(topic: TopicView, options?: CallOptions): Promise<ReadonlyMap<NodeId, TopicView>>
   /** Default: all topics. */
   describeTopics(names?: readonly string[], options?: CallOptions): Promise<readonly TopicView[]>
   /** Names, sorted. */

@@ -39,7 +39,14 @@ function segment(number: number, changes: Partial<SegmentView> = {}): SegmentVie
   return { segment: number, replicas, firstOffsets: [0], openedAtMs: 0, ...sealed, ...changes }
 }
 
-async function rigWith(segments: readonly SegmentView[], third: MemberState): Promise<Rig> {
+/** How many entries, of a KiB each, a broker has of a segment. */
+type Holds = (broker: number, segment: SegmentView) => number | undefined
+
+async function rigWith(
+  segments: readonly SegmentView[],
+  third: MemberState,
+  holds: Holds = (_, { endEntry = 5 }) => endEntry,
+): Promise<Rig> {
   const rig = new Rig()
   rig.client.brokers = [broker(1, 'alive'), broker(2, 'alive'), broker(3, third)]
   await rig.run(['create-topic', 't', '3'])
@@ -50,6 +57,16 @@ async function rigWith(segments: readonly SegmentView[], third: MemberState): Pr
   const ranges: RangeView[] = [{ ...range, segments }]
   const policy = { ...topic.policy, replicationFactor: 3 }
   rig.client.topics.set('t', { ...topic, policy, ranges })
+  const heldBy = (number: number): SegmentView[] =>
+    segments.map((one) => {
+      const entries = holds(number, one)
+      return entries === undefined ? one : { ...one, held: { entries, bytes: 1024 * entries } }
+    })
+  const answering = third === 'alive' ? [1, 2, 3] : [1, 2]
+  rig.client.replicaViews = (view) =>
+    new Map(
+      answering.map((n) => [node(n), { ...view, ranges: [{ ...range, segments: heldBy(n) }] }]),
+    )
   return rig
 }
 
@@ -69,14 +86,14 @@ async function rows(rig: Rig): Promise<string[][]> {
 
 function openSegment(number: number): SegmentView {
   const { endEntry: _none, ...rest } = segment(number, { state: 'open', digest: '' })
-  return { ...rest, held: { entries: 5, bytes: 2048 } }
+  return rest
 }
 
 test('segments are shown with the numbers of who holds them, the leader first, and what is held', async () => {
   const rig = await rigWith([segment(1), openSegment(2)], 'alive')
   assert.deepEqual(await rows(rig), [
-    ['1', 'sealed', '10', '-', '2 1 3'],
-    ['2', 'open', '5', '2.0 KiB', '2 1 3'],
+    ['1', 'sealed', '10', '10.0 KiB', '2 1 3'],
+    ['2', 'open', '5', '5.0 KiB', '2 1 3'],
   ])
 })
 
@@ -105,7 +122,7 @@ test('of many segments the newest are shown, and those that lack something; JSON
   const { ranges } = JSON.parse(out) as { ranges: { segments: Record<string, unknown>[] }[] }
   assert.equal(ranges[0]?.segments.length, 20)
   const { settled, in_sync, replicas, held_entries } = ranges[0]?.segments[0] ?? {}
-  assert.deepEqual([settled, held_entries], [true, null])
+  assert.deepEqual([settled, held_entries], [true, 10])
   assert.deepEqual(
     [replicas, in_sync],
     [
@@ -113,4 +130,44 @@ test('of many segments the newest are shown, and those that lack something; JSON
       [TWO, ONE, THREE],
     ],
   )
+})
+
+test('a replica that lives and lacks entries is not in sync, in the table as in JSON', async () => {
+  const segments = [segment(1), segment(2, { digest: '', tail: { from: 7 } }), openSegment(3)]
+  const rig = await rigWith(segments, 'alive', (number, { tail }) =>
+    number === 3 ? tail?.from : 10,
+  )
+  assert.deepEqual(
+    (await rows(rig)).map((row) => row.at(-1)),
+    ['2 1 (3)', '2 1 (3)', '2 1 (3)'],
+  )
+  const { out } = await rig.run(['describe-topic', 't', '--json'])
+  const { ranges } = JSON.parse(out) as { ranges: { segments: { in_sync: string[] }[] }[] }
+  assert.deepEqual(
+    ranges[0]?.segments.map(({ in_sync }) => in_sync),
+    segments.map(() => [TWO, ONE]),
+  )
+})
+
+test('nobody lacks anything of an empty segment, nor what is in flight to an open one', async () => {
+  const empty = await rigWith(
+    [segment(1, { endEntry: 0 }), openSegment(2)],
+    'alive',
+    () => undefined,
+  )
+  assert.deepEqual(
+    (await rows(empty)).map((row) => row.at(-1)),
+    ['2 1 3', '2 1 3'],
+  )
+  const busy = await rigWith([openSegment(1)], 'alive', (number) => number)
+  assert.deepEqual(await rows(busy), [['1', 'open', '3', '3.0 KiB', '2 1 3']])
+})
+
+test('JSON has the description though a leader is away: without offsets, and the command fails', async () => {
+  const rig = await rigWith([openSegment(1)], 'dead')
+  rig.client.recordsAway = true
+  const { code, out, err } = await rig.run(['describe-topic', 't', '--json'])
+  const { topic, offsets } = JSON.parse(out) as Record<string, unknown>
+  assert.deepEqual([code, topic, offsets], [1, 't', null])
+  assert.match(err, /"CONNECTION_FAILED"/)
 })

@@ -19,7 +19,7 @@ import type {
   ProducerRecord,
   RecordPlace,
 } from '../../src/client/api.ts'
-import { topicId } from '../../src/model/ids.ts'
+import { type NodeId, topicId } from '../../src/model/ids.ts'
 import type { TopicView } from '../../src/model/metadata.ts'
 import { POLICY_DEFAULTS, type TopicPolicy } from '../../src/model/policy.ts'
 
@@ -42,6 +42,7 @@ export class FakeClient implements Client {
   brokers: readonly BrokerInfo[] = []
   /** Of a topic that is made without a number of them. */
   replicas = 1
+  replicaViews: (topic: TopicView) => ReadonlyMap<NodeId, TopicView> = () => new Map()
   readonly roles: string[] = []
   /** Of the last segment of any range; undefined: no end is to be forced. */
   forceable: ForceableEnd | undefined
@@ -157,6 +158,7 @@ export class FakeClient implements Client {
         return { ...topic, policy: { ...topic.policy, partitions } }
       },
       describeTopic: async (name) => find(name),
+      describeReplicas: async (topic) => this.replicaViews(topic),
       describeTopics: async () => [...this.topics.values()],
       listTopics: async () => [...this.topics.keys()].toSorted(),
       describeCluster: async () => ({

@@ -77,6 +77,9 @@ test('a topic of a cluster of three has three replicas, and what is acknowledged
   await produce(50)
   await assertAllThere()
   assert.equal((await replicas()).length, 3)
+  const views = [...(await client.admin().describeReplicas(topic)).values()]
+  const holding = views.filter(({ ranges }) => ranges[0]?.segments.some(({ held }) => held))
+  assert.equal(holding.length, 3)
 })
 
 for (const [who, index] of [

@@ -1,4 +1,4 @@
-// A topic as it is shown: what the metadata says, and of each segment what this broker has of it.
+// A topic as it is shown: what the metadata says, and of each segment what this broker has of it and can serve.
 
 import type { Topic } from '../../core/metadata/types.ts'
 import type { SegmentView, TopicView } from '../../model/metadata.ts'
@@ -8,7 +8,7 @@ export function withHeld(topic: Topic, store: Pick<LogStore, 'find'>): TopicView
   const { topicId } = topic
   const held = (range: number, view: SegmentView): SegmentView => {
     const log = store.find({ topicId, range, segment: view.segment })
-    return log === undefined
+    return log === undefined || log.damage !== undefined
       ? view
       : { ...view, held: { entries: log.durableEnd, bytes: log.bytes } }
   }

@@ -1,16 +1,20 @@
 // A topic as people and programs are shown it: its policy, the segments of its ranges with who holds them, its offsets.
 //
-//   replicas   numbers of brokers, the leader first. In sync is who lives and has all of it: of an open segment every replica
-//              that lives, since whoever falls behind is taken out by the next roll; of a sealed one, too, unless its last
-//              entries are still with others (its tail).
+//   replicas   numbers of brokers, the leader first. In parentheses who is not in sync (in-sync.ts).
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { ClusterInfo } from '../../client/api.ts'
-import type { RangeView, SegmentView, TopicView } from '../../model/metadata.ts'
+import type { SegmentView, TopicView } from '../../model/metadata.ts'
 import type { TopicPolicy } from '../../model/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { plural, showBytesCount, showDuration } from '../output.ts'
 import { nameOf, policyJson } from './arguments.ts'
+import {
+  type ComparedRange,
+  type ComparedSegment,
+  type ComparedTopic,
+  compared,
+} from './in-sync.ts'
 
 /** Of each range, for people: the newest, and whatever lacks something. */
 const SEGMENTS_SHOWN = 5
@@ -20,13 +24,14 @@ type Brokers = ReadonlyMap<string, ClusterInfo['brokers'][number]>
 export async function describeTopic(context: CommandContext, name: string): Promise<void> {
   const { out, client, call } = context
   const admin = client.admin()
-  const topic = await admin.describeTopic(name, call)
+  const view = await admin.describeTopic(name, call)
+  const topic = compared(view, await admin.describeReplicas(view, call))
   const { brokers: list } = await admin.describeCluster(call)
   const brokers: Brokers = new Map(list.map((broker) => [broker.nodeId, broker]))
   let lost: unknown
   const ends = await admin.listOffsets(name, 'latest', call).catch((error: unknown) => {
     // Any broker knows the topic, and only some its records.
-    if (out.json || !(error instanceof EastGuardError) || !error.retriable) throw error
+    if (!(error instanceof EastGuardError) || !error.retriable) throw error
     lost = error
     return []
   })
@@ -36,7 +41,8 @@ export async function describeTopic(context: CommandContext, name: string): Prom
     end: offset,
   }))
   if (out.json) {
-    await out.document({ ...topicJson(topic, brokers), offsets: partitions })
+    await out.document({ ...topicJson(topic), offsets: lost === undefined ? partitions : null })
+    if (lost !== undefined) throw outOfReach(name, lost)
     return
   }
   await out.line(`${name}  ${topic.topicId}  created ${new Date(topic.createdAtMs).toISOString()}`)
@@ -55,7 +61,7 @@ export async function describeTopic(context: CommandContext, name: string): Prom
 
 async function showRanges(
   { out }: CommandContext,
-  { ranges, policy }: TopicView,
+  { ranges, policy }: ComparedTopic,
   brokers: Brokers,
 ): Promise<void> {
   await out.table(
@@ -73,12 +79,12 @@ async function showRanges(
     }),
   )
   const copies = policy.replicationFactor
-  const shown = ranges.flatMap((range) => shownOf(range, copies, brokers))
+  const shown = ranges.flatMap((range) => shownOf(range, copies))
   const left = ranges.reduce((sum, { segments }) => sum + segments.length, 0) - shown.length
   const rows = shown.map(({ range, segment }) => [
     range.range,
     segment.segment,
-    stateOf(segment, copies, brokers),
+    stateOf(segment, copies),
     segment.endEntry ?? segment.held?.entries ?? '-',
     segment.held === undefined ? '-' : showBytesCount(segment.held.bytes),
     replicasOf(segment, brokers),
@@ -91,24 +97,23 @@ async function showRanges(
 }
 
 function shownOf(
-  range: RangeView,
+  range: ComparedRange,
   copies: number,
-  brokers: Brokers,
-): readonly { readonly range: RangeView; readonly segment: SegmentView }[] {
+): readonly { readonly range: ComparedRange; readonly segment: ComparedSegment }[] {
   const { segments } = range
   return segments
     .filter(
       (segment, at) =>
         at >= segments.length - SEGMENTS_SHOWN ||
         isSettling(segment) ||
-        there(segment, brokers).length < copies,
+        segment.inSync.length < Math.max(copies, segment.replicas.length),
     )
     .map((segment) => ({ range, segment }))
 }
 
-function stateOf(segment: SegmentView, copies: number, brokers: Brokers): string {
+function stateOf(segment: ComparedSegment, copies: number): string {
   const state = isSettling(segment) ? 'settling' : segment.state
-  const count = there(segment, brokers).length
+  const count = segment.inSync.length
   return count < copies ? `${state}, ${count} of ${plural(copies, 'replica')}` : state
 }
 
@@ -117,17 +122,8 @@ function isSettling({ state, digest = '', tail, replicas }: SegmentView): boolea
   return state === 'sealed' && digest === '' && (tail !== undefined || replicas.length > 1)
 }
 
-/** None, while its last entries are still to be passed on to them. */
-function inSync(segment: SegmentView, brokers: Brokers): readonly string[] {
-  return segment.tail === undefined ? there(segment, brokers) : []
-}
-
-function there({ replicas }: SegmentView, brokers: Brokers): readonly string[] {
-  return replicas.filter((node) => brokers.get(node)?.state === 'alive')
-}
-
-function replicasOf(segment: SegmentView, brokers: Brokers): string {
-  const good = there(segment, brokers)
+function replicasOf(segment: ComparedSegment, brokers: Brokers): string {
+  const good = segment.inSync
   return segment.replicas
     .map((node) => (good.includes(node) ? numberOf(node, brokers) : `(${numberOf(node, brokers)})`))
     .join(' ')
@@ -160,10 +156,7 @@ interface SegmentJson {
   readonly [key: string]: string | number | boolean | string[] | null
 }
 
-export function topicJson(
-  topic: TopicView,
-  brokers?: Brokers,
-): {
+export function topicJson(topic: TopicView): {
   readonly topic: string
   readonly topic_id: string
   readonly created_at_ms: number
@@ -188,12 +181,12 @@ export function topicJson(
       state: range.state,
       first_partition: range.firstPartition,
       end_partition: range.endPartition,
-      segments: range.segments.map((segment) => segmentJson(segment, brokers)),
+      segments: range.segments.map(segmentJson),
     })),
   }
 }
 
-function segmentJson(segment: SegmentView, brokers: Brokers | undefined): SegmentJson {
+function segmentJson(segment: SegmentView | ComparedSegment): SegmentJson {
   const { digest = '', held, endEntry } = segment
   return {
     segment: segment.segment,
@@ -203,9 +196,8 @@ function segmentJson(segment: SegmentView, brokers: Brokers | undefined): Segmen
     end_entry: endEntry ?? null,
     settled: digest !== '',
     digest: digest === '' ? null : digest,
-    // Only the broker that answers knows these, and of itself.
     held_entries: held?.entries ?? null,
     held_bytes: held?.bytes ?? null,
-    ...(brokers !== undefined && { in_sync: [...inSync(segment, brokers)] }),
+    ...('inSync' in segment && { in_sync: [...segment.inSync] }),
   }
 }

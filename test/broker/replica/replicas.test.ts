@@ -27,3 +27,13 @@ test('a copy that a broker is about to give up is not said to be whole: another 
   assert.deepEqual(await rig.node(A).replicas.inspect(segment), answer)
   assert.deepEqual(rig.segments()[0]?.replicas, [B, C, A])
 })
+
+test('a damaged copy is not described as held', async () => {
+  await using rig = await Rig.make()
+  await rig.produce(A, '0')
+  const { broker, store } = rig.node(B)
+  const held = async () => (await broker.describeTopic({ name: 't' })).ranges[0]?.segments[0]?.held
+  assert.equal((await held())?.entries, 1)
+  Object.assign(store.find(rig.key) ?? {}, { damage: 'a bad block' })
+  assert.equal(await held(), undefined)
+})
