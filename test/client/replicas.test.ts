@@ -81,6 +81,18 @@ test('the replica of the same host is read, else one of the same rack, else any,
   }
 })
 
+test('readers of one partition spread over equally near replicas', async () => {
+  const w = await clusterWorld(SHAPE)
+  for (let i = 0; i < 30; i++) reader(w)
+  await w.pass(100)
+  const counts = w.cluster.members.map(({ broker }) => broker.streams.readersOf(0))
+  assert.ok(
+    counts.every((count) => count >= 5),
+    counts.join(),
+  )
+  await w.until(w.client.close())
+})
+
 test('a partition whose broker dies goes on at another replica, where it stood, and others do not notice', async () => {
   const w = await clusterWorld({ brokers: 3, partitions: 3, replicationFactor: 3 })
   const { values } = reader(w)

@@ -2,16 +2,23 @@
 //
 //   same host  >  same rack  >  any other         those that the cluster holds for dead come last
 //
-// Among equally near ones partitions take turns, so that readers spread over brokers without talking to one another.
+// Among equally near ones partitions take turns, and each consumer draws where the turns begin: so readers spread over brokers
+// without talking to one another, also those of a single partition.
 
+import type { Random } from '../../ports/random.ts'
 import type { Nearness } from '../cluster.ts'
 import { addressName, type Replica } from '../route.ts'
 
-/** Best first. The order of `replicas` does not matter, so that all who read from one place choose alike. */
+/** The turn of a consumer's partition 0. */
+export function drawTurn(random: Random): number {
+  return Math.floor(random.float() * 2 ** 20)
+}
+
+/** Best first. The order of `replicas` does not matter, so that a roll onto the same brokers moves no reader. */
 export function byNearness(
   replicas: readonly Replica[],
   near: Nearness,
-  partition: number,
+  turn: number,
 ): readonly Replica[] {
   const steady = [...replicas].sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1))
   const ranks = new Map<number, Replica[]>()
@@ -24,7 +31,7 @@ export function byNearness(
   return [...ranks]
     .sort(([a], [b]) => a - b)
     .flatMap(([, equals]) => {
-      const first = partition % equals.length
+      const first = turn % equals.length
       return [...equals.slice(first), ...equals.slice(0, first)]
     })
 }

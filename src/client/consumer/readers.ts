@@ -20,6 +20,7 @@ import { outOfReach } from '../out-of-reach.ts'
 import { Patience } from '../patience.ts'
 import { addressName, inRequests, type Replica, type TopicRoute } from '../route.ts'
 import { deadlineIn } from '../timing.ts'
+import { drawTurn } from './choice.ts'
 import {
   choose,
   hasOther,
@@ -80,7 +81,8 @@ export class Readers<P extends ReadPartition> {
 
   start(route: TopicRoute, states: Iterable<P>): void {
     this.route = route
-    for (const state of states) this.readings.set(state.partition, readingOf(state))
+    const turn = drawTurn(this.cluster.ports.random)
+    for (const state of states) this.readings.set(state.partition, readingOf(state, turn))
     this.read(this.readings.values())
   }
 

@@ -21,6 +21,8 @@ export interface ReadPartition {
 
 export interface Reading<P extends ReadPartition> {
   readonly state: P
+  /** Decides among equally near replicas. */
+  readonly turn: number
   readonly avoided: Avoided
   session: Session | undefined
   /** Pushed and not yet taken by the reader. */
@@ -46,9 +48,10 @@ interface Trouble {
   resting: boolean
 }
 
-export function readingOf<P extends ReadPartition>(state: P): Reading<P> {
+export function readingOf<P extends ReadPartition>(state: P, firstTurn: number): Reading<P> {
   return {
     state,
+    turn: firstTurn + state.partition,
     avoided: new Avoided(),
     session: undefined,
     queuedBytes: 0,
@@ -78,7 +81,7 @@ export function choose(
   nowMs: number,
 ): Replica | undefined {
   const { partition } = reading.state
-  const asked = byNearness(reading.sentTo, near, partition).find(
+  const asked = byNearness(reading.sentTo, near, reading.turn).find(
     (replica) => !reading.avoided.has(replica, nowMs),
   )
   if (asked !== undefined) {
@@ -86,7 +89,7 @@ export function choose(
     return asked
   }
   reading.sentTo = []
-  const replicas = byNearness(routeTo(route, partition).replicas, near, partition)
+  const replicas = byNearness(routeTo(route, partition).replicas, near, reading.turn)
   const chosen = replicas.find((replica) => !reading.avoided.has(replica, nowMs)) ?? replicas[0]
   reading.away = chosen !== replicas[0]
   return chosen
@@ -95,11 +98,11 @@ export function choose(
 /** The name of the broker that the partition is read from when nothing is amiss, unless it failed lately. */
 export function home(
   route: TopicRoute,
-  { state: { partition }, avoided }: AnyReading,
+  { state: { partition }, turn, avoided }: AnyReading,
   near: Nearness,
   nowMs: number,
 ): string | undefined {
-  const [best] = byNearness(routeTo(route, partition).replicas, near, partition)
+  const [best] = byNearness(routeTo(route, partition).replicas, near, turn)
   return best === undefined || avoided.has(best, nowMs) ? undefined : addressName(best.address)
 }
 
