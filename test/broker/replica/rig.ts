@@ -5,7 +5,7 @@
 import { fromHex } from '../../../src/base/bytes.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { Broker } from '../../../src/broker/broker.ts'
-import { REPLICATION_DEFAULTS } from '../../../src/broker/options.ts'
+import { type Neighbour, REPLICATION_DEFAULTS } from '../../../src/broker/options.ts'
 import { RangeFollower } from '../../../src/broker/range/follower.ts'
 import type { Control, Replicas } from '../../../src/broker/replica/types.ts'
 import { ACKS_ALL, type ProduceSink } from '../../../src/broker/sinks.ts'
@@ -15,8 +15,10 @@ import { emptyState } from '../../../src/core/metadata/machine.ts'
 import type { Segment, Topic } from '../../../src/core/metadata/types.ts'
 import { type NodeId, nodeId, topicId } from '../../../src/model/ids.ts'
 import { POLICY_DEFAULTS, type TopicPolicy } from '../../../src/model/policy.ts'
+import type { Redirect } from '../../../src/model/redirect.ts'
 import type { LeadersEnd, StageOutcome, StageReport } from '../../../src/model/segment-ends.ts'
 import type { SegmentKey } from '../../../src/model/segment-key.ts'
+import type { Address } from '../../../src/ports/streams.ts'
 import { simCompute } from '../../../src/sim/ports/compute.ts'
 import { simLog } from '../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../src/sim/ports/metrics.ts'
@@ -56,6 +58,8 @@ export class Rig {
   /** Those who have no lease. */
   readonly unleased: Set<NodeId> = new Set()
   readonly given: LeadersEnd[] = []
+  /** Of each batch that was refused. */
+  readonly redirects: (Redirect | undefined)[] = []
   private readonly rolling = new Map<string, { key: SegmentKey; end: number; tailFrom: number }>()
   private tokens = 0
   private over = false
@@ -112,8 +116,8 @@ export class Rig {
         clusterId: 'cd'.repeat(16),
         displayName: id.slice(0, 2),
         version: '0',
-        advertised: { host: '127.0.0.1', port: 1 },
-        others: () => [],
+        advertised: addressOf(id),
+        others: () => [A, B, C].filter((other) => other !== id).map(neighbour),
         hostLabel: id,
         rackLabel: '',
         shards: () => [],
@@ -216,7 +220,10 @@ export class Rig {
     return new Promise((resolve) => {
       const sink: ProduceSink = {
         produced: (_slot, offset) => resolve({ offset, code: undefined }),
-        refused: (_slot, code) => resolve({ offset: -1, code }),
+        refused: (_slot, code, _message, redirect) => {
+          this.redirects.push(redirect)
+          resolve({ offset: -1, code })
+        },
       }
       const { broker } = this.node(at)
       broker.produce(fromHex(TOPIC), 0, 0, 0, 2 ** 32 - 1, batch, acks, 2000, sink, 0)
@@ -275,6 +282,17 @@ export class Rig {
     for (const id of this.nodes.keys()) await this.stop(id)
     this.over = true
   }
+}
+
+export function addressOf(id: NodeId): Address {
+  return { host: id.slice(0, 2), port: 2921 }
+}
+
+function neighbour(id: NodeId): Neighbour {
+  const labels = { displayName: id.slice(0, 2), hostLabel: id, rackLabel: '' }
+  const client = addressOf(id)
+  const ports = { client, cluster: { ...client, port: 2922 }, data: { ...client, port: 2923 } }
+  return { nodeId: id, ...labels, ...ports, state: 'alive', boot: 1 }
 }
 
 function turn(): Promise<void> {
