@@ -334,3 +334,20 @@ test('seeds are a list; a command may name its own', async () => {
   await rig.run(['--seeds', 'a:1, b:2', 'list-topics'])
   assert.deepEqual(rig.seeds, [['127.0.0.1:2921'], ['a:1', 'b:2']])
 })
+
+test('--acks reaches the producer, and without it the topic decides', async () => {
+  const rig = new Rig()
+  await rig.run(['create-topic', 't', '--config', 'acks_default=1'])
+  assert.equal(rig.client.created[0]?.policy?.acksDefault, '1')
+  for (const command of [
+    ['publish', 't', 'k', 'v'],
+    ['produce', 't'],
+  ]) {
+    for (const acks of ['0', '1', 'all', undefined]) {
+      const words = acks === undefined ? command : [...command, '--acks', acks]
+      const { code, err } = await rig.run(words, Readable.from([Buffer.from('v\n')]))
+      assert.equal(code, 0, err)
+      assert.equal(rig.client.producers.at(-1)?.acks, acks)
+    }
+  }
+})

@@ -2,7 +2,12 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { CONFIG_KEYS, keySpec } from '../../../src/app/config/key.ts'
-import { type ConfigInputs, configOf, loadConfig } from '../../../src/app/config/load.ts'
+import {
+  type ConfigInputs,
+  configOf,
+  defaultPolicy,
+  loadConfig,
+} from '../../../src/app/config/load.ts'
 import { parseDuration, parseSize } from '../../../src/app/config/values.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { SHARDS_MAX } from '../../../src/model/swim.ts'
@@ -171,5 +176,15 @@ test('what a key is given is what it holds, for every number key and every allow
     if (kind !== 'size' && kind !== 'duration') continue
     if (unlimited === true) loadConfig({ flags: { [key]: '-1' } })
     else assert.match(faultOf({ flags: { [key]: '-1' } }), new RegExp(`^${key} is "-1"`))
+  }
+})
+
+test('default_acks is what new topics get, also as a number in a file', () => {
+  const acksOf = (inputs: ConfigInputs): string =>
+    defaultPolicy(loadConfig(inputs).config, 3).acksDefault
+  assert.equal(acksOf({}), 'all')
+  for (const acks of ['0', '1']) {
+    assert.equal(acksOf({ flags: { default_acks: acks } }), acks)
+    assert.equal(acksOf({ readFile: yaml(`default_acks: ${acks}`) }), acks)
   }
 })

@@ -77,6 +77,8 @@ export class FakeBroker {
   fate: () => Fate = () => ({ kind: 'answer' })
   refuse: (batch: Uint8Array) => ErrorCode | undefined = () => undefined
   produceFrames = 0
+  /** Of the last PRODUCE frame. */
+  acks: number | undefined
   lookups = 0
   receivedBytes = 0
   /** From the others: nobody tells it what is true. */
@@ -317,6 +319,7 @@ export class FakeBroker {
 
   private produce(connection: Connection, frame: Uint8Array): void {
     this.produceFrames++
+    this.acks = produceAcks(frame)
     const fate = this.fate()
     const count = produceCount(frame)
     const touched: FakePartition[] = []
