@@ -70,7 +70,7 @@ export type StageReport = StageOutcome | { readonly moved: number }
 
 /** How much of a sealed segment a replica holds. */
 export type InspectAnswer =
-  | { readonly kind: 'whole'; readonly digest: string }
+  | { readonly kind: 'whole'; readonly digest: string; readonly bytes?: number }
   /** Entries below `end`, which may be none. With `ahead` its copy waits for others: so many entries has the broker copied in all. */
   | { readonly kind: 'part'; readonly end: number; readonly ahead?: number }
   /** No answer yet: its digest is being made, or waits for others. So many has the broker made in all. */

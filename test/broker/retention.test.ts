@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { dropsOf } from '../../src/broker/topics/retention.ts'
+import { dropsOf, retain } from '../../src/broker/topics/retention.ts'
 import { apply, emptyState } from '../../src/core/metadata/machine.ts'
 import type { MetadataState, Topic } from '../../src/core/metadata/types.ts'
 import { nodeId, topicId } from '../../src/model/ids.ts'
 import { MIB, POLICY_DEFAULTS, type TopicPolicy } from '../../src/model/policy.ts'
+import { A, B, C, Rig } from './replica/rig.ts'
 
 const ID = topicId('11'.repeat(16))
 const placement = { replicas: [nodeId('22'.repeat(16))], token: '', stateDigest: '' }
@@ -70,4 +71,23 @@ test('the oldest sealed segments go until the rest fits; the open one stays what
   assert.deepEqual(dropsOf(topic, 9, each(MIB / 2)), [])
   assert.deepEqual(dropsOf(topic, 9, each(MIB)), [{ range: 0, belowSegment: 3 }])
   assert.deepEqual(dropsOf(topic, 9, each(100 * MIB)), [{ range: 0, belowSegment: 4 }])
+})
+
+test('settled segments count though the broker that leads has no copy of them', async () => {
+  await using rig = await Rig.make({ segmentEntries: 1, retentionMs: -1, retentionBytes: MIB })
+  rig.placement = [A, B]
+  for (let segment = 1; segment <= 3; segment++) {
+    if (segment === 3) rig.placement = [C, A]
+    await rig.produce(A, 'x'.repeat(400_000))
+    await rig.until('the next is open', () => rig.key.segment > segment)
+    const key = { ...rig.key, segment }
+    const answer = await rig.node(A).replicas.inspect(key)
+    assert.ok(answer.kind === 'whole')
+    await rig.metadata.propose({ ...key, ...answer, kind: 'SettleSegment' })
+  }
+  await retain(rig.node(C).broker.parts, rig.topic, C, 0)
+  assert.deepEqual(
+    rig.segments().map(({ segment }) => segment),
+    [2, 3, 4],
+  )
 })

@@ -117,9 +117,9 @@ export class Effects {
         for (const to of effect.to) this.send(to, { kind: 'inspect', key })
         return
       case 'settle': {
-        const { digest } = effect
+        const { kind: _settle, ...found } = effect
         this.counters.settlings.add(1)
-        return this.propose(one, { kind: 'SettleSegment', ...key, digest }, settled)
+        return this.propose(one, { kind: 'SettleSegment', ...key, ...found }, settled)
       }
       case 'reassign': {
         const { change, replica, seen } = effect

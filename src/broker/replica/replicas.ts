@@ -108,7 +108,7 @@ export class LocalReplicas implements Replicas {
     try {
       const digest = await found.digest()
       this.digests++
-      return { kind: 'whole', digest }
+      return { kind: 'whole', digest, bytes: found.bytes }
     } catch (error) {
       if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
       this.options.repairs.lookAt(key)
@@ -130,7 +130,7 @@ export class LocalReplicas implements Replicas {
     repairs.lookAt(key)
     if (log === undefined) {
       return end === 0
-        ? { kind: 'whole', digest: new EntryDigest(placeOfKey(key)).hex() }
+        ? { kind: 'whole', digest: new EntryDigest(placeOfKey(key)).hex(), bytes: 0 }
         : repairs.part(key, 0)
     }
     if (log.damage !== undefined) return { kind: 'damaged', why: log.damage }

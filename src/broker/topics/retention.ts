@@ -1,6 +1,7 @@
 // What is past its retention goes, a whole sealed segment at a time: first DropSegments commits, which raises the log
 // start offsets, then the files go. Age is counted from the moment a segment was sealed, which is when its successor
-// opened: no file is read for it. Bytes are those of the topic's entries.
+// opened: no file is read for it. Bytes are those of the topic's entries, one copy of each: of a settled segment as the
+// metadata says, of any other what this broker has of it.
 
 import { rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
@@ -60,9 +61,9 @@ function dropLarge(
   const sealed: { range: number; segment: number; openedAtMs: number; bytes: number }[] = []
   let total = 0
   for (const { range, segments } of topic.ranges) {
-    for (const { segment, state, openedAtMs } of segments) {
+    for (const { segment, state, openedAtMs, bytes: settled } of segments) {
       if (segment < (below.get(range) ?? 0)) continue
-      const bytes = bytesOf(range, segment)
+      const bytes = settled ?? bytesOf(range, segment)
       total += bytes
       if (state === 'sealed') sealed.push({ range, segment, openedAtMs, bytes })
     }

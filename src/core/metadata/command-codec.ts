@@ -77,7 +77,7 @@ const CODECS: { readonly [K in CommandKind]: Codec<K> } = {
   FoundCluster: { number: 13, write: writeFoundCluster, read: readFoundCluster },
   AddNode: { number: 14, write: writeAddNode, read: readAddNode },
   SetNodeRole: { number: 15, write: writeSetNodeRole, read: readSetNodeRole },
-  SettleSegment: { number: 16, write: writeSettleSegment, read: readSettleSegment },
+  SettleSegment: { number: 16, version: 2, write: writeSettleSegment, read: readSettleSegment },
 }
 
 const BY_NUMBER: ReadonlyMap<number, Codec<CommandKind>> = new Map(

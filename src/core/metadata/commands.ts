@@ -108,6 +108,8 @@ export interface SettleSegment {
   readonly range: number
   readonly segment: number
   readonly digest: string
+  /** Of its entries with their envelopes. Absent: not known. */
+  readonly bytes?: number
 }
 
 /**

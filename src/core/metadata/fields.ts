@@ -133,3 +133,12 @@ function readField(r: ByteReader, field: keyof TopicPolicy): string | number {
   if (choice === undefined) throw malformed(`choice ${index} of ${field}`)
   return choice
 }
+
+/** bool known, then i64 bytes. */
+export function writeSize(w: ByteWriter, bytes: number | undefined): void {
+  w.bool(bytes !== undefined)
+  if (bytes !== undefined) w.i64(bytes)
+}
+export function readSize(r: ByteReader): { readonly bytes?: number } {
+  return r.bool() ? { bytes: r.u53() } : {}
+}

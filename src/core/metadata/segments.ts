@@ -131,7 +131,7 @@ export function settleSegment(
   topic: Topic,
   command: SettleSegment,
 ): Step<ResultOf<'SettleSegment'>> {
-  const { digest } = command
+  const { digest, bytes } = command
   const range = rangeByNumber(topic, command.range)
   const segment = range === undefined ? undefined : segmentByNumber(range, command.segment)
   if (range === undefined || segment === undefined) {
@@ -145,7 +145,12 @@ export function settleSegment(
       result: conflict(topic, command, `has settled it as ${segment.digest}, not ${digest}`),
     }
   }
-  const settled: Segment = { ...segment, digest, tail: undefined }
+  const settled: Segment = {
+    ...segment,
+    digest,
+    tail: undefined,
+    ...(bytes !== undefined && { bytes }),
+  }
   const changed = withRange(topic, withSegment(range, settled))
   return { result: { ok: true, answer: { topic: changed } }, topic: changed }
 }

@@ -1,6 +1,6 @@
 // The machine's state as bytes: what a checkpoint stores, and what Raft sends to a member that is far behind.
 //
-//   u16 version (3), i64 applied index, i64 next producer id,
+//   u16 version (4), i64 applied index, i64 next producer id,
 //   bool founded, then 16B cluster id, u32 shards, i64 founded at; u32 next node number, u32 nodes, then each:
 //     16B node id, u32 number, u8 role
 //   u32 topics, then each topic:
@@ -8,10 +8,11 @@
 //     log start offsets, u32 ranges, then each range:
 //       u32 number, u32 first partition, u32 end partition, u32s parents, u32s children, u32 segments, then each:
 //         i64 number, i64 end entry (-1: open), replicas, first offsets, i64 opened at, u32 attempt, token,
-//         digest of the state, [from version 3: digest of the entries, bool tail, then i64 from, holders, token]
+//         digest of the state, [from version 3: digest of the entries, bool tail, then i64 from, holders, token],
+//         [from version 4: bool size, then i64 bytes]
 //
 // Topics go in the order of creation, which is the same on every replica, so equal states have equal bytes. A decoded
-// state is checked by the invariants before it is believed. Version 2 is read too: it knew one replica and no tails.
+// state is checked by the invariants before it is believed. Older versions are read too: 3 knew no sizes, 2 one replica and no tails.
 
 import { ByteReader, ByteWriter, readList, writeList } from '../../base/cursor.ts'
 import {
@@ -28,16 +29,18 @@ import {
   readNumbers,
   readOffsets,
   readPolicy,
+  readSize,
   writeNumbers,
   writeOffsets,
   writePolicy,
+  writeSize,
 } from './fields.ts'
 import { stateFault } from './invariants.ts'
 import { emptyState, putTopic } from './machine.ts'
 import { activeOf } from './topic.ts'
 import type { MetadataState, Range, Segment, Tail, Topic } from './types.ts'
 
-const VERSION = 3
+const VERSION = 4
 const VERSION_OLDEST = 2
 const NODE_BYTES = 21
 const OPEN = -1
@@ -156,6 +159,7 @@ function writeSegment(w: ByteWriter, segment: Segment): void {
   w.i64(segment.openedAtMs).u32(segment.attempt).text(segment.token).text(segment.stateDigest)
   w.text(segment.digest).bool(segment.tail !== undefined)
   if (segment.tail !== undefined) writeTail(w, segment.tail)
+  writeSize(w, segment.bytes)
 }
 function readSegment(r: ByteReader, snapshot: number): Segment {
   const segment = r.u53()
@@ -171,6 +175,7 @@ function readSegment(r: ByteReader, snapshot: number): Segment {
     stateDigest: r.text(),
     digest: snapshot >= 3 ? r.text() : '',
     tail: snapshot >= 3 && r.bool() ? readTail(r) : undefined,
+    ...(snapshot >= 4 && readSize(r)),
   }
   return endEntry === OPEN ? { ...rest, state: 'open' } : { ...rest, state: 'sealed', endEntry }
 }

@@ -21,6 +21,8 @@ export interface Segment extends SegmentView {
   readonly stateDigest: string
   /** Empty: open, or not settled, which is until every replica has shown that it has all of it. */
   readonly digest: string
+  /** Of its entries with their envelopes. Absent: it is not settled, or was settled without them. */
+  readonly bytes?: number
   /** Of an unsettled one, when its own replicas may lack its last entries. */
   readonly tail: Tail | undefined
 }

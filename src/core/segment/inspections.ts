@@ -124,6 +124,15 @@ export class Inspections {
     return found
   }
 
+  /** Of the copies with this digest, if one has told it. */
+  size(digest: string): { readonly bytes?: number } {
+    for (const { answer } of this.byNode.values()) {
+      if (answer?.kind !== 'whole' || answer.digest !== digest) continue
+      if (answer.bytes !== undefined) return { bytes: answer.bytes }
+    }
+    return {}
+  }
+
   /** By its last word, however old. */
   holds(node: NodeId, digest: string): boolean {
     const answer = this.byNode.get(node)?.answer

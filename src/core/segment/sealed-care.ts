@@ -40,6 +40,7 @@ export interface SealedView {
 interface SettleEffect {
   readonly kind: 'settle'
   readonly digest: string
+  readonly bytes?: number
 }
 
 interface ReassignEffect {
@@ -197,7 +198,7 @@ export class SealedCare {
     if (digest === '') {
       if (found.size > 1) this.differ(found)
       const one = this.agreed(found, candidates, nowMs)
-      if (one !== undefined) return { kind: 'settle', digest: one }
+      if (one !== undefined) return { kind: 'settle', digest: one, ...this.inspections.size(one) }
     } else {
       found.delete(digest)
       if (found.size > 0) this.differ(found)

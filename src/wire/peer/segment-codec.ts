@@ -17,6 +17,7 @@
 //                                         │ u8 2 │ text                   damaged
 //                                         │ u8 3 │ number end │ number ahead part, queued
 //                                         │ u8 4 │ number digested        reading
+//                                         │ u8 5 │ text digest │ number bytes      whole, with its size
 //   20 troubles         u32 count, { key │ text │ bool stuck }
 //
 //   key       16B topic id │ number range │ number segment
@@ -85,6 +86,7 @@ const PART = 1
 const DAMAGED = 2
 const QUEUED = 3
 const READING = 4
+const WHOLE_SIZED = 5
 
 export function writeSegmentMessage(w: ByteWriter, message: SegmentMessage): void {
   if (message.kind === 'lease-request') {
@@ -321,7 +323,8 @@ function readTrouble(r: ByteReader): RangeTrouble {
 function writeInspected(w: ByteWriter, answer: InspectAnswer): void {
   switch (answer.kind) {
     case 'whole':
-      w.u8(WHOLE).text(answer.digest)
+      w.u8(answer.bytes === undefined ? WHOLE : WHOLE_SIZED).text(answer.digest)
+      if (answer.bytes !== undefined) writeNumber(w, answer.bytes)
       return
     case 'part':
       w.u8(answer.ahead === undefined ? PART : QUEUED)
@@ -341,6 +344,8 @@ function readInspected(r: ByteReader): InspectAnswer {
   switch (kind) {
     case WHOLE:
       return { kind: 'whole', digest: r.text() }
+    case WHOLE_SIZED:
+      return { kind: 'whole', digest: r.text(), bytes: readNumber(r) }
     case PART:
       return { kind: 'part', end: readNumber(r) }
     case QUEUED:

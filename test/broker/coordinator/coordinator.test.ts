@@ -90,6 +90,7 @@ describe('a broker whose disk is full', () => {
     world.machine(1).giveEnd(keyOf(world, topicId), 0, 'full')
     await world.run(3000)
     assert.equal(world.sealed(topicId)?.digest, 'd')
+    assert.equal(world.sealed(topicId)?.bytes, 77)
     world.machine(2).diskFull = true
     await world.run(500)
     world.machine(4).lacks.add(`${topicId}/0/1`)

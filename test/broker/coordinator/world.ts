@@ -100,7 +100,9 @@ export class Machine {
       inspect: (key) => {
         if (this.inspect !== undefined) return this.inspect(key)
         const lacks = this.lacks.has(keyText(key))
-        return Promise.resolve(lacks ? { kind: 'part', end: 0 } : { kind: 'whole', digest: 'd' })
+        return Promise.resolve(
+          lacks ? { kind: 'part', end: 0 } : { kind: 'whole', digest: 'd', bytes: 77 },
+        )
       },
       digested: () => 0,
       unfit: () => this.unfit(),

@@ -105,6 +105,7 @@ export class MemoryLog implements SegmentLog {
       'entries are dense',
     )
     this.entries.push(...entries)
+    for (const { batch } of entries) this.bytes += ENVELOPE_BYTES + batch.length
     this.durableEnd = this.end
     if (this.sealed) this.highWatermark = this.end
   }

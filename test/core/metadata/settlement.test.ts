@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { decodeCommand } from '../../../src/core/metadata/command-codec.ts'
+import { decodeCommand, encodeCommand } from '../../../src/core/metadata/command-codec.ts'
 import type { Command, ResultOf } from '../../../src/core/metadata/commands.ts'
 import { openOf } from '../../../src/core/metadata/lookup.ts'
 import { apply, emptyState } from '../../../src/core/metadata/machine.ts'
@@ -136,3 +136,29 @@ const SNAPSHOT_2: string = [
   '03e800000000000000000000000000000002ffffffffffffffff01000000000000000000000000000000010000000200',
   '00000000000003000000000000000300000000000000050000000000017400086469676573742d74',
 ].join('')
+
+test('the size of a settled segment is kept by the log and by snapshots', () => {
+  const state = withTopic()
+  roll(state, 3, 3)
+  assert.ok(run(state, decodeCommand(encodeCommand({ ...settle('d'), bytes: 2 ** 33 }))).ok)
+  assert.equal(sealedOne(decodeSnapshot(encodeSnapshot(state)))?.bytes, 2 ** 33)
+})
+
+test('what was settled before sizes were recorded is read, and has none', () => {
+  const command = '1001aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa1000000000000000000000001000164'
+  const snapshot = [
+    '00030000000000000003000000000000000100000000010000000000000001aaaaaaaaaaaaaaaaaaaaaaaaaaaaaa',
+    'a100066576656e747300000000000000020000000000000000010000000000000001000000000000000102000000',
+    '00240c8400ffffffffffffffff000000004000000000000000000f4240000000000036ee80000000000010000001',
+    '00000000000003e80000000000000003000000010000000000020000000000000000000000000000000000000001',
+    '00000000000000000000000200000000000000000000000200000000000000010000000000000003010000000000',
+    '0000000000000000000001000000020000000000000000000000000000000000000000000003e800000000000000',
+    '00000164000000000000000002ffffffffffffffff01000000000000000000000000000000010000000200000000',
+    '00000003000000000000000300000000000000050000000000046e657874000b6469676573742d6e657874000000',
+  ].join('')
+  const state = withTopic()
+  roll(state, 3, 3)
+  assert.deepEqual(decodeCommand(Buffer.from(command, 'hex')), settle('d'))
+  run(state, settle('d'))
+  assert.deepEqual(decodeSnapshot(Buffer.from(snapshot, 'hex')), state)
+})

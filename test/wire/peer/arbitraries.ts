@@ -259,6 +259,7 @@ const SEGMENT: {
     boot: whole,
     answer: fc.oneof(
       fc.record({ kind: fc.constant('whole' as const), digest: text }),
+      fc.record({ kind: fc.constant('whole' as const), digest: text, bytes: whole }),
       fc.record({ kind: fc.constant('part' as const), end: whole }),
       fc.record({ kind: fc.constant('part' as const), end: whole, ahead: whole }),
       fc.record({ kind: fc.constant('reading' as const), digested: whole }),

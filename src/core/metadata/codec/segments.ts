@@ -1,6 +1,6 @@
 // RollSegment      16B topic id, given end, [from version 2: i64 tail from], placement, i64 time
 // CancelEnd        16B topic id, u32 range, i64 segment, u32 attempt
-// SettleSegment    16B topic id, u32 range, i64 segment, text digest
+// SettleSegment    16B topic id, u32 range, i64 segment, text digest, [from version 2: bool size, then i64 bytes]
 // ReassignSegment  16B topic id, u32 range, i64 segment, bool drop, 16B replica, [from version 2: node ids seen]
 //
 // given end        u32 range, i64 segment, u32 attempt, i64 end entry, next offsets
@@ -14,7 +14,14 @@ import {
   writeNodeIds,
 } from '../../../model/id-bytes.ts'
 import type { CancelEnd, ReassignSegment, RollSegment, SettleSegment } from '../commands.ts'
-import { readGivenEnd, readPlacement, writeGivenEnd, writePlacement } from '../fields.ts'
+import {
+  readGivenEnd,
+  readPlacement,
+  readSize,
+  writeGivenEnd,
+  writePlacement,
+  writeSize,
+} from '../fields.ts'
 
 export function writeRollSegment(w: ByteWriter, command: RollSegment): void {
   writeId(w, command.topicId)
@@ -54,14 +61,16 @@ export function readCancelEnd(r: ByteReader): CancelEnd {
 export function writeSettleSegment(w: ByteWriter, command: SettleSegment): void {
   writeId(w, command.topicId)
   w.u32(command.range).i64(command.segment).text(command.digest)
+  writeSize(w, command.bytes)
 }
-export function readSettleSegment(r: ByteReader): SettleSegment {
+export function readSettleSegment(r: ByteReader, version: number): SettleSegment {
   return {
     kind: 'SettleSegment',
     topicId: readTopicId(r),
     range: r.u32(),
     segment: r.u53(),
     digest: r.text(),
+    ...(version >= 2 && readSize(r)),
   }
 }
 
