@@ -37,3 +37,20 @@ test('a name of a policy that there is not is refused with the one that was mean
   assert.deepEqual(w.broker.tokens, [])
   await w.until(w.client.close())
 })
+
+test('a misspelt field of a record is refused; a record that was read can be sent on as it is', async () => {
+  const w = await world()
+  const topic = w.broker.create('t', 1)
+  const producer = w.client.producer()
+  const misspelt = { topic: 't', value: 'no', header: { a: 'b' } }
+  await assert.rejects(w.until(producer.send(misspelt)), {
+    code: 'INVALID_ARGUMENT',
+    message: "a record has no 'header'; did you mean headers?",
+  })
+  await w.until(producer.send({ topic: 't', value: 'yes' }))
+  const read = await w.until(w.client.consumer({ topic: 't' })[Symbol.asyncIterator]().next())
+  assert.ok(read.done !== true)
+  await w.until(producer.send(read.value))
+  assert.deepEqual(w.broker.values(topic, 0), ['yes', 'yes'])
+  await w.until(w.client.close())
+})

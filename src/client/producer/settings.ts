@@ -10,6 +10,7 @@ import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { ACKS, type Acks, MIB } from '../../model/policy.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Data, ProducerOptions, ProducerRecord } from '../api.ts'
+import { unknownName } from '../names.ts'
 import { checkOptions, checkWhole, flag, milliseconds, oneOf, whole } from '../options.ts'
 import type { RecordBytes } from './outgoing.ts'
 
@@ -56,6 +57,7 @@ export function producerSettings(options: ProducerOptions): ProducerSettings {
 
 /** The record as it will be stored. Throws INVALID_ARGUMENT. */
 export function encodeRecord(record: ProducerRecord, clock: Clock): RecordBytes {
+  checkFields(record)
   const { topic, timestamp, partition, headers } = record
   if (typeof topic !== 'string' || topic.length === 0) throw invalid('a record names no topic')
   if (partition !== undefined && !(Number.isSafeInteger(partition) && partition >= 0)) {
@@ -69,6 +71,24 @@ export function encodeRecord(record: ProducerRecord, clock: Clock): RecordBytes 
     headers: headers === undefined ? NO_HEADERS : headerBytes(headers),
     timestamp: timestamp ?? clock.wall(),
     partition,
+  }
+}
+
+const FIELDS: readonly (keyof ProducerRecord)[] = [
+  'topic',
+  'key',
+  'value',
+  'headers',
+  'timestamp',
+  'partition',
+]
+
+/** For every record, so without a list of its names. One that was read has an `offset`, and may be sent on as it is. */
+function checkFields(record: ProducerRecord): void {
+  for (const name in record) {
+    if (name === 'topic' || name === 'value' || name === 'key' || name === 'partition') continue
+    if (name === 'headers' || name === 'timestamp' || name === 'offset') continue
+    if (Object.hasOwn(record, name)) throw unknownName('a record', name, FIELDS)
   }
 }
 
