@@ -351,3 +351,16 @@ test('--acks reaches the producer, and without it the topic decides', async () =
     }
   }
 })
+
+test('what has an option of its own is not taken by --config, which names the option', async () => {
+  const rig = new Rig()
+  for (const [setting, option] of [
+    ['partitions=3', '--partitions 3'],
+    ['ranges=2', '--ranges 2'],
+    ['range_mode=fixed', '--mode fixed'],
+  ] as const) {
+    const { code, err } = await rig.run(['create-topic', 't', '--config', setting])
+    assert.equal(code, 2)
+    assert.ok(err.includes(option), err)
+  }
+})

@@ -80,6 +80,13 @@ export function nameOf(key: string): string {
 /** The names that `--config` takes, as people write them. */
 export const POLICY_NAMES: readonly string[] = Object.keys(POLICY_READERS).map(nameOf)
 
+/** Names of a policy that have an option of their own. */
+const OWN_OPTIONS: ReadonlyMap<string, string> = new Map([
+  ['partitions', '--partitions'],
+  ['ranges', 'create-topic --ranges'],
+  ['range_mode', 'create-topic --mode'],
+])
+
 /** `--config retention_ms=7d --config tier=low`; the broker judges whether the values fit together. */
 export function policyOf(settings: readonly string[]): PolicyChanges {
   const policy: Record<string, unknown> = {}
@@ -88,6 +95,12 @@ export function policyOf(settings: readonly string[]): PolicyChanges {
     const name = at < 0 ? setting : setting.slice(0, at)
     const entry = Object.entries(POLICY_READERS).find(([key]) => nameOf(key) === name)
     if (at < 0) throw new UsageError(`--config ${setting}: name=value is expected`)
+    const option = OWN_OPTIONS.get(name)
+    if (option !== undefined) {
+      throw new UsageError(
+        `--config ${setting}: this is set with ${option} ${setting.slice(at + 1)}`,
+      )
+    }
     if (entry === undefined) {
       throw new UsageError(
         `--config ${setting}: there is no '${name}'; use ${POLICY_NAMES.join(', ')}`,
