@@ -65,14 +65,31 @@ export function utf8(text: string): Uint8Array<ArrayBuffer> {
   return putAscii(bytes, 0, text) ? bytes : encoder.encode(text)
 }
 
+/** The engine has many kinds of strings. Where all of them come by, it looks `text.charCodeAt` up anew for each character. */
+function codeAt(text: string, at: number): number {
+  return String.prototype.charCodeAt.call(text, at)
+}
+
 /** Writes a text of ASCII only, as names nearly always are, without the engine's encoder, which costs ten times as much. False if it is another. */
 export function putAscii(b: Uint8Array, at: number, text: string): boolean {
-  for (let i = 0; i < text.length; i++) {
-    const code = text.charCodeAt(i)
+  const { length } = text
+  for (let i = 0; i < length; i++) {
+    const code = codeAt(text, i)
     if (code > 0x7f) return false
     b[at + i] = code
   }
   return true
+}
+
+/** The other way round, of bytes [from, to), which must be few. Undefined if they are not all ASCII. */
+export function getAscii(b: Uint8Array, from: number, to: number): string | undefined {
+  const codes: number[] = []
+  for (let at = from; at < to; at++) {
+    const code = b[at] as number
+    if (code > 0x7f) return undefined
+    codes.push(code)
+  }
+  return String.fromCharCode(...codes)
 }
 
 /** Throws a TypeError when the bytes are not UTF-8. */
@@ -98,11 +115,9 @@ export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   return all
 }
 
-/** The two digits of every byte, and the digit's value of every character code below 128 (NO_DIGIT for others). */
-const HEX: readonly string[] = Array.from({ length: 256 }, (_, byte) =>
-  byte.toString(16).padStart(2, '0'),
-)
+const HEX = '0123456789abcdef'
 const NO_DIGIT = 0xff
+/** The digit's value of every character code below 128. */
 const DIGITS: Uint8Array = new Uint8Array(128).fill(NO_DIGIT)
 for (let digit = 0; digit < 16; digit++) {
   const text = digit.toString(16)
@@ -110,10 +125,14 @@ for (let digit = 0; digit < 16; digit++) {
   DIGITS[text.toUpperCase().charCodeAt(0)] = digit
 }
 
+/** Of few bytes, such as an id. Made in one piece: a text that was added up is slow to compare and to look up. */
 export function toHex(bytes: Uint8Array): string {
-  let text = ''
-  for (const byte of bytes) text += HEX[byte] as string
-  return text
+  const codes: number[] = []
+  for (let i = 0; i < bytes.length; i++) {
+    const byte = bytes[i] as number
+    codes.push(HEX.charCodeAt(byte >> 4), HEX.charCodeAt(byte & 15))
+  }
+  return String.fromCharCode(...codes)
 }
 
 /** The bytes of an even-length hexadecimal string; throws a RangeError on anything else. */
@@ -125,10 +144,11 @@ export function fromHex(text: string): Uint8Array {
 
 /** As `fromHex`, in place. */
 export function putHex(b: Uint8Array, at: number, text: string): void {
-  if (text.length % 2 !== 0) throw new RangeError('not hexadecimal')
-  for (let i = 0; i < text.length; i += 2) {
-    const high = DIGITS[text.charCodeAt(i)] ?? NO_DIGIT
-    const low = DIGITS[text.charCodeAt(i + 1)] ?? NO_DIGIT
+  const { length } = text
+  if (length % 2 !== 0) throw new RangeError('not hexadecimal')
+  for (let i = 0; i < length; i += 2) {
+    const high = DIGITS[codeAt(text, i)] ?? NO_DIGIT
+    const low = DIGITS[codeAt(text, i + 1)] ?? NO_DIGIT
     if (high === NO_DIGIT || low === NO_DIGIT) throw new RangeError('not hexadecimal')
     b[at + (i >> 1)] = (high << 4) | low
   }

@@ -3,6 +3,7 @@
 
 import {
   fromUtf8,
+  getAscii,
   getI64,
   getU16,
   getU32,
@@ -14,6 +15,9 @@ import {
   utf8,
 } from './bytes.ts'
 import { fewBytes } from './slab.ts'
+
+/** Texts that are longer gain nothing by being read or written byte by byte. */
+const SHORT_TEXT = 64
 
 /** Thrown by ByteReader; the caller turns it into the error its protocol has for bad bytes. */
 export class Truncated extends Error {
@@ -83,9 +87,11 @@ export class ByteReader {
   }
   /** u16 length, then UTF-8. */
   text(): string {
-    const bytes = this.raw(this.u16())
+    const { bytes } = this
+    const from = this.take(this.u16())
+    const ascii = this.at - from <= SHORT_TEXT ? getAscii(bytes, from, this.at) : undefined
     try {
-      return fromUtf8(bytes)
+      return ascii ?? fromUtf8(bytes.subarray(from, this.at))
     } catch (cause) {
       throw new Truncated('a text is not UTF-8', { cause })
     }
@@ -108,9 +114,6 @@ export class ByteReader {
 const SMALL_BYTES = 64
 /** What outgrows that is seldom just a little larger. */
 const GROWN_BYTES_MIN = 512
-
-/** Texts that are longer gain nothing by being written byte by byte. */
-const SHORT_TEXT = 64
 
 export class ByteWriter {
   private bytes: Uint8Array

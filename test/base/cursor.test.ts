@@ -6,6 +6,16 @@ import { ByteReader, ByteWriter, Truncated } from '../../src/base/cursor.ts'
 const ASCII = fc.string({ unit: 'binary-ascii', minLength: 1, maxLength: 20 })
 
 describe('a text', () => {
+  it('is read as it was written, short or long, ASCII or not', () => {
+    for (let length = 0; length < 140; length++) {
+      for (const last of ['', '\x7f', '\x80', '€']) {
+        const text = 'a'.repeat(length) + last
+        const reader = new ByteReader(new ByteWriter().u8(1).text(text).u8(2).finish())
+        assert.deepEqual([reader.u8(), reader.text(), reader.u8()], [1, text, 2])
+      }
+    }
+  })
+
   it('keeps a byte order mark that it begins with', () => {
     const text = '\ufeffbegins'
     const bytes = new ByteWriter().text(text).finish()

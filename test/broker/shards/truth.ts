@@ -6,7 +6,6 @@
 //   an id is given once
 //   what a broker has said of its disk is there when it starts again (promises.ts)
 
-import { toHex } from '../../../src/base/bytes.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import type { ShardedLog } from '../../../src/broker/metadata/sharded-log.ts'
 import { encodeSnapshot } from '../../../src/core/metadata/snapshot.ts'
@@ -66,7 +65,7 @@ export class Truth {
       const { state, appliedIndex } = log.shards.copyOf(shard)
       if (appliedIndex === 0) continue
       const at = `${shard} ${appliedIndex}`
-      const digest = toHex(encodeSnapshot(state))
+      const digest = Buffer.from(encodeSnapshot(state)).toString('hex')
       const known = this.states.get(at)
       if (known === undefined) this.states.set(at, digest)
       else if (known !== digest)
