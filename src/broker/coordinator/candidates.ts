@@ -1,6 +1,6 @@
 // Who may get a segment of one range, as its care asks for it.
 
-import { placeSegment } from '../../core/placement/segment-placement.ts'
+import { type PlacedBroker, placeSegment } from '../../core/placement/segment-placement.ts'
 import type { Candidates } from '../../core/segment/care-types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { SegmentLoad } from '../topics/load.ts'
@@ -25,10 +25,12 @@ export function candidatesFor(
       // What is sealed grows no more: who has it needs no room for it.
       const hasRoom = (node: NodeId): boolean =>
         !brokers.isFull(node) || (state === 'sealed' && keep.includes(node))
-      const placed = brokers.healthy().flatMap(({ node, hostLabel: host, rackLabel: rack }) => {
-        if (without?.has(node) === true || !hasRoom(node)) return []
-        return [{ node, host, rack, ...load.of(node) }]
-      })
+      const placed: PlacedBroker[] = []
+      for (const { node, hostLabel: host, rackLabel: rack } of brokers.healthy()) {
+        if (without?.has(node) === true || !hasRoom(node)) continue
+        const { held, led } = load.of(node)
+        placed.push({ node, host, rack, held, led })
+      }
       return placeSegment(placed, { count, keep, first, salt })
     },
   }

@@ -31,69 +31,49 @@ interface Wish {
   readonly salt: string
 }
 
-interface Weighed extends PlacedBroker {
-  readonly lot: number
-}
-
 /** At most `count`, the leader first; fewer when there are not so many. */
 export function placeSegment(brokers: readonly PlacedBroker[], wish: Wish): readonly NodeId[] {
   const { count, keep = [], first, salt } = wish
-  const all = brokers.map((one): Weighed => ({ ...one, lot: lotOf(salt, one.node) }))
-  const byNode = new Map(all.map((one) => [one.node, one]))
-  const kept = [...new Set(first === undefined ? keep : [first, ...keep])].filter((node) =>
-    byNode.has(node),
-  )
-  const chosen = kept.slice(0, count).map((node) => byNode.get(node) as Weighed)
-  const free = new Set(all.filter((one) => !chosen.includes(one)))
-  while (chosen.length < count && free.size > 0) {
-    const best = nextBest(free, chosen)
-    free.delete(best)
-    chosen.push(best)
+  const chosen: PlacedBroker[] = []
+  for (const node of first === undefined ? keep : [first, ...keep]) {
+    const one = brokers.find((broker) => broker.node === node)
+    if (one !== undefined && chosen.length < count && !chosen.includes(one)) chosen.push(one)
   }
-  const leader = leaderOf(chosen, kept, first)
-  return [...new Set(leader === undefined ? [] : [leader, ...chosen.map(({ node }) => node)])]
+  const kept = chosen.slice()
+  while (chosen.length < Math.min(count, brokers.length)) {
+    chosen.push(nextBest(brokers, chosen, salt))
+  }
+  if (chosen.length === 0) return []
+  const leader =
+    chosen.find(({ node }) => node === first) ??
+    least(kept.length > 0 ? kept : chosen, (a, b) => a.led - b.led || byLot(a, b, salt))
+  return [leader, ...chosen.filter((one) => one !== leader)].map(({ node }) => node)
 }
 
-function nextBest(free: ReadonlySet<Weighed>, chosen: readonly Weighed[]): Weighed {
-  const hosts = new Set(chosen.map(({ host }) => host))
-  const racks = new Set(chosen.map(({ rack }) => rack))
-  let best: Weighed | undefined
-  for (const one of free) {
-    if (best === undefined || compare(one, best, hosts, racks) < 0) best = one
-  }
-  return best as Weighed
-}
-
-function compare(
-  a: Weighed,
-  b: Weighed,
-  hosts: ReadonlySet<string>,
-  racks: ReadonlySet<string>,
-): number {
-  return (
-    Number(shared(a.host, hosts)) - Number(shared(b.host, hosts)) ||
-    Number(shared(a.rack, racks)) - Number(shared(b.rack, racks)) ||
-    a.held - b.held ||
-    a.led - b.led ||
-    a.lot - b.lot ||
-    (a.node < b.node ? -1 : 1)
+function nextBest(
+  brokers: readonly PlacedBroker[],
+  chosen: readonly PlacedBroker[],
+  salt: string,
+): PlacedBroker {
+  const shares = (one: PlacedBroker, label: 'host' | 'rack'): number =>
+    Number(one[label] !== '' && chosen.some((other) => other[label] === one[label]))
+  return least(
+    brokers.filter((one) => !chosen.includes(one)),
+    (a, b) =>
+      shares(a, 'host') - shares(b, 'host') ||
+      shares(a, 'rack') - shares(b, 'rack') ||
+      a.held - b.held ||
+      a.led - b.led ||
+      byLot(a, b, salt),
   )
 }
 
-function shared(label: string, taken: ReadonlySet<string>): boolean {
-  return label !== '' && taken.has(label)
+function least<T>(some: readonly T[], compare: (a: T, b: T) => number): T {
+  return some.reduce((best, one) => (compare(one, best) < 0 ? one : best))
 }
 
-function leaderOf(
-  chosen: readonly Weighed[],
-  kept: readonly NodeId[],
-  first: NodeId | undefined,
-): NodeId | undefined {
-  const wished = chosen.find(({ node }) => node === first)
-  if (wished !== undefined) return wished.node
-  const old = chosen.filter(({ node }) => kept.includes(node))
-  const [best] = (old.length > 0 ? old : chosen).toSorted((a, b) => a.led - b.led || a.lot - b.lot)
-  return best?.node
+function byLot(a: PlacedBroker, b: PlacedBroker, salt: string): number {
+  return lotOf(salt, a.node) - lotOf(salt, b.node) || (a.node < b.node ? -1 : 1)
 }
 
 function lotOf(salt: string, node: NodeId): number {
