@@ -69,7 +69,6 @@ function describeBrokers(
     if (leader !== undefined) led.set(leader, (led.get(leader) ?? 0) + 1)
   }
   const whole = (known: Known): Described => ({
-    ...known,
     nodeNumber: nodes.get(known.nodeId)?.number ?? 0,
     role: nodes.get(known.nodeId)?.role ?? 'member',
     shards: held.get(known.nodeId) ?? 0,
@@ -78,6 +77,7 @@ function describeBrokers(
     diskTotalBytes: 0,
     diskFreeBytes: 0,
     diskFull: diskFull(known.nodeId),
+    ...known,
   })
   const { nodeId, displayName, hostLabel, rackLabel, advertised, version } = options
   const { host, port: clientPort } = advertised

@@ -20,14 +20,12 @@ export interface BrokersOptions {
   readonly nowMs: number
 }
 
-interface Known extends SeenBroker {
-  readonly role: NodeRecord['role'] | undefined
-}
-
 export class Brokers {
   private readonly options: BrokersOptions
   private readonly startedMs: number
-  private known = new Map<NodeId, Known>()
+  private known = new Map<NodeId, SeenBroker>()
+  /** Of those that are known, at the last look. */
+  private roles = new Map<NodeId, NodeRecord['role'] | undefined>()
   private patient = true
   private readonly goneSince = new Map<NodeId, number>()
   /** Brokers that have said that they are about to stop, in which start. */
@@ -44,16 +42,15 @@ export class Brokers {
   /** Whether anything is other than at the last look. */
   look(nowMs: number): boolean {
     const nodes = this.options.nodes()
-    const known = new Map<NodeId, Known>()
-    let differs = false
-    for (const broker of this.options.seen()) {
-      const { node } = broker
-      const one = { ...broker, role: nodes.get(node)?.role }
-      known.set(node, one)
-      const before = this.known.get(node)
-      if (before === undefined || !isSame(before, one)) differs = true
+    const seen = this.options.seen()
+    const isKnown = (one: SeenBroker): boolean =>
+      isSame(one, this.known.get(one.node)) &&
+      this.roles.get(one.node) === nodes.get(one.node)?.role
+    let differs = seen.length !== this.known.size || !seen.every(isKnown)
+    if (differs) {
+      this.known = new Map(seen.map((one) => [one.node, one]))
+      this.roles = new Map(seen.map(({ node }) => [node, nodes.get(node)?.role]))
     }
-    if (known.size !== this.known.size) differs = true
     if (this.patient && nowMs - this.startedMs >= UNKNOWN_ALIVE_MS) {
       this.patient = false
       differs = true
@@ -63,7 +60,6 @@ export class Brokers {
       this.full.delete(node)
       differs = true
     }
-    this.known = known
     this.lookForGone(nowMs)
     return differs
   }
@@ -143,17 +139,16 @@ export class Brokers {
 
   /** Those that may be given a segment, if they have room. */
   healthy(): readonly SeenBroker[] {
-    return [...this.known.values()].filter(({ node, alive, role }) => {
-      return alive && role === 'member' && !this.isStopping(node)
+    return [...this.known.values()].filter(({ node, alive }) => {
+      return alive && this.roles.get(node) === 'member' && !this.isStopping(node)
     })
   }
 }
 
-function isSame(a: Known, b: Known): boolean {
+function isSame(a: SeenBroker, b: SeenBroker | undefined): boolean {
   return (
-    a.alive === b.alive &&
+    a.alive === b?.alive &&
     a.boot === b.boot &&
-    a.role === b.role &&
     a.hostLabel === b.hostLabel &&
     a.rackLabel === b.rackLabel
   )

@@ -155,8 +155,19 @@ export class Leases {
     const seq = ++this.seq
     this.book.requested(seq, ports.clock.monotonic())
     const oldestSyncMs = Math.ceil(options.oldestSyncMs())
-    const said = { seq, boot, oldestSyncMs, stopping: this.draining, diskFull }
-    for (const [to, one] of asked) this.send(to, { kind: 'lease-request', ...said, ...one })
+    const stopping = this.draining
+    for (const [to, { shards, unfit }] of asked) {
+      this.send(to, {
+        kind: 'lease-request',
+        seq,
+        boot,
+        oldestSyncMs,
+        stopping,
+        diskFull,
+        shards,
+        unfit,
+      })
+    }
   }
 
   private askedOf(asked: Map<NodeId, Asked>, shard: number): Asked | undefined {

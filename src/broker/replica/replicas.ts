@@ -157,7 +157,7 @@ export class LocalReplicas implements Replicas {
 
   ledShards(): readonly ShardAt[] {
     const { census } = this.options.context
-    return Array.from(census.shards, (shard) => this.options.shardAt(shard))
+    return [...census.shards].map((shard) => this.options.shardAt(shard))
   }
 }
 

@@ -377,7 +377,9 @@ export class Swim implements SwimHost {
 
   get namedCluster(): NamedCluster | undefined {
     const { cluster, options, table } = this
-    return cluster && { ...cluster, lone: options.peers.length === 0 && table.isAlone }
+    if (cluster === undefined) return undefined
+    const { id, foundedMs, shards } = cluster
+    return { id, foundedMs, shards, lone: options.peers.length === 0 && table.isAlone }
   }
 
   private learnHint(hint: ShardHint): void {

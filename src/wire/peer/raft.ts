@@ -75,48 +75,52 @@ export function writeRaft(w: ByteWriter, message: Message): void {
 /** A snapshot's bytes are a view of what was read. */
 export function readRaft(r: ByteReader, from: NodeId, to: NodeId): Message {
   const kind = readChoice(r, KINDS)
-  const head = { from, to, term: readNumber(r) }
+  const term = readNumber(r)
   switch (kind) {
     case 'vote':
       return {
         kind,
-        ...head,
+        from,
+        to,
+        term,
         pre: r.bool(),
         transfer: r.bool(),
         lastIndex: readNumber(r),
         lastTerm: readNumber(r),
       }
     case 'vote-answer':
-      return { kind, ...head, pre: r.bool(), granted: r.bool() }
+      return { kind, from, to, term, pre: r.bool(), granted: r.bool() }
     case 'append': {
       const prevIndex = readNumber(r)
       const prevTerm = readNumber(r)
       const commit = readNumber(r)
       const round = readNumber(r)
       const entries = readEntries(r, prevIndex + 1)
-      return { kind, ...head, prevIndex, prevTerm, entries, commit, round }
+      return { kind, from, to, term, prevIndex, prevTerm, entries, commit, round }
     }
     case 'heartbeat':
-      return { kind, ...head, commit: readNumber(r), round: readNumber(r) }
+      return { kind, from, to, term, commit: readNumber(r), round: readNumber(r) }
     case 'append-answer':
-      return { kind, ...head, round: readNumber(r), result: readResult(r) }
+      return { kind, from, to, term, round: readNumber(r), result: readResult(r) }
     case 'snapshot': {
       const index = readNumber(r)
       const snapshotTerm = readNumber(r)
       const round = readNumber(r)
       const members = readMembers(r)
-      return { kind, ...head, index, snapshotTerm, round, members, ...readPart(r) }
+      return { kind, from, to, term, index, snapshotTerm, round, members, ...readPart(r) }
     }
     case 'snapshot-answer':
       return {
         kind,
-        ...head,
+        from,
+        to,
+        term,
         index: readNumber(r),
         offset: readNumber(r),
         round: readNumber(r),
       }
     case 'timeout-now':
-      return { kind, ...head }
+      return { kind, from, to, term }
   }
 }
 

@@ -14,7 +14,7 @@
 
 import { unreachable } from '../../base/assert.ts'
 import { crc32c } from '../../base/checksum.ts'
-import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
+import { ByteReader, ByteWriter, readItems, Truncated } from '../../base/cursor.ts'
 import { ID_BYTES, readNodeId, writeId } from '../../model/id-bytes.ts'
 import {
   PACKET_BYTES_MAX,
@@ -106,10 +106,10 @@ export function readPacket(bytes: Uint8Array): Packet {
   const from = readNodeId(r)
   const life = readLife(r)
   const body = readBody(r, KINDS[kind])
-  const updates = Array.from({ length: atMost(r, UPDATE_BYTES_MIN) }, () => readUpdate(r))
-  const hints = Array.from({ length: atMost(r, HINT_BYTES) }, () => readHint(r))
+  const updates = readItems(r, atMost(r, UPDATE_BYTES_MIN), readUpdate)
+  const hints = readItems(r, atMost(r, HINT_BYTES), readHint)
   r.done()
-  return { cluster, from, ...life, body, updates, hints }
+  return { cluster, from, body, updates, hints, ...life }
 }
 
 function atMost(r: ByteReader, leastBytes: number): number {
