@@ -1,6 +1,7 @@
 // What every run has: a world, its story and what is wrong with it, and a way to go on until something has come true. Between
 // two events all promises settle (ports/clock.ts).
 
+import { assert } from '../base/assert.ts'
 import { pause } from '../client/timing.ts'
 import { checkLinearizable } from './linear/check.ts'
 import type { Attempt } from './linear/types.ts'
@@ -13,8 +14,8 @@ const WELL_LOOK_MS = 200
 
 /** What takes a real event loop, and so comes from outside. */
 export interface Loop {
-  /** Resolves when every promise that can go on has gone on. */
-  settle(): Promise<void>
+  /** Calls `step` until it says false or throws, each time when every promise that can go on has gone on. */
+  repeat(step: () => boolean): Promise<void>
   /** An error that was thrown since and that nobody caught. */
   uncaught(): Error | undefined
 }
@@ -64,13 +65,13 @@ export class Stage implements Watcher {
     const deadline = clock.monotonic() + withinMs
     const over = (): boolean =>
       clock.monotonic() > deadline || ++this.events > this.eventsMax || this.over
-    const ended = (): boolean => {
-      this.noteUncaught()
-      return done() || over()
-    }
-    // Between any two events is a settling: each promise more that it takes is seen in the time of a run.
     try {
-      await clock.runUntil(ended, () => this.loop.settle())
+      await this.loop.repeat(() => {
+        this.noteUncaught()
+        if (done() || over()) return false
+        assert(clock.step(), 'the simulation has come to a standstill')
+        return true
+      })
     } catch (error) {
       // An event threw: that ends a real process.
       this.violation(`nobody caught ${error instanceof Error ? error.stack : String(error)}`)

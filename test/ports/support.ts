@@ -27,17 +27,40 @@ export function settling(): () => Promise<void> {
   }
 }
 
+const SETTLED = Promise.resolve()
+
+/** As a loop that awaits `settling` before each `step`, until that says false; with one promise for a step. */
+export function repeat(step: () => boolean): Promise<void> {
+  return new Promise((resolve, reject) => {
+    let ticks = 0
+    // A tick comes behind all promises only when it is asked for from among them.
+    const next = (): void => void SETTLED.then(wait)
+    const wait = (): void => {
+      if (++ticks % TICKS_PER_TURN === 0) setImmediate(run)
+      else process.nextTick(run)
+    }
+    const run = (): void => {
+      try {
+        if (step()) next()
+        else resolve()
+      } catch (error) {
+        reject(error as Error)
+      }
+    }
+    next()
+  })
+}
+
 export async function driven<T>(clock: SimClock, body: () => Promise<T>): Promise<T> {
   let done = false
   const result = body().finally(() => {
     done = true
   })
-  const settle = settling()
-  await settle()
-  while (!done) {
+  await repeat(() => {
+    if (done) return false
     clock.step()
-    await settle()
-  }
+    return true
+  })
   return result
 }
 

@@ -4,7 +4,7 @@
 import type { Loop } from '../../src/sim/stage.ts'
 import type { StoragePlan } from '../../src/sim/storage/plan.ts'
 import { type Outcome, runStorage } from '../../src/sim/storage/scenario.ts'
-import { settling } from '../ports/support.ts'
+import { repeat } from '../ports/support.ts'
 
 export function run(plan: StoragePlan): Promise<Outcome> {
   return watched((loop) => runStorage(plan, loop))
@@ -18,7 +18,7 @@ export async function watched<T>(body: (loop: Loop) => Promise<T>): Promise<T> {
   process.on('uncaughtException', note)
   process.on('unhandledRejection', note)
   try {
-    return await body({ settle: settling(), uncaught: () => uncaught.shift() })
+    return await body({ repeat, uncaught: () => uncaught.shift() })
   } finally {
     process.off('uncaughtException', note)
     process.off('unhandledRejection', note)

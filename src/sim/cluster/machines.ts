@@ -2,6 +2,7 @@
 // part of it, and all are told of one another by the simulation, which stands where gossip will. Who keeps which part of the
 // metadata is membership.ts.
 
+import type { Neighbour } from '../../broker/options.ts'
 import { type ClusterId, clusterId } from '../../model/ids.ts'
 import type { ServerSettings } from '../../server/types.ts'
 import { Machine, type Watcher } from '../machine.ts'
@@ -55,29 +56,28 @@ export class Machines {
     this.founded = undefined
   }
 
+  private neighbours(): readonly Neighbour[] {
+    const all: Neighbour[] = []
+    for (const { nodeId, host } of this.all) {
+      if (nodeId === undefined) continue
+      all.push({
+        nodeId,
+        displayName: host,
+        hostLabel: host,
+        rackLabel: '',
+        state: 'alive',
+        boot: undefined,
+        cluster: { host, port: CLUSTER_PORT },
+        client: { host, port: CLIENT_PORT },
+        data: { host, port: DATA_PORT },
+      })
+    }
+    return all
+  }
+
   private settingsOf(plan: ClusterPlan, broker: number): ServerSettings {
     const settings = brokerSettings(brokerHost(broker), plan.settings)
-    const cluster = {
-      port: CLUSTER_PORT,
-      neighbours: () =>
-        this.all.flatMap(({ nodeId, host }) =>
-          nodeId === undefined
-            ? []
-            : [
-                {
-                  nodeId,
-                  displayName: host,
-                  hostLabel: host,
-                  rackLabel: '',
-                  state: 'alive' as const,
-                  boot: undefined,
-                  cluster: { host, port: CLUSTER_PORT },
-                  client: { host, port: CLIENT_PORT },
-                  data: { host, port: DATA_PORT },
-                },
-              ],
-        ),
-    }
+    const cluster = { port: CLUSTER_PORT, neighbours: () => this.neighbours() }
     const joins = this.founded
     return {
       ...settings,

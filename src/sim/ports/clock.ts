@@ -12,17 +12,30 @@ import type { Clock, Timer } from '../../ports/clock.ts'
 
 /** Where the wall clock stands when a simulation begins: 2026-01-01T00:00:00Z. */
 const WALL_START_MS = 1_767_225_600_000
+const SOON_MS = 10
 
-interface Event {
+class Event implements Timer {
   readonly due: number
   readonly order: number
   run: (() => void) | undefined
+
+  constructor(due: number, order: number, run: () => void) {
+    this.due = due
+    this.order = order
+    this.run = run
+  }
+
+  cancel(): void {
+    this.run = undefined
+  }
 }
 
 export class SimClock implements Clock {
   private now = 0
   private order = 0
-  private readonly heap: Event[] = []
+  /** Half of all events are due at once, and most others within milliseconds: these do not sift through all time-outs. */
+  private readonly soon: Event[] = []
+  private readonly later: Event[] = []
   private wallShiftMs = 0
 
   monotonic(): number {
@@ -39,13 +52,16 @@ export class SimClock implements Clock {
   }
 
   after(ms: number, run: () => void): Timer {
-    const event: Event = { due: this.now + Math.max(0, ms), order: this.order++, run }
-    push(this.heap, event)
-    return {
-      cancel: () => {
-        event.run = undefined
-      },
-    }
+    const event = new Event(this.now + Math.max(0, ms), this.order++, run)
+    push(ms < SOON_MS ? this.soon : this.later, event)
+    return event
+  }
+
+  /** The one that has the next event. */
+  private get heap(): Event[] {
+    const { soon, later } = this
+    if (soon.length === 0 || later.length === 0) return soon.length === 0 ? later : soon
+    return before(soon[0] as Event, later[0] as Event) ? soon : later
   }
 
   nextTurn(run: () => void): void {

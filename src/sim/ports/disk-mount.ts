@@ -299,12 +299,10 @@ function ifPossible(work: () => unknown): void {
   }
 }
 
+/** A part of a path that is empty, `.` or `..`. */
+const NO_NAME = /(?:^|\/)\.{0,2}(?:\/|$)/
+
 function checkPath(path: string): void {
-  if (path === '.') return
-  for (const part of path.split('/')) {
-    assert(
-      part !== '' && part !== '.' && part !== '..' && !part.includes('\0'),
-      `"${path}" is not a path inside the data directory`,
-    )
-  }
+  const inside = path === '.' || !(NO_NAME.test(path) || path.includes('\0'))
+  assert(inside, `"${path}" is not a path inside the data directory`)
 }

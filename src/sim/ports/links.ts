@@ -127,6 +127,15 @@ export interface LinkWorld {
   readonly chances: Chances
 }
 
+/** Field by field: objects of many shapes would slow down every chunk that is sent. */
+function changed(before: LinkConditions, change: Partial<LinkConditions>): LinkConditions {
+  const { cut, latencyMs, stragglers, stragglerMs, bytesPerMs, packetLoss, packetDoubling } = {
+    ...before,
+    ...change,
+  }
+  return { cut, latencyMs, stragglers, stragglerMs, bytesPerMs, packetLoss, packetDoubling }
+}
+
 export class Links {
   private readonly world: LinkWorld
   private readonly calmly: LinkConditions
@@ -135,7 +144,7 @@ export class Links {
 
   constructor(world: LinkWorld, calmly: LinkConditions) {
     this.world = world
-    this.calmly = calmly
+    this.calmly = changed(calmly, {})
   }
 
   machine(host: string): Machine {
@@ -165,7 +174,7 @@ export class Links {
   change(from: string, to: string, conditions: Partial<LinkConditions>): void {
     assert(from !== to || conditions.cut !== true, `${from} always reaches itself`)
     const link = this.between(from, to)
-    link.conditions = { ...link.conditions, ...conditions }
+    link.conditions = changed(link.conditions, conditions)
   }
 
   /** All as it was at first. */

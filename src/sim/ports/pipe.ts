@@ -107,16 +107,20 @@ export class Pipe {
       return
     }
     // What was lost is sent again behind what was under way: that comes first then.
-    this.early.set(parcel.order, parcel)
-    if (parcel.order !== this.due) return
-    this.deliver()
+    if (parcel.order !== this.due) {
+      this.early.set(parcel.order, parcel)
+      return
+    }
+    this.due++
+    parcel.deliver()
+    this.deliverEarly()
     if (!back.passes) this.stall()
     else if (this.lost.length === 0) this.recovered()
     else this.stalledSince = this.options.clock.monotonic()
   }
 
-  private deliver(): void {
-    for (;;) {
+  private deliverEarly(): void {
+    while (this.early.size > 0) {
       const next = this.early.get(this.due)
       if (next === undefined) return
       this.early.delete(this.due++)

@@ -256,13 +256,14 @@ export class SimConnection implements Connection {
     let whole = 0
     while (at < length) {
       const first = this.queue[whole] as Uint8Array
-      const part = first.subarray(0, length - at)
+      const part = first.length > length - at ? first.subarray(0, length - at) : first
       chunk.set(part, at)
       at += part.length
       if (part.length === first.length) whole++
       else this.queue[whole] = first.subarray(part.length)
     }
-    this.queue.splice(0, whole)
+    if (whole === this.queue.length) this.queue = []
+    else this.queue.splice(0, whole)
     this.queueBytes -= length
     return chunk
   }

@@ -95,8 +95,8 @@ export class SimTree {
     if (replaced !== undefined && (filled || replaced.kind !== node.kind))
       throw new DiskError('exists', to, `cannot rename ${from} to ${to}: it exists already`)
     const changes = [
-      { ...source, node: undefined },
-      { ...target, node },
+      { dir: source.dir, name: source.name, node: undefined },
+      { dir: target.dir, name: target.name, node },
     ]
     return [{ changes }]
   }

@@ -36,7 +36,8 @@ export class Ends {
   /** By shard: the greatest index that anybody was seen to have applied. */
   private readonly newest = new Map<number, number>()
   private readonly known = new Map<string, Known>()
-  private readonly seen = new WeakMap<Range, true>()
+  /** Values of the metadata never change: what was looked at once need not be again. */
+  private readonly seen = new WeakSet<Topic | Range | Segment>()
   /** By topic and partition: where the newest segment begins. */
   private readonly begins = new Map<string, number>()
 
@@ -54,16 +55,21 @@ export class Ends {
         const isNewest = copy.appliedIndex >= (this.newest.get(shard) ?? 0)
         if (isNewest) this.newest.set(shard, copy.appliedIndex)
         for (const topic of copy.state.topics.values()) {
+          if (!this.isNew(topic)) continue
           for (const range of topic.ranges) this.lookAt(topic, range, host, isNewest)
         }
       }
     }
   }
 
+  private isNew(value: Topic | Range | Segment): boolean {
+    if (this.seen.has(value)) return false
+    this.seen.add(value)
+    return true
+  }
+
   private lookAt(topic: Topic, range: Range, host: string, isNewest: boolean): void {
-    // Values of the metadata never change: what was looked at once need not be again.
-    if (this.seen.has(range)) return
-    this.seen.set(range, true)
+    if (!this.isNew(range)) return
     const first = range.segments[0]?.segment
     if (first !== FIRST_SEGMENT) {
       const where = `${host}: ${topic.name} range ${range.range}`
@@ -76,9 +82,10 @@ export class Ends {
       const back = before?.firstOffsets.some((first, i) => (segment.firstOffsets[i] ?? 0) < first)
       if (back === true) this.watcher.violation(`${where} begins below the one before it`)
       before = segment
-      this.noteBegin(topic.topicId, range.firstPartition, segment)
+      const isNew = this.isNew(segment)
+      if (isNew) this.noteBegin(topic.topicId, range.firstPartition, segment)
       if (segment.state !== 'sealed') continue
-      this.sealed(key, segment, where)
+      if (isNew) this.sealed(key, segment, where)
       if (isNewest) this.held(key, topic, segment)
     }
   }

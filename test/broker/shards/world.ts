@@ -17,7 +17,7 @@ import { simMetrics } from '../../../src/sim/ports/metrics.ts'
 import { simRandom } from '../../../src/sim/ports/random.ts'
 import { type Journal, openJournal } from '../../../src/storage/journal/journal.ts'
 import type { PeerMessage } from '../../../src/wire/peer/types.ts'
-import { settle } from '../../ports/support.ts'
+import { settling } from '../../ports/support.ts'
 import { keptLog } from '../../storage/support/ports.ts'
 import { Truth } from './truth.ts'
 
@@ -69,8 +69,10 @@ export class World {
 
   // Time.
 
+  private readonly settle = settling()
+
   async run(ms: number): Promise<void> {
-    await this.clock.advance(ms, settle)
+    await this.clock.advance(ms, this.settle)
   }
 
   /** Until `done`, but no longer than that; whether it was. */
