@@ -43,8 +43,10 @@ export function testBugbase(name: string, folder: string): void {
   for (const file of readdirSync(folder).filter((one) => one.endsWith('.json'))) {
     test(`bugbase: ${name}/${file}`, async () => {
       const plan = JSON.parse(readFileSync(`${folder}/${file}`, 'utf8')) as Plan
-      const { violations } = await named(name).run(plan)
-      assert.deepEqual(violations, [])
+      const { seeds, failed } = await runSeeds(name, plan.seed, 1, { runs: plan })
+      const replay = `npm run sim -- --scenario ${name} --plan ${folder}/${file} --trace`
+      assert.equal(failed, undefined, `to see what happened: ${replay}`)
+      assert.equal(seeds, 1)
     })
   }
 }

@@ -2,12 +2,12 @@
 
 import { parentPort } from 'node:worker_threads'
 import { crashPlan } from './crash-points.ts'
-import { digestOf, SCENARIOS, type Scenario, type Told } from './scenarios.ts'
+import { digestOf, type Plan, SCENARIOS, type Scenario, type Told } from './scenarios.ts'
 
 export interface SeedsTask {
   readonly scenario: string
-  /** What a number means: a seed, or a crash point of the storage scenario's fixed workload. */
-  readonly runs: 'seeds' | 'crash points'
+  /** What a number means: a seed, a crash point of the storage scenario's fixed workload, or this plan. */
+  readonly runs: 'seeds' | 'crash points' | Plan
   readonly seed: number
 }
 
@@ -23,7 +23,8 @@ Error.stackTraceLimit = 0
 
 async function told({ scenario, runs, seed }: SeedsTask): Promise<SeedsReport> {
   const { planOf, run } = SCENARIOS[scenario] as Scenario
-  const { violations, story, counts } = await run(runs === 'seeds' ? planOf(seed) : crashPlan(seed))
+  const plan = runs === 'seeds' ? planOf(seed) : runs === 'crash points' ? crashPlan(seed) : runs
+  const { violations, story, counts } = await run(plan)
   return { seed, counts, violations: violations.length, digest: digestOf(story) }
 }
 
