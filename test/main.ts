@@ -83,8 +83,13 @@ if (missing.length > 0)
 /** One file for several: it runs them one after another. */
 function together(some: readonly string[], number: number): string {
   const file = `together-${number}.js`
-  const imports = some.map((one) => `await import('./${one.replaceAll(sep, '/')}')\n`)
-  writeFileSync(join(ROOT, file), imports.join(''))
+  const list = `together-${number}.list.js`
+  const imports = some.map((one) => `import './${one.replaceAll(sep, '/')}'\n`)
+  writeFileSync(join(ROOT, list), imports.join(''))
+  writeFileSync(
+    join(ROOT, file),
+    `import { untracked } from './support/untracked.js'\nawait untracked(() => import('./${list}'))\n`,
+  )
   return file
 }
 

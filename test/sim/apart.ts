@@ -1,7 +1,7 @@
 // Long lives apart from the test runner: in a thread of their own, the same file once more.
 //
-// The runner keeps an entry for every promise until that is collected, to tell whose an error is. Where promises are made by
-// the million this costs a third of the time, and the table of these entries lies in the heap that is measured.
+// The runner keeps an entry for every promise until that is collected, to tell whose an error is. The table of these entries, and
+// whatever other tests of the process keep, would lie in the heap that is measured.
 
 import { test } from 'node:test'
 import { isMainThread, parentPort, Worker } from 'node:worker_threads'
@@ -15,7 +15,7 @@ export async function testApart(
   body: (tell: (line: string) => void) => Promise<void>,
 ): Promise<void> {
   if (isMainThread) {
-    await test(name, (t) => inThread(url, (line) => t.diagnostic(line)))
+    void test(name, (t) => inThread(url, (line) => t.diagnostic(line)))
     return
   }
   await body((line) => parentPort?.postMessage(line))
