@@ -2,8 +2,8 @@
 // copies is asked less and less often; one that is whole is asked again only when a decision needs its proof, for it has to read
 // the whole segment to answer.
 //
-// Brokers make few digests at a time, so the proofs for one decision may come minutes apart. They do not age while one of the
-// replicas is still reading: otherwise they might never be fresh together.
+// Brokers make few digests at a time, so the proofs for one decision may come minutes apart. They do not age while another of the
+// replicas is still reading: otherwise they might never be fresh together. So the last of them is always new.
 
 import type { NodeId } from '../../model/ids.ts'
 import { pauseMs } from './avoided.ts'
@@ -139,9 +139,12 @@ export class Inspections {
     return answer?.kind === 'whole' && answer.digest === digest
   }
 
-  /** All whose proofs are needed have answered not long ago. */
-  get fresh(): boolean {
-    return this.needed.every((node) => this.asOfMs - this.of(node).answeredMs < PROOF_MS)
+  /** All whose proofs are needed have answered not long ago. Time stands still only for those that owe no answer. */
+  fresh(nowMs: number): boolean {
+    return this.needed.every((node) => {
+      const held = this.of(node)
+      return (rests(held) ? this.asOfMs : nowMs) - held.answeredMs < PROOF_MS
+    })
   }
 
   /** It is not whole, or owes a proof, and has not come nearer to it for so long. */

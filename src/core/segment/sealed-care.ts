@@ -161,7 +161,8 @@ export class SealedCare {
     else if (nowMs >= this.pausedUntilMs) {
       const next = this.next(candidates, nowMs)
       this.inspections.need(this.witnesses(next, candidates, nowMs), nowMs)
-      if (next !== undefined && this.inspections.fresh) this.propose(next, candidates, nowMs, out)
+      if (next !== undefined && this.inspections.fresh(nowMs))
+        this.propose(next, candidates, nowMs, out)
     }
     const to = this.quiet
       ? []

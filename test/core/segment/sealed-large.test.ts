@@ -84,3 +84,19 @@ test('a replica that was whole and gives no new proof is replaced', () => {
   world.passes(61_000, 500)
   assert.deepEqual(world.told, ['add D', 'add E'])
 })
+
+test('the old proof of a replica that is still reading does not count', () => {
+  const world = moving()
+  world.waiting = []
+  world.holds.set(idOf('D'), WHOLE)
+  while (world.waiting.length === 0) world.passes(100)
+  // The drop is lost on its way, and by the next one all are asked again.
+  for (const name of 'ABD') world.holds.set(idOf(name), { kind: 'reading', digested: 0 })
+  world.passes(30_000, 500)
+  world.waiting = undefined
+  world.passes(20_000, 500)
+  assert.deepEqual(world.told, ['add D'])
+  for (const name of 'ABD') world.holds.set(idOf(name), WHOLE)
+  world.passes(11_000)
+  assert.deepEqual(world.told, ['add D', 'drop C'])
+})
