@@ -73,6 +73,6 @@ export type InspectAnswer =
   | { readonly kind: 'whole'; readonly digest: string; readonly bytes?: number }
   /** Entries below `end`, which may be none. With `ahead` its copy waits for others: so many entries has the broker copied in all. */
   | { readonly kind: 'part'; readonly end: number; readonly ahead?: number }
-  /** No answer yet: its digest is being made, or waits for others. So many has the broker made in all. */
+  /** No answer yet: its digest is being made, or waits for others. So many blocks has the broker digested in all. */
   | { readonly kind: 'reading'; readonly digested: number }
   | { readonly kind: 'damaged'; readonly why: string }

@@ -253,7 +253,7 @@ export class Segment implements StoredSegment {
     return this.tail.sliceBytes(fromEntry, maxBytes)
   }
 
-  async digest(): Promise<string> {
+  async digest(moved?: () => void): Promise<string> {
     await this.sealing?.catch(() => undefined)
     if (this.end !== this.endEntry) {
       const what = `segment ${this.key.segment} is not sealed, or not all of it is here`
@@ -269,6 +269,7 @@ export class Segment implements StoredSegment {
         : this.tail.slice(next, Math.min(this.end, next + SCAN_ENTRIES))
       for (const entry of entries) if (entry.entryNumber >= next) digest.add(entry)
       next = (entries.at(-1) as Entry).entryNumber + 1
+      moved?.()
       await this.context.turn()
     }
     return digest.hex()

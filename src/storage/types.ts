@@ -71,8 +71,9 @@ export interface SegmentLog {
   /**
    * What replicas of a sealed segment compare: the same for the same entries. All that is in the file is read and checked;
    * rejects with DAMAGED, and the segment is marked, when some of it is bad, and with NOT_READY while some is missing.
+   * `moved` is called after each block.
    */
-  digest(): Promise<string>
+  digest(moved?: () => void): Promise<string>
 
   /**
    * Entries from `fromEntry` on in entry order from memory, durable or not, as many as fit `maxBytes` with their envelopes, at

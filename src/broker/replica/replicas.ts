@@ -35,7 +35,7 @@ export interface LocalReplicasOptions {
 export class LocalReplicas implements Replicas {
   private readonly options: LocalReplicasOptions
   private readonly digesting = new Lanes(DIGESTS_MAX)
-  private digests = 0
+  private blocksDigested = 0
 
   constructor(options: LocalReplicasOptions) {
     this.options = options
@@ -106,8 +106,7 @@ export class LocalReplicas implements Replicas {
     const found = this.look(key)
     if ('kind' in found) return found
     try {
-      const digest = await found.digest()
-      this.digests++
+      const digest = await found.digest(() => this.blocksDigested++)
       return { kind: 'whole', digest, bytes: found.bytes }
     } catch (error) {
       if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
@@ -140,7 +139,7 @@ export class LocalReplicas implements Replicas {
   }
 
   digested(): number {
-    return this.digests
+    return this.blocksDigested
   }
 
   /** Those that somebody waits for come first. */

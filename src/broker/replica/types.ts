@@ -32,7 +32,7 @@ export interface Replicas {
   stage(order: Omit<StageOrder, 'kind'>): void
   /** Rejects like `fence`. */
   inspect(key: SegmentKey): Promise<InspectAnswer>
-  /** How many digests this start has made: while that grows, an inspection that waits comes nearer to its turn. */
+  /** How many blocks this start has digested: while that grows, an inspection comes nearer to its answer. */
   digested(): number
   /** Open segments of which this broker has a replica that cannot go on: from before its start, fenced, damaged. Those that a producer waits for come first; the caller takes as many as it can use. */
   unfit(): Iterable<UnfitSegment>

@@ -62,7 +62,24 @@ test('a broker digests two segments at a time, however many it is asked for', as
   })
   await Promise.all(answers)
   assert.equal(most, 2)
-  assert.equal(replicas.digested(), 4)
+})
+
+test('a digest shows progress before it is done: a slow one is not taken for a stalled one', async () => {
+  await using rig = await Rig.make({ segmentEntries: 2 })
+  for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
+  const { replicas, store } = rig.node(A)
+  const key = { ...rig.key, segment: 1 }
+  const log = store.find(key) ?? assert.fail()
+  const told: number[] = []
+  log.digest = async (moved?: () => void) => {
+    for (let block = 0; block < 2; block++) {
+      moved?.()
+      told.push(replicas.digested())
+    }
+    return 'd'
+  }
+  await replicas.inspect(key)
+  assert.deepEqual(told, [1, 2])
 })
 
 test('a copy that waits for its turn tells how far those ahead of it have come', async () => {

@@ -391,7 +391,9 @@ async function digestOf(entries: readonly Entry[], seed: number): Promise<string
     at += some.length
   }
   await segment.seal(entries.length)
-  const digest = await segment.digest()
+  let blocks = 0
+  const digest = await segment.digest(() => blocks++)
+  assert.equal(blocks > 0, entries.length > 0)
   await r.engine.flush()
   assert.equal(await segment.digest(), digest, 'whether in memory or in the file')
   await r.engine.close()
