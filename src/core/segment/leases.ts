@@ -12,14 +12,14 @@
 import { keyText, type SegmentKey } from '../../model/segment-key.ts'
 
 interface Lease {
-  readonly untilMs: number
+  untilMs: number
   readonly index: number
   readonly withheld: ReadonlySet<string>
 }
 
 interface ShardLease {
   seq: number
-  /** Oldest first: no more than are asked for within `ttl`. */
+  /** Oldest first: no more than are asked for within `ttl`, and one while the shard is idle. */
   readonly answers: Lease[]
 }
 
@@ -53,14 +53,16 @@ export class LeaseBook {
     const sentMs = this.sent.get(seq)
     if (sentMs === undefined) return
     const keys = withheld.length === 0 ? NONE : new Set(withheld.map(keyText))
+    const untilMs = sentMs + this.ttlMs
     for (const { shard, index } of shards) {
-      const newest = { untilMs: sentMs + this.ttlMs, index, withheld: keys }
       const lease = this.leases.get(shard)
       if (lease === undefined) {
-        this.leases.set(shard, { seq, answers: [newest] })
+        this.leases.set(shard, { seq, answers: [{ untilMs, index, withheld: keys }] })
       } else if (lease.seq < seq) {
         lease.seq = seq
-        lease.answers.push(newest)
+        const last = lease.answers.at(-1) as Lease
+        if (last.index === index && last.withheld === keys) last.untilMs = untilMs
+        else lease.answers.push({ untilMs, index, withheld: keys })
         while ((lease.answers[0] as Lease).untilMs < sentMs) lease.answers.shift()
       }
     }

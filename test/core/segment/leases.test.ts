@@ -87,3 +87,14 @@ test('who is steadily some answers behind a busy shard has a lease, but not of w
     assert.equal(book.leased(SHARD, OTHER, seq - TTL / 100, nowMs), false)
   }
 })
+
+test('an answer that repeats the one before prolongs it, and one that withholds does not', () => {
+  const book = new LeaseBook(TTL)
+  for (const [seq, withheld] of [[], [], [KEY], []].entries()) {
+    const nowMs = 100 * seq
+    book.requested(seq, nowMs)
+    book.answered(seq, [{ shard: SHARD, index: 10 }], withheld)
+    assert.equal(book.leased(SHARD, KEY, 10, nowMs + TTL - 1), withheld.length === 0)
+    assert.equal(book.leased(SHARD, OTHER, 10, nowMs + TTL), false)
+  }
+})
