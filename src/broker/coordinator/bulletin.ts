@@ -12,6 +12,8 @@ const EVERY_MS = 1000
 const HOLDS_MS = 3 * EVERY_MS
 /** Of one coordinator. When there are more, brokers are missing, which everybody sees. */
 const TOLD_MAX = 256
+/** In characters: far more than a coordinator writes. */
+const TEXT_MAX = 1024
 
 interface Heard {
   readonly troubles: readonly RangeTrouble[]
@@ -35,12 +37,14 @@ export class Bulletin {
 
   /** This broker's own first. */
   all(): readonly RangeTrouble[] {
-    const now = this.options.ports.clock.monotonic()
-    for (const [node, { atMs }] of this.byNode) if (now - atMs >= HOLDS_MS) this.byNode.delete(node)
+    this.forgetOld()
     return [...this.own(), ...[...this.byNode.values()].flatMap(({ troubles }) => troubles)]
   }
 
-  heard(from: NodeId, troubles: readonly RangeTrouble[]): void {
+  /** Without a cluster key anybody can open a link, under any number of ids. */
+  heard(from: NodeId, told: readonly RangeTrouble[]): void {
+    if (!this.options.brokers().some(({ node }) => node === from)) return
+    const troubles = told.filter(({ text }) => text.length <= TEXT_MAX).slice(0, TOLD_MAX)
     this.byNode.set(from, { troubles, atMs: this.options.ports.clock.monotonic() })
   }
 
@@ -48,10 +52,16 @@ export class Bulletin {
     this.timer.cancel()
   }
 
+  private forgetOld(): void {
+    const now = this.options.ports.clock.monotonic()
+    for (const [node, { atMs }] of this.byNode) if (now - atMs >= HOLDS_MS) this.byNode.delete(node)
+  }
+
   private arm(): Timer {
     const { clock } = this.options.ports
     return clock.after(untilBeat(clock, EVERY_MS), () => {
       this.timer = this.arm()
+      this.forgetOld()
       this.tell()
     })
   }

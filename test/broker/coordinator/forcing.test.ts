@@ -121,6 +121,18 @@ describe('a range that nobody can end', () => {
     assert.ok(sent.every(({ message }) => message.kind !== 'troubles'))
   })
 
+  it('is believed of known brokers only, and no more is kept than a coordinator tells', () => {
+    const world = new World(2)
+    const key = { topicId: world.create('a', [1, 2], 1), range: 0, segment: 1 }
+    const troubles = Array.from({ length: 300 }, () => ({ key, text: 'x' }))
+    const control = world.machine(2).control ?? assert.fail()
+    control.receive(node(9), [{ kind: 'troubles', troubles }])
+    assert.equal(control.troubles().length, 0)
+    const long = { key, text: 'x'.repeat(60_000) }
+    control.receive(node(1), [{ kind: 'troubles', troubles: [long, ...troubles] }])
+    assert.deepEqual(control.troubles(), troubles.slice(0, 256))
+  })
+
   it('is forgotten when its coordinator says so no more', async () => {
     const { world } = await stuck()
     world.stop(world.machine(1))
