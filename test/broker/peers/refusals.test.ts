@@ -79,6 +79,7 @@ describe('a broker refuses, and says why', () => {
     'it belongs to cluster dddd': () => ({ clusterId: clusterId('d'.repeat(32)) }),
     'own node id': (to) => ({ nodeId: to.id }),
     'is meant, this is': () => ({ to: nodeId('e'.repeat(32)) }),
+    'version 1 is spoken': () => ({ version: 1 }),
     'version 9 is spoken': () => ({ version: 9 }),
   }
   for (const [why, wrong] of Object.entries(cases)) {
