@@ -150,8 +150,11 @@ async function askOn(
     }
     if (failure === undefined) return results
     asking.left = again
+    if (further) {
+      if (ports.clock.monotonic() < deadline.atMs) continue
+      throw new EastGuardError('TIMEOUT', `${what}: the search was not done in time`)
+    }
     asking.trouble = mostTelling(asking.trouble, failure)
-    if (further) continue
     const restMs = backoff.next()
     if (ports.clock.monotonic() + restMs >= deadline.atMs) throw failure
     await pause(ports.clock, restMs, deadline.signal)

@@ -40,3 +40,11 @@ test('a holder that does not answer is passed over, and the search fails when no
   await assert.rejects(search(w, 1), { code: 'CONNECTION_FAILED' })
   await w.until(w.client.close())
 })
+
+test('a search that keeps coming further ends at its deadline all the same', async () => {
+  const w = await scattered(Array.from({ length: 40 }, (_, i) => [(i + 1) % 3, (i + 2) % 3]))
+  await search(w, 38)
+  const found = w.client.admin().listOffsets('t', { timestampMs: 38 }, { timeoutMs: 2 })
+  await assert.rejects(w.until(found), { code: 'TIMEOUT' })
+  await w.until(w.client.close())
+})
