@@ -154,8 +154,10 @@ export class Inspections {
     return nowMs - held.movedMs >= forMs
   }
 
+  /** Progress shows in answers only: so they are asked for before a replica counts as stalled. */
   private pause({ asked }: Inspection): number {
-    return pauseMs(asked + 1, this.timing.retryMs)
+    const { retryMs, repairDelayMs } = this.timing
+    return Math.min(pauseMs(asked + 1, retryMs), Math.max(retryMs, repairDelayMs / 2))
   }
 
   private of(node: NodeId): Inspection {

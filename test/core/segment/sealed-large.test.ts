@@ -2,7 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { InspectAnswer } from '../../../src/core/segment/types.ts'
+import { Inspections } from '../../../src/core/segment/inspections.ts'
+import { type InspectAnswer, SEGMENT_TIMING } from '../../../src/core/segment/types.ts'
 import { idOf } from './care-script.ts'
 import { PART, WHOLE, World } from './sealed-world.ts'
 
@@ -99,4 +100,15 @@ test('the old proof of a replica that is still reading does not count', () => {
   for (const name of 'ABD') world.holds.set(idOf(name), WHOLE)
   world.passes(11_000)
   assert.deepEqual(world.told, ['add D', 'drop C'])
+})
+
+test('with a short repair delay a replica is asked often enough to show its progress', () => {
+  const repairDelayMs = 4000
+  const inspections = new Inspections({ ...SEGMENT_TIMING, repairDelayMs })
+  for (let nowMs = 0; nowMs < 30_000; nowMs += 100) {
+    assert.equal(inspections.stalled(idOf('A'), nowMs, repairDelayMs), false)
+    for (const node of inspections.due([idOf('A')], [], nowMs)) {
+      inspections.answered(node, { kind: 'reading', digested: nowMs }, nowMs)
+    }
+  }
 })
