@@ -10,17 +10,17 @@ const SLAB_BYTES = 4096
 /** Of larger ones the memory is the smaller part of what they cost. */
 const FEW_BYTES_MOST = 1024
 
-let slab: Uint8Array<ArrayBuffer> = new Uint8Array(0)
+let slab = new ArrayBuffer(SLAB_BYTES)
 let used = 0
 
 /** All zero, as a new Uint8Array is. Its `buffer` is shared: `byteOffset` counts. */
 export function fewBytes(length: number): Uint8Array<ArrayBuffer> {
   if (length > FEW_BYTES_MOST) return new Uint8Array(length)
-  if (length > slab.length - used) {
-    slab = new Uint8Array(SLAB_BYTES)
+  if (length > SLAB_BYTES - used) {
+    slab = new ArrayBuffer(SLAB_BYTES)
     used = 0
   }
   const at = used
   used += length
-  return slab.subarray(at, used)
+  return new Uint8Array(slab, at, length)
 }
