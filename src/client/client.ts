@@ -1,7 +1,7 @@
 // The client: one set of connections, and the producers, consumers and admin that share it. It does nothing until it is
 // asked for something.
 
-import { z } from 'zod'
+import * as z from 'zod'
 import { ADDRESS_FORM, parseAddress } from '../base/address.ts'
 import { EastGuardError } from '../base/errors.ts'
 import type { Address } from '../ports/streams.ts'

@@ -2,7 +2,7 @@
 // value and what is allowed.
 
 import { inspect } from 'node:util'
-import { z } from 'zod'
+import * as z from 'zod'
 import { EastGuardError } from '../base/errors.ts'
 import { checkNames } from './names.ts'
 import { TIMER_MS_MOST } from './timing.ts'

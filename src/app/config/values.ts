@@ -1,7 +1,7 @@
 // From what a person wrote to a checked value, by the kind of the key. YAML gives numbers and lists, the command line
 // and the environment give text; all of them pass through here.
 
-import { z } from 'zod'
+import * as z from 'zod'
 import type { ConfigValue, KeySpec } from './key.ts'
 
 const SIZE_UNITS: Readonly<Record<string, number>> = {

@@ -2,7 +2,7 @@
 // record should have been sent, so that a stall is not hidden. `npm run bench` asks more precisely.
 
 import { type Command, Option } from 'commander'
-import { build, type Histogram } from 'hdr-histogram-js'
+import type { Histogram } from 'hdr-histogram-js'
 import { CODECS, type Codec } from '../../base/codec.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Producer } from '../../client/api.ts'
@@ -61,6 +61,8 @@ async function perfProduce(
     codec: options.codec,
     ...(options.acks === undefined ? {} : { acks: options.acks }),
   })
+  // Only here: to load it would be a tenth of the time of every other command.
+  const { build } = await import('hdr-histogram-js')
   // Microseconds, three significant digits, up to ten minutes.
   const latency = build({ highestTrackableValue: 600_000_000, numberOfSignificantValueDigits: 3 })
   const progress = out.progress(options.records, 'records')

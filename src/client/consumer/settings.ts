@@ -1,6 +1,6 @@
 // A consumer's options with their defaults filled in and their bounds checked.
 
-import { z } from 'zod'
+import * as z from 'zod'
 import { MIB } from '../../model/policy.ts'
 import type { ConsumeFrom, ConsumerOptions, KeySpan } from '../api.ts'
 import { checkOptions, flag, milliseconds, oneOf, whole } from '../options.ts'

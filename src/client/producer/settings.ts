@@ -1,6 +1,6 @@
 // A producer's options with their defaults filled in and their bounds checked, and a caller's record as bytes.
 
-import { z } from 'zod'
+import * as z from 'zod'
 import { utf8 } from '../../base/bytes.ts'
 import { CODECS, type Codec } from '../../base/codec.ts'
 import { EastGuardError } from '../../base/errors.ts'
