@@ -10,7 +10,7 @@ import { after, before, test } from 'node:test'
 import { fileURLToPath } from 'node:url'
 import { type BrokerProcess, spawnBroker } from '../support/broker-process.ts'
 
-const PROGRAMS = new URL('../../src/cli/', import.meta.url)
+const PROGRAMS = new URL('../../bin/', import.meta.url)
 const LINES = 100_000
 
 interface Ended {

@@ -18,7 +18,7 @@ interface Ended {
 }
 
 function run(program: string, words: readonly string[], input: string = ''): Promise<Ended> {
-  const path = fileURLToPath(new URL(`../../src/cli/${program}.js`, import.meta.url))
+  const path = fileURLToPath(new URL(`../../bin/${program}.js`, import.meta.url))
   const child = spawn(process.execPath, [path, ...words])
   let out = ''
   let err = ''

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url'
 import { type BrokerOptions, type BrokerProcess, spawnBroker } from './broker-process.ts'
 import type { FaultCommand } from './fault-commands.ts'
 
-const PROGRAM = fileURLToPath(new URL('./faulty-broker-main.js', import.meta.url))
+const PROGRAM = fileURLToPath(new URL('../../test-bin/faulty-broker-main.js', import.meta.url))
 
 export interface FaultyBroker extends BrokerProcess {
   /** Resolves when the fault holds. */
