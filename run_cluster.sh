@@ -85,12 +85,19 @@ our_pid() {
   printf '%s' "$pid"
 }
 
+# The programs are newer than all that they are made of.
+is_built() {
+  local sources=("$root/src" "$root/scripts" "$root"/*.json "$root/node_modules/.package-lock.json")
+  [[ -f "$server" && -f "$cli" && -z "$(find "${sources[@]}" -newer "$server" 2>/dev/null)" ]]
+}
+
 install_and_build() {
   bash "$root/scripts/check-node.sh"
   if [[ ! -f "$root/node_modules/.package-lock.json" || "$root/package-lock.json" -nt "$root/node_modules/.package-lock.json" ]]; then
     say "installing packages (once)"
     (cd "$root" && npm ci --no-audit --no-fund --loglevel=error)
   fi
+  if is_built; then return; fi
   say "building"
   (cd "$root" && npm run -s build)
 }
@@ -154,17 +161,16 @@ launch() {
   printf '%s' "$!" >"$(pid_file_of "$n")"
 }
 
-# Prints why not.
+# Prints why not. Bash asks by itself: to start Node ten times a second would take a processor from the broker.
 is_ready() {
-  node -e '
-    require("node:http")
-      .get({ host: "127.0.0.1", port: Number(process.argv[1]), path: "/readyz", timeout: 2000 }, (answer) => {
-        if (answer.statusCode === 200) process.exit(0)
-        answer.on("data", (text) => process.stdout.write(text)).on("end", () => process.exit(1))
-      })
-      .on("error", () => process.exit(1))
-      .on("timeout", () => process.exit(1))
-  ' "$(http_of "$1")"
+  local answer=""
+  {
+    printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3
+    IFS= read -r -d '' -t 2 answer <&3
+  } 2>/dev/null 3<>"/dev/tcp/127.0.0.1/$(http_of "$1")" || true
+  if [[ "$answer" == HTTP/1.?" 200 "* ]]; then return; fi
+  printf '%s' "${answer#*$'\r\n\r\n'}"
+  return 1
 }
 
 show_log_and_fail() {
