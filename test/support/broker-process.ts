@@ -2,6 +2,7 @@
 // and a data directory that the caller owns. Tests, the torture command and the benchmarks share it.
 
 import { type ChildProcess, spawn } from 'node:child_process'
+import { get } from 'node:http'
 import { createServer, type Server } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import { pause } from './time.ts'
@@ -85,6 +86,14 @@ async function listen(port: number): Promise<Server | undefined> {
   return (await free) ? server : undefined
 }
 
+/** Undefined when nobody answers. For polling, at which `fetch` costs several times as much. */
+export function statusOf(host: string, port: number, path: string): Promise<number | undefined> {
+  return new Promise((resolve) => {
+    const request = get({ host, port, path }, (answer) => resolve(answer.resume().statusCode))
+    request.on('error', () => resolve(undefined))
+  })
+}
+
 /** Starts the process; `ports` keeps a broker where its clients look for it over a restart. */
 export async function spawnBroker(
   options: BrokerOptions,
@@ -140,12 +149,8 @@ export async function spawnBroker(
       if (child.exitCode !== null || child.signalCode !== null) {
         throw new Error(`the broker ended with ${child.exitCode ?? child.signalCode}:\n${text}`)
       }
-      const yes = await fetch(`http://${host}:${httpPort}/readyz`).then(
-        (answer) => answer.ok,
-        () => false,
-      )
-      if (yes) return
-      await pause(20)
+      if ((await statusOf(host, httpPort, '/readyz')) === 200) return
+      await pause(50)
     }
     throw new Error(`the broker was not ready within ${withinMs} ms:\n${text}`)
   }

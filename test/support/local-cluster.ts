@@ -8,7 +8,14 @@ import { join } from 'node:path'
 import { unsettled } from '../../src/cli/commands/settled.ts'
 import type { ClusterInfo } from '../../src/client/api.ts'
 import { EastGuard } from '../../src/index.ts'
-import { type BrokerProcess, freePort, HERE, type Place, spawnBroker } from './broker-process.ts'
+import {
+  type BrokerProcess,
+  freePort,
+  HERE,
+  type Place,
+  spawnBroker,
+  statusOf,
+} from './broker-process.ts'
 import type { FaultCommand } from './fault-commands.ts'
 import { type FaultyBroker, spawnFaultyBroker } from './faulty-broker.ts'
 import { pause, within } from './time.ts'
@@ -118,11 +125,7 @@ export class LocalBroker {
     const { process } = this
     if (process === undefined) throw new Error(`${this.name} does not run`)
     for (;;) {
-      const alive = await fetch(`http://${this.place.host}:${this.httpPort}/healthz`).then(
-        (answer) => answer.text(),
-        () => undefined,
-      )
-      if (alive !== undefined) return
+      if ((await statusOf(this.place.host, this.httpPort, '/healthz')) !== undefined) return
       if (process.child.exitCode !== null) throw new Error(`${this.name} ended:\n${process.log()}`)
       await pause(20)
     }

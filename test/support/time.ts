@@ -2,6 +2,8 @@
 
 /** How often is looked whether something has come true. */
 const LOOK_MS = 5
+/** The same, when that takes a request to another process. */
+const ASK_MS = 50
 
 export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms))
@@ -14,9 +16,11 @@ export async function within(
   holds: () => boolean | Promise<boolean>,
 ): Promise<void> {
   const deadline = performance.now() + ms
-  while (!(await holds())) {
+  for (;;) {
+    const answer = holds()
+    if (await answer) return
     if (performance.now() > deadline) throw new Error(`${what}: not within ${ms} ms`)
-    await pause(LOOK_MS)
+    await pause(answer instanceof Promise ? ASK_MS : LOOK_MS)
   }
 }
 

@@ -3,7 +3,7 @@
 
 import type { Prng } from '../../src/base/prng.ts'
 import type { EastGuard, Producer } from '../../src/index.ts'
-import { type BrokerProcess, spawnBroker } from '../support/broker-process.ts'
+import { type BrokerProcess, spawnBroker, statusOf } from '../support/broker-process.ts'
 import { pause, within } from '../support/time.ts'
 import type { Oracle } from './oracle.ts'
 import { makeValue, readValue } from './records.ts'
@@ -129,11 +129,8 @@ async function kill(broker: BrokerProcess): Promise<void> {
   await broker.exited
 }
 
-function isReady(broker: BrokerProcess): Promise<boolean> {
-  return fetch(`http://127.0.0.1:${broker.httpPort}/readyz`).then(
-    (answer) => answer.ok,
-    () => false,
-  )
+async function isReady(broker: BrokerProcess): Promise<boolean> {
+  return (await statusOf('127.0.0.1', broker.httpPort, '/readyz')) === 200
 }
 
 /** Reads each partition from where the last reading ended to its end; returns how many records that were. */
