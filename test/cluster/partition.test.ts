@@ -16,7 +16,7 @@ for (const [what, fault] of [
 ] as const) {
   test(what, { skip }, async () => {
     let text = ''
-    const code = await runSandboxed(PROGRAM, ['--inside', '--fault', fault], (more) => {
+    const code = await runSandboxed(PROGRAM, ['--inside', '--brief', '--fault', fault], (more) => {
       text += more
     })
     assert.equal(code, 0, text)

@@ -1,7 +1,8 @@
-// Producers that write without a pause to the first partition of each topic, and never give up. They are on the switch, and
+// Producers that write to the first partition of each topic, and never give up. They are on the switch, and
 // reach every host. What they were told is judged by an oracle for each topic, and how long it took them by their longest gap.
 
 import type { EastGuard } from '../../../src/index.ts'
+import { pause } from '../../support/time.ts'
 import { Oracle } from '../oracle.ts'
 import { makeValue, readValue } from '../records.ts'
 
@@ -11,6 +12,8 @@ const PARTITION = 0
 /** Longer than any fault, and its end, takes. */
 const DELIVERY_MS = 120_000
 const READ_MS = 30_000
+/** Between two records while it is calm; otherwise there is no pause. */
+export const THINK_MS = 100
 
 export interface Gap {
   readonly fromMs: number
@@ -21,11 +24,13 @@ export class TopicLoad {
   readonly topic: string
   readonly oracle: Oracle = new Oracle(PRODUCERS)
   private readonly seed: number
+  private readonly isCalm: () => boolean
   private readonly loops: Promise<void>[] = []
   private readonly acknowledgedMs: number[] = []
   private stopped = false
 
-  constructor(topic: string, seed: number, client: EastGuard) {
+  constructor(topic: string, seed: number, client: EastGuard, isCalm: () => boolean) {
+    this.isCalm = isCalm
     this.topic = topic
     this.seed = seed
     for (let i = 0; i < PRODUCERS; i++) {
@@ -47,6 +52,7 @@ export class TopicLoad {
         oracle.violations.push(`${topic} ${index}:${number} was not written: ${String(error)}`)
         this.stopped = true
       }
+      if (this.isCalm()) await pause(THINK_MS)
     }
   }
 

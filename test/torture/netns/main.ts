@@ -1,4 +1,4 @@
-// npm run torture:apart -- [--fault <name> ...] [--rounds N] [--seed S]
+// npm run torture:apart -- [--fault <name> ...] [--rounds N] [--seed S] [--brief]
 //
 // Cuts the hosts of a cluster apart (faults.ts) and judges what clients were told (scenario.ts). It starts itself again inside a
 // sandbox (sandbox.ts), and leaves nothing behind on this machine. Ends with 1 at a violation, and with 2 where no network
@@ -21,6 +21,7 @@ interface Options {
   readonly fault?: readonly Fault[]
   readonly rounds: number
   readonly seed: number
+  readonly brief: boolean
   readonly logChars: number
 }
 
@@ -40,6 +41,7 @@ async function inside(args: readonly string[]): Promise<number> {
     .addOption(new Option('--fault <names...>', 'these only').choices([...FAULTS]))
     .option('--rounds <n>', 'how many rounds, of all faults in turn', wholeNumber(0), 1)
     .option('--seed <n>', 'decides every random choice', wholeNumber(0), 1)
+    .option('--brief', 'the full load only while links are cut or mended', false)
     .option('--log-chars <n>', 'of each broker’s log, told after a violation', wholeNumber(0), 6000)
     .parse([...args], { from: 'user' })
     .opts<Options>()

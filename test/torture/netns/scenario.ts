@@ -16,7 +16,7 @@ import { Waits } from '../metadata/waits.ts'
 import { cut, DATA_PORT, type Fault, last, type Roles } from './faults.ts'
 import { type Host, Hosts } from './hosts.ts'
 import { Islander, TOLD_MS, type Told, type Way } from './islander.ts'
-import { TopicLoad } from './load.ts'
+import { THINK_MS, TopicLoad } from './load.ts'
 
 const BROKERS = 3
 /** Of a round. Their leaders are spread. */
@@ -31,6 +31,8 @@ const FLAGS = [
 ]
 /** Of a lease, and of what a timer may be late. */
 const LAPSED_MS = 2500
+/** Of a brief run: so long after links have changed there is still the full load. */
+const RUSH_MS = 500
 const WHOLE_MS = 60_000
 const LED_MS = 10_000
 /** A leader has lost its lease; a follower names the leader. */
@@ -52,6 +54,8 @@ export interface Apart {
   readonly faults: readonly Fault[]
   readonly rounds: number
   readonly seed: number
+  /** The full load only while links are cut or mended; between, when time-outs run, a light one. */
+  readonly brief: boolean
   readonly logChars: number
   /** Data lies below this. */
   readonly parent: string
@@ -100,6 +104,7 @@ class Run {
   private readonly told = new Map<string, Told[]>()
   private made = 0
   private values = 0
+  private calmFromMs = 0
 
   constructor(options: Apart, hosts: Hosts, cluster: LocalCluster, violations: string[]) {
     this.options = options
@@ -133,13 +138,17 @@ class Run {
     for (const host of hosts.all) await this.writes(host, topic, 'before it was cut off')
     // So that its hasty producer has an id.
     for (const host of hosts.all) await this.write(host, topic, 'impatient')
+    await this.rush()
     const sinceMs = performance.now()
     const { minority, gapMs } = await cut(fault, hosts, roles)
+    this.calmFromMs = performance.now() + RUSH_MS
     const alone = minority === undefined ? '' : this.isTold(minority, cast)
     const [, islander] = await Promise.all([last(fault, hosts, random), alone])
     const gap = gapMs === undefined ? '' : this.judgeGap(fault, sinceMs, gapMs)
+    await this.rush()
     await hosts.mendAll()
     const mendedMs = performance.now()
+    this.calmFromMs = mendedMs + RUSH_MS
     for (const host of hosts.all) await this.writes(host, topic, 'when the links were mended')
     await this.whole()
     const healed = secondsSince(mendedMs)
@@ -153,14 +162,21 @@ class Run {
     )
   }
 
+  /** Resolves when no writer pauses any more. */
+  private async rush(): Promise<void> {
+    this.calmFromMs = Number.POSITIVE_INFINITY
+    await pause(2 * THINK_MS)
+  }
+
   /** Topics of this round, and those who write to them. */
   private async begins(): Promise<readonly TopicLoad[]> {
     const { client, options } = this
     const loads: TopicLoad[] = []
+    const isCalm = (): boolean => options.brief && performance.now() > this.calmFromMs
     for (let i = 0; i < TOPICS; i++) {
       const topic = `apart-${++this.made}`
       await client.admin().createTopic(topic, { policy: { partitions: PARTITIONS } })
-      loads.push(new TopicLoad(topic, options.seed * 1000 + this.made, client))
+      loads.push(new TopicLoad(topic, options.seed * 1000 + this.made, client, isCalm))
     }
     this.loads = loads
     this.told.clear()
