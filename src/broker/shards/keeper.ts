@@ -15,7 +15,7 @@ import { untilBeat } from '../beat.ts'
 import type { Shards } from './shards.ts'
 
 const TICK_MS = 500
-/** Steps begun in one tick: each may send a snapshot. */
+/** Steps begun in one tick: each may send a snapshot or hold an election. A promotion does neither, and is not counted. */
 const STEPS_MAX = 32
 /**
  * Between two hand-overs of a shard from here: twice as long each time, up to the longest, and from the beginning when there was none for longer.
@@ -93,7 +93,8 @@ export class Keeper {
     const alive = new Set(brokers.map(({ node }) => node))
     let begun = 0
     for (let shard = 0; shard < shards.count && begun < STEPS_MAX; shard++) {
-      if (this.step(shard, plan[shard] ?? [], alive)) begun++
+      const step = this.step(shard, plan[shard] ?? [], alive)
+      if (step !== undefined && step.kind !== 'promote') begun++
     }
   }
 
@@ -148,10 +149,14 @@ export class Keeper {
     return this.planned
   }
 
-  private step(shard: number, wanted: readonly NodeId[], alive: ReadonlySet<NodeId>): boolean {
+  private step(
+    shard: number,
+    wanted: readonly NodeId[],
+    alive: ReadonlySet<NodeId>,
+  ): ShardStep | undefined {
     const { shards, nodeId, copies } = this.options
     const view = shards.view(shard)
-    if (view?.role !== 'leader' || !view.settled || wanted.length === 0) return false
+    if (view?.role !== 'leader' || !view.settled || wanted.length === 0) return undefined
     const nodes = this.options.nodes()
     const steps = shardSteps({
       members: view.members,
@@ -161,7 +166,7 @@ export class Keeper {
       alive: (node) => alive.has(node),
       gone: (node) => (nodes.get(node)?.role ?? 'member') !== 'member',
     })
-    return steps.some((step) => this.begin(shard, step))
+    return steps.find((step) => this.begin(shard, step))
   }
 
   private begin(shard: number, step: ShardStep): boolean {

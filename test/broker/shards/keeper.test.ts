@@ -14,15 +14,18 @@ interface Told
     Pick<KeeperOptions['shards'], 'change' | 'handOver'> {
   readonly there: readonly NodeId[]
   readonly voters: readonly NodeId[]
+  readonly learners?: readonly NodeId[]
+  /** Of shards, all alike. */
+  readonly count?: number
 }
 
-/** The keeper of one shard that it leads, in a cluster that is still. */
+/** The keeper of shards that it leads, in a cluster that is still. */
 function keeperOf(
   clock: ManualClock,
-  { nodeId, nodes, there, voters, change, handOver }: Told,
+  { nodeId, nodes, there, voters, learners = [], count = 1, change, handOver }: Told,
 ): Keeper {
   const view: ShardView = {
-    members: { voters, learners: [] },
+    members: { voters, learners },
     settled: true,
     leader: nodeId,
     term: 1,
@@ -34,7 +37,7 @@ function keeperOf(
   return new Keeper({
     clock,
     log: keptLog(),
-    shards: { count: 1, view: () => view, change, handOver, fresh: async () => {} },
+    shards: { count, view: () => view, change, handOver, fresh: async () => {} },
     nodeId,
     copies: 3,
     vnodes: VNODES,
@@ -97,4 +100,28 @@ test('a keeper that has just started waits for those who belong here as long as 
   await run(clock, 15_000)
   keeper.stop()
   assert.equal(changedAtMs[0], 10_500)
+})
+
+test('in one tick few shards get a learner, but all promote theirs', async () => {
+  const there = [1, 2, 3].map(node)
+  for (const [learners, kind, times] of [
+    [[], 'add-learner', 32],
+    [[node(3)], 'promote', 256],
+  ] as const) {
+    const clock = manualClock()
+    const begun: string[] = []
+    const keeper = keeperOf(clock, {
+      nodeId: node(1),
+      there,
+      voters: [node(1), node(2)],
+      learners,
+      count: 256,
+      change: (_, change) => void begun.push(change.kind),
+      handOver: () => 'not-caught-up',
+      nodes: () => new Map(there.map((id, i) => [id, { number: i, role: 'member' }])),
+    })
+    await run(clock, 500)
+    keeper.stop()
+    assert.deepEqual(begun, Array(times).fill(kind))
+  }
 })
