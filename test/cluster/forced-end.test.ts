@@ -7,7 +7,7 @@ import { test } from 'node:test'
 import { EastGuardError } from '../../src/base/errors.ts'
 import type { Admin, ForceableEnd } from '../../src/client/api.ts'
 import { EastGuard } from '../../src/index.ts'
-import { type LocalBroker, LocalCluster } from '../support/local-cluster.ts'
+import { type LocalBroker, LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 import { within } from '../support/time.ts'
 
 const RECORDS = 60
@@ -43,7 +43,7 @@ async function forceable(admin: Admin): Promise<ForceableEnd | undefined> {
 }
 
 test('what every replica has lost an operator gives up, and nothing before it', async () => {
-  const cluster = await LocalCluster.make({ flags: ['--metadata-shards=8'] })
+  const cluster = await LocalCluster.make({ flags: ['--metadata-shards=8', SMALL_WAL] })
   try {
     for (let i = 0; i < 3; i++) await cluster.add()
     await cluster.until('three brokers', WITHIN_MS)

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { EastGuard } from '../../src/index.ts'
-import { type LocalBroker, LocalCluster } from '../support/local-cluster.ts'
+import { type LocalBroker, LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 import { pause, within } from '../support/time.ts'
 
 /** Of everything that the cluster does by itself, on a busy machine. */
@@ -14,7 +14,7 @@ const TOPICS = ['stops-a', 'stops-b', 'stops-c']
 let cluster: LocalCluster
 
 before(async () => {
-  cluster = await LocalCluster.form({ brokers: 3, flags: ['--metadata-shards=8'] })
+  cluster = await LocalCluster.form({ brokers: 3, flags: ['--metadata-shards=8', SMALL_WAL] })
 })
 
 after(() => cluster.close())

@@ -6,7 +6,7 @@ import { EXIT_REMOVED } from '../../src/app/exit-codes.ts'
 import { EastGuardError } from '../../src/base/errors.ts'
 import { unsettled } from '../../src/cli/commands/settled.ts'
 import { EastGuard } from '../../src/index.ts'
-import { type LocalBroker, LocalCluster } from '../support/local-cluster.ts'
+import { type LocalBroker, LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 
 /** Few, so that nothing takes long. */
 const SHARDS = 32
@@ -18,7 +18,7 @@ const MEANWHILE = 24
 let cluster: LocalCluster
 
 before(async () => {
-  cluster = await LocalCluster.make({ flags: [`--metadata-shards=${SHARDS}`] })
+  cluster = await LocalCluster.make({ flags: [`--metadata-shards=${SHARDS}`, SMALL_WAL] })
 })
 
 after(() => cluster.close())

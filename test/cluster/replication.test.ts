@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { EastGuard } from '../../src/index.ts'
-import { type LocalBroker, LocalCluster } from '../support/local-cluster.ts'
+import { type LocalBroker, LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 import { within } from '../support/time.ts'
 import { Waits } from '../torture/metadata/waits.ts'
 
@@ -21,7 +21,7 @@ let cluster: LocalCluster
 const sent: string[] = []
 
 before(async () => {
-  const flags = [`--metadata-shards=${SHARDS}`, '--log-level=info']
+  const flags = [`--metadata-shards=${SHARDS}`, '--log-level=info', SMALL_WAL]
   cluster = await LocalCluster.form({ brokers: 3, flags })
 })
 

@@ -27,6 +27,9 @@ const VOTERS = 3
 /** A broker that was told to stop and has not by then is killed. */
 const END_MS = 30_000
 
+/** For tests that write little and start brokers often: each start reads whole files of the log, however empty. */
+export const SMALL_WAL = '--wal-file-bytes=4MiB'
+
 interface Given {
   /** Further flags of `eastguard server`. */
   readonly flags: readonly string[]

@@ -16,7 +16,7 @@ import { systemRandom } from '../../../src/io/random/system-random.ts'
 import { nodeStreams } from '../../../src/io/tcp/node-streams.ts'
 import { MetadataClient } from '../../../src/sim/cluster/metadata-client.ts'
 import { checkLinearizable } from '../../../src/sim/linear/check.ts'
-import { type LocalBroker, LocalCluster } from '../../support/local-cluster.ts'
+import { type LocalBroker, LocalCluster, SMALL_WAL } from '../../support/local-cluster.ts'
 import { pause, secondsSince } from '../../support/time.ts'
 import { Bounds } from './bounds.ts'
 import { KINDS, type Kind, type Scene, strike } from './faults.ts'
@@ -46,6 +46,7 @@ export async function tortureMetadata(options: MetadataTorture): Promise<number>
   const began = performance.now()
   const shards = options.shards ?? (options.brief ? SHARDS_BRIEF : SHARDS)
   const flags = ['--log-level=info', `--metadata-shards=${shards}`]
+  if (options.brief) flags.push(SMALL_WAL)
   const cluster = await LocalCluster.form({ brokers: 3, flags })
   const run = new Run(options, cluster)
   options.print(`three brokers keep all ${shards} shards after ${secondsSince(began)} s`)
