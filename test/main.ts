@@ -1,13 +1,10 @@
-// npm test: test files in processes of their own, in two queues at once. Small ones share a process: to start one and load a
-// broker's code takes longer than most of them do. So do the simulations of whole brokers, which are the most work by far: their
-// workers take twice as long for a run until all code is compiled.
+// npm test: two queues at once, so that no processor is idle and no real broker waits long for one.
 //
-//   computing   [sim/cluster sim/replication ...] on all processors, then as many files at a time   [broker/...] [wire/...] ...
-//   waiting     half as many, one at least                   torture/replicated   cluster/local   docs/cluster ...
+//   seeds   [sim/cluster sim/replication ...]                       workers on all processors, at a low priority
+//   others  torture/replicated  docs/cluster ... [broker/...] ...   as many files at a time as processors, the longest first
 //
-// Most tests compute from beginning to end. Others start real brokers, kill them and wait for others to notice, and leave
-// processors idle meanwhile. In a single queue, and in the order of their names, waiting ones would run beside waiting ones, and
-// simulations beside simulations. WAITING has as many of them as take as long, one after another, as all the rest.
+// Files in brackets share a process. Small ones, since to start one and load a broker's code takes longer than most of them do;
+// the seeds, since their workers take twice as long for a run until all code is compiled.
 
 import { readdirSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
@@ -18,10 +15,10 @@ import { spec, type TestEvent } from 'node:test/reporters'
 const ROOT = import.meta.dirname
 const HANGS_MS = 1_800_000
 
-const WAITING = ['cluster/local', 'cluster/partition', 'docs/', 'torture/replicated/replicated']
-
-/** Whole brokers in simulated worlds. */
-const SIMULATED = `sim${sep}`
+/** Whole brokers in simulated worlds, seed after seed. */
+const SEEDS = ['cluster', 'membership', 'replication', 'storage'].map(
+  (name) => `sim/${name}.test.js`,
+)
 
 /** What takes more than 40 s, or nearly. Begun last, one of these would run on alone. */
 const LONGEST = [
@@ -44,6 +41,7 @@ const SMALL = [
   'model',
   'ports',
   'server',
+  'sim',
   'storage',
   'wire',
 ]
@@ -76,9 +74,9 @@ async function runAll(files: readonly string[], concurrency: number): Promise<vo
 const found = (readdirSync(ROOT, { recursive: true }) as string[])
   .filter((file) => file.endsWith('.test.js'))
   .sort()
-const missing = LONGEST.filter((file) => !found.includes(file))
+const missing = [...SEEDS, ...LONGEST].filter((file) => !found.includes(file))
 if (missing.length > 0)
-  throw new Error(`${missing.join()} is not in ${relative('.', ROOT)}: mend LONGEST`)
+  throw new Error(`${missing.join()} is not in ${relative('.', ROOT)}: mend SEEDS or LONGEST`)
 
 /** One file for several: it runs them one after another. */
 function together(some: readonly string[], number: number): string {
@@ -93,34 +91,20 @@ function together(some: readonly string[], number: number): string {
   return file
 }
 
-const isSimulated = (file: string): boolean => file.startsWith(SIMULATED)
-const simulated = together(found.filter(isSimulated), 0)
+const rest = found.filter((file) => !(SEEDS.includes(file) || LONGEST.includes(file)))
 const isSmall = (file: string): boolean => SMALL.includes(file.split(sep)[0] ?? '')
-const small = found.filter(isSmall)
+const small = rest.filter(isSmall)
 const groups: string[] = []
 for (let i = 0; i < small.length; i += TOGETHER) {
   groups.push(together(small.slice(i, i + TOGETHER), groups.length + 1))
 }
-const files = [
-  ...LONGEST,
-  ...found.filter((file) => !(LONGEST.includes(file) || isSimulated(file) || isSmall(file))),
-  ...groups,
-]
-const waits = (file: string): boolean => WAITING.some((folder) => file.startsWith(folder))
 
+// No test speaks TLS, and with this each of some hundred processes would begin by reading all certificates.
+delete process.env['NODE_EXTRA_CA_CERTS']
 report.pipe(process.stdout)
-const processors = availableParallelism()
-const computing = async (): Promise<void> => {
-  await runAll([simulated], 1)
-  // By now hardly any waiting ones are left beside them, and some of these wait, too.
-  await runAll(
-    files.filter((file) => !waits(file)),
-    processors + 1,
-  )
-}
 await Promise.all([
-  computing(),
-  runAll(files.filter(waits), Math.max(1, Math.floor(processors / 2))),
+  runAll([together(SEEDS, 0)], 1),
+  runAll([...LONGEST, ...rest.filter((file) => !isSmall(file)), ...groups], availableParallelism()),
 ])
 for (const [name, number] of totals) {
   report.write({ type: 'test:diagnostic', data: { nesting: 0, message: `${name} ${number}` } })
