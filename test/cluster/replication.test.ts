@@ -6,13 +6,10 @@ import { after, before, test } from 'node:test'
 import { EastGuard } from '../../src/index.ts'
 import { type LocalBroker, LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
 import { within } from '../support/time.ts'
-import { Waits } from '../torture/metadata/waits.ts'
 
 const SHARDS = 8
 /** Of everything that the cluster does by itself, on a busy machine. */
 const SETTLED_MS = 60_000
-/** A broker that stops gives up handing over when nothing has moved for so long. */
-const DRAIN_STALL_MS = 2000
 const TOPIC = 'replicated'
 const PARTITIONS = 4
 
@@ -123,23 +120,17 @@ test('a leader that stands still past its lease has lost nothing and takes nothi
   await assertAllThere()
 })
 
-test('a leader that is told to stop has another lead first', async (t) => {
+test('a leader that is told to stop has another lead first', async () => {
   const [leader] = await replicas()
   assert.ok(leader !== undefined)
   const producing = produce(200)
   const processes = cluster.brokers.flatMap(({ process }) => process ?? [])
-  const waits = new Waits(() => processes.map(({ child }) => child.pid))
-  t.after(() => waits.stop())
-  const beganMs = performance.now()
   assert.equal(await leader.end('SIGTERM'), 0)
-  const endedMs = performance.now()
-  const starvedMs = Math.min(endedMs - beganMs, waits.between(beganMs, endedMs))
   await producing
   assert.notEqual((await replicas())[0], leader)
   // Only a leader that still runs gives an end for this reason: after one that is gone it is `leader-failed`.
   const logs = processes.map((one) => one.log()).join('')
-  if (starvedMs < DRAIN_STALL_MS) assert.match(logs, /a segment has ended: drained/)
-  else t.diagnostic('the machine was too busy to tell a hand-over from a fail-over')
+  assert.match(logs, /a segment has ended: drained/)
   await cluster.start(leader)
   await leader.ready()
   await fullyReplicated()

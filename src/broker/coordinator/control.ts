@@ -21,7 +21,7 @@ import type { ControlOptions, RangeTrouble } from './types.ts'
 
 /** While it waits for others to take what this broker has. */
 const DRAIN_POLL_MS = 100
-/** When nobody has taken anything for so long nobody will: they may be stopping, too. */
+/** Where too few others seem able to take anything, and none has for so long, nobody will. */
 const DRAIN_STALL_MS = 2000
 
 export class Control {
@@ -110,7 +110,7 @@ export class Control {
     }
   }
 
-  /** Has others hold the open segments that this broker holds, if they can; resolves when nothing is left, or nobody takes more. */
+  /** Has others hold the open segments that this broker holds, if they can; resolves when nothing is left, or nobody can take more. */
   async drain(withinMs: number): Promise<void> {
     const { clock } = this.options.ports
     const began = clock.monotonic()
@@ -119,7 +119,8 @@ export class Control {
     this.leases.drain()
     while (!this.stopped && left > 0 && this.hasOthers()) {
       const now = clock.monotonic()
-      if (now - began >= withinMs || now - movedMs >= DRAIN_STALL_MS) return
+      if (now - began >= withinMs) return
+      if (now - movedMs >= DRAIN_STALL_MS && this.countOpen(this.countTakers()) === 0) return
       await new Promise<void>((resolve) => {
         clock.after(DRAIN_POLL_MS, resolve)
       })
@@ -129,14 +130,20 @@ export class Control {
     }
   }
 
-  /** Open segments that it has a replica of. */
-  private countOpen(): number {
+  /** Open segments that it has a replica of, and that could go on with so many brokers. */
+  private countOpen(brokers: number = Number.POSITIVE_INFINITY): number {
     const { metadata, nodeId } = this.options
     let count = 0
-    for (const { active } of metadata.state.topics.values()) {
+    for (const { active, policy } of metadata.state.topics.values()) {
+      if (policy.minInsyncReplicas > brokers) continue
       for (const { segments } of active) if (segments.at(-1)?.replicas.includes(nodeId)) count++
     }
     return count
+  }
+
+  private countTakers(): number {
+    const able = (node: NodeId): boolean => !(this.isStopping(node) || this.diskFull(node))
+    return this.options.brokers().filter(({ node, alive }) => alive && able(node)).length
   }
 
   private hasOthers(): boolean {
