@@ -152,10 +152,17 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   // Latency.
   {
     name: 'send the entries of all segments first in, first out',
-    judge: { file: 'test/broker/data/bounds.test.js', test: 'waits at most twice as long' },
+    judge: { file: 'test/broker/data/bounds.test.js', test: 'holds no more memory' },
     file: 'src/broker/data/outlet.js',
     find: 'this.blocked = !connection.write(buffers);',
     replace: 'connection.write(buffers);',
+  },
+  {
+    name: 'let a large segment fill the connection beside a small one',
+    judge: { file: 'test/broker/data/sharing.test.js', test: 'waits at most twice as long' },
+    file: 'src/broker/data/paced-flows.js',
+    find: 'window.isOpen(this.nowMs)',
+    replace: 'true',
   },
   {
     name: 'tell followers the high watermark late',

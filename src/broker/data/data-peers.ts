@@ -2,6 +2,7 @@
 //
 //   out   open, append, watermarks, stage, stage-dropped, fetch    this broker leads, holds or asks
 //   in    opened, acks, refuse, stage-stored, fetched              the peer does
+//   both  mark, receipt                                            between the outlets; nobody else hears of them
 //
 // As long as a connection holds nothing of a flow is lost or comes in another order. When it breaks, both sides are told, each
 // as soon as it knows; what was on the way then may have arrived or not, and channels have to be opened anew.
@@ -13,7 +14,7 @@ import type { StartMemory } from '../../model/starts.ts'
 import type { Address, Listener } from '../../ports/streams.ts'
 import { DATA_FRAME_BYTES_MAX, DATA_MAGIC, DATA_VERSION } from '../../wire/data/frame.ts'
 import { readDataMessage } from '../../wire/data/load.ts'
-import type { DataMessage, DataWord } from '../../wire/data/types.ts'
+import type { DataMessage, DataWord, Pacing } from '../../wire/data/types.ts'
 import { wordFrame } from '../../wire/data/word.ts'
 import type { Identity } from '../../wire/peer/hello.ts'
 import { Links } from '../links/links.ts'
@@ -56,12 +57,17 @@ const WAYS: Readonly<Record<DataMessage['kind'], Way>> = {
   fetched: 'in',
 }
 
-const PROTOCOL: Protocol<DataMessage> = {
+type Heard = DataMessage | { readonly kind: 'pacing'; readonly way: Way; readonly pacing: Pacing }
+
+const PROTOCOL: Protocol<Heard> = {
   magic: DATA_MAGIC,
   version: DATA_VERSION,
   frameBytesMax: DATA_FRAME_BYTES_MAX,
   read(frame, _from, _to, way) {
     const message = readDataMessage(frame)
+    if (message.kind === 'mark' || message.kind === 'receipt') {
+      return [{ kind: 'pacing', way, pacing: message }]
+    }
     if (WAYS[message.kind] === way) throw new Truncated(`${message.kind} came the wrong way`)
     return [message]
   },
@@ -77,7 +83,7 @@ interface Peer {
 export class DataPeers implements DataLinks {
   private readonly options: DataPeersOptions
   private readonly counters: LinkCounters
-  private readonly links: Links<DataMessage>
+  private readonly links: Links<Heard>
   private readonly peers = new Map<NodeId, Peer>()
   private readonly listeners: DataLinkListener[] = []
 
@@ -85,14 +91,17 @@ export class DataPeers implements DataLinks {
     const { metrics } = options.ports
     this.options = options
     this.counters = makeLinkCounters(metrics, 'data', ', for what is replicated')
-    const links = new Links<DataMessage>({
+    const links = new Links<Heard>({
       ...options,
       port: 'data',
       counters: this.counters,
       protocol: PROTOCOL,
       outletOf: (node, way) => this.peerOf(node)[way],
       receive: (from, boot, messages) => {
-        for (const message of messages) options.receive(from, boot, message)
+        for (const message of messages) {
+          if (message.kind === 'pacing') this.peerOf(from)[message.way].heard(message.pacing)
+          else options.receive(from, boot, message)
+        }
       },
       changed: (node, way, up, boot) => {
         for (const listener of this.listeners) listener(node, way, up, boot)
@@ -138,7 +147,9 @@ export class DataPeers implements DataLinks {
     assert(to !== this.options.identity.nodeId, 'a broker sends itself nothing')
     const way = WAYS[message.kind]
     if (way === 'out') this.links.ask(to)
-    return this.peerOf(to)[way].send(wordFrame(message))
+    const outlet = this.peerOf(to)[way]
+    if (message.kind === 'acks') outlet.leaveRoom()
+    return outlet.send(wordFrame(message))
   }
 
   onLink(listener: DataLinkListener): void {
@@ -153,10 +164,10 @@ export class DataPeers implements DataLinks {
   private peerOf(node: NodeId): Peer {
     let peer = this.peers.get(node)
     if (peer === undefined) {
-      const { settings } = this.options
+      const { settings, ports } = this.options
       peer = {
-        out: new DataOutlet(settings, this.counters),
-        in: new DataOutlet(settings, this.counters),
+        out: new DataOutlet(settings, this.counters, ports.clock),
+        in: new DataOutlet(settings, this.counters, ports.clock),
         flows: 0,
       }
       this.peers.set(node, peer)

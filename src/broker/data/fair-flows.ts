@@ -60,7 +60,8 @@ export class FairFlows {
   }
 
   /** What goes next; nothing when no flow has anything. */
-  next(): readonly Uint8Array[] {
+  next(turnBytesMax: number = QUANTUM_BYTES): readonly Uint8Array[] {
+    const quantum = Math.min(turnBytesMax, QUANTUM_BYTES)
     for (;;) {
       const { plain, bulk } = this
       const ring = plain.size === 0 || (bulk.size > 0 && this.bulkCredit > 0) ? bulk : plain
@@ -69,14 +70,14 @@ export class FairFlows {
       waiting.queued = false
       if (waiting.closed) continue
       // Alone it owes nobody anything.
-      waiting.credit = ring.size === 0 ? QUANTUM_BYTES : waiting.credit + QUANTUM_BYTES
+      waiting.credit = ring.size === 0 ? quantum : waiting.credit + quantum
       if (waiting.credit <= 0) {
         this.queue(waiting)
         continue
       }
       const buffers = waiting.source.fill(waiting.credit)
       const bytes = sizeOf(buffers)
-      waiting.credit = bytes === 0 ? 0 : Math.min(waiting.credit - bytes, QUANTUM_BYTES)
+      waiting.credit = bytes === 0 ? 0 : Math.min(waiting.credit - bytes, quantum)
       if (bytes === 0) continue
       this.queue(waiting)
       this.count(waiting.source, bytes)

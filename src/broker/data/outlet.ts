@@ -1,6 +1,7 @@
 // What goes out on one connection of the data port.
 //
 //   ping or pong, the last one ──┐
+//   receipt, the last one ───────┤
 //   words, in their order ───────┼──> connection, while it has not enough
 //   flows, in turn ──────────────┘
 //
@@ -8,23 +9,30 @@
 // bounded whatever the peer does. Words are few and small, and what does not find room is dropped: their senders repeat.
 // All that becomes due while one event is handled is gathered behind it, and the connection sends a turn's writes at once.
 
+import type { Clock } from '../../ports/clock.ts'
 import type { Connection } from '../../ports/streams.ts'
+import type { Pacing } from '../../wire/data/types.ts'
+import { wordFrame } from '../../wire/data/word.ts'
 import type { LinkCounters, Outlet } from '../links/types.ts'
-import { FairFlows, type Source, sizeOf, type Turn } from './fair-flows.ts'
+import { type Source, sizeOf, type Turn } from './fair-flows.ts'
+import { PacedFlows } from './paced-flows.ts'
 import type { DataSettings } from './settings.ts'
 
 export class DataOutlet implements Outlet {
   private readonly settings: DataSettings
   private readonly counters: LinkCounters
-  private readonly flows = new FairFlows()
+  private readonly flows: PacedFlows
   private connection: Connection | undefined
   private lastBeat: Uint8Array | undefined
+  /** What the peer's last mark said, until it is answered. */
+  private owedReceipt: number | undefined
   private words: Uint8Array[] = []
   private wordBytes = 0
   private blocked = false
   private due = false
 
-  constructor(settings: DataSettings, counters: LinkCounters) {
+  constructor(settings: DataSettings, counters: LinkCounters, clock: Clock) {
+    this.flows = new PacedFlows(clock)
     this.settings = settings
     this.counters = counters
   }
@@ -51,6 +59,18 @@ export class DataOutlet implements Outlet {
       },
       close: () => turn.close(),
     }
+  }
+
+  /** Producers wait for the words that go here. */
+  leaveRoom(): void {
+    this.flows.leaveRoom()
+  }
+
+  /** It came on this connection. */
+  heard({ kind, bytes }: Pacing): void {
+    if (kind === 'mark') this.owedReceipt = bytes
+    else this.flows.receipted(bytes)
+    this.pumpSoon()
   }
 
   open(connection: Connection): void {
@@ -81,6 +101,7 @@ export class DataOutlet implements Outlet {
     if (this.words.length > 0) this.counters.dropped.add(this.words.length)
     this.connection = undefined
     this.takeWords()
+    this.flows.disconnected()
   }
 
   private pumpSoon(): void {
@@ -104,7 +125,10 @@ export class DataOutlet implements Outlet {
   }
 
   private takeWords(): readonly Uint8Array[] {
-    const { lastBeat, words } = this
+    const { lastBeat, owedReceipt, words } = this
+    // Whether or not words find room: nobody repeats a mark.
+    if (owedReceipt !== undefined) words.push(wordFrame({ kind: 'receipt', bytes: owedReceipt }))
+    this.owedReceipt = undefined
     if (lastBeat === undefined && words.length === 0) return words
     this.lastBeat = undefined
     this.words = []

@@ -7,6 +7,7 @@
 //   33 opened        word.ts         37 refuse         word.ts         41 fetched    load.ts
 //   34 append        load.ts         38 stage          load.ts
 //   35 acks          word.ts         39 stage-stored   word.ts         42 stage-dropped   word.ts
+//   43 mark          word.ts         44 receipt        word.ts
 //
 // `length` counts the bytes behind it. The entries have their own checksums (entries.ts) and are not covered again: they are
 // nearly all of the bytes. How many they are stands in the head's checksum, so none is missing unnoticed. Kinds below 32 are
@@ -19,9 +20,9 @@ import { ENVELOPE_BYTES } from '../../model/entry.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { MIB } from '../../model/policy.ts'
 import type { EncodedEntries } from './entries.ts'
-import type { DataMessage } from './types.ts'
+import type { DataFrame } from './types.ts'
 
-const KINDS: readonly DataMessage['kind'][] = [
+const KINDS: readonly DataFrame['kind'][] = [
   'open',
   'opened',
   'append',
@@ -33,11 +34,13 @@ const KINDS: readonly DataMessage['kind'][] = [
   'fetch',
   'fetched',
   'stage-dropped',
+  'mark',
+  'receipt',
 ]
 
 /** 'EGDL', of the hellos on this port. */
 export const DATA_MAGIC = 0x4547444c
-export const DATA_VERSION = 1
+export const DATA_VERSION = 2
 
 const FIRST_KIND = 32
 /** A frame with so much is closed and the next one begun: others wait for it. One entry may be larger, and is alone then. */
@@ -53,7 +56,7 @@ const HEAD_AT = 17
 
 /** The buffers of one frame: its head, then the pieces of the entries. */
 export function frameOf(
-  kind: DataMessage['kind'],
+  kind: DataFrame['kind'],
   head: (w: ByteWriter) => void,
   { count, bytes, pieces }: EncodedEntries,
 ): readonly Uint8Array[] {
@@ -73,7 +76,7 @@ export function frameOf(
 }
 
 export interface OpenedFrame {
-  readonly kind: DataMessage['kind']
+  readonly kind: DataFrame['kind']
   readonly head: ByteReader
   readonly entries: number
   /** Of the first entry in the frame. */

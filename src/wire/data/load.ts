@@ -9,7 +9,7 @@ import { type ByteReader, Truncated } from '../../base/cursor.ts'
 import { decodeEntries, type EncodedEntries } from './entries.ts'
 import { readKey, readOptionalText, readToken, writeKey, writeOptionalText } from './fields.ts'
 import { frameOf, openFrame } from './frame.ts'
-import type { Append, DataLoad, DataMessage, Entries, Fetched, Stage } from './types.ts'
+import type { Append, DataFrame, DataLoad, Entries, Fetched, Stage } from './types.ts'
 import { readWord } from './word.ts'
 
 type HeadOf<T> = Omit<T, 'kind' | keyof Entries>
@@ -50,7 +50,7 @@ export function fetchedFrame(
 }
 
 /** `frame` is without its length field; the message has views of it. Throws Truncated. */
-export function readDataMessage(frame: Uint8Array): DataMessage {
+export function readDataMessage(frame: Uint8Array): DataFrame {
   const { kind, head, entries, entriesAt } = openFrame(frame)
   const found = decodeEntries(frame, entriesAt, entries)
   const message = isLoad(kind) ? readLoad(kind, head, found) : readWord(kind, head)
@@ -59,7 +59,7 @@ export function readDataMessage(frame: Uint8Array): DataMessage {
   return message
 }
 
-function isLoad(kind: DataMessage['kind']): kind is DataLoad['kind'] {
+function isLoad(kind: DataFrame['kind']): kind is DataLoad['kind'] {
   return kind === 'append' || kind === 'stage' || kind === 'fetched'
 }
 

@@ -3,6 +3,7 @@
 //
 //   dialer -> acceptor    open, append, watermarks, stage, stage-dropped, fetch
 //   acceptor -> dialer    opened, acks, refuse, stage-stored, fetched
+//   either way            mark, receipt
 //
 // A channel is a segment and a follower of it, by a number that its leader chose when it opened it on this connection: what
 // is said again and again need not name the segment. Channels end with the connection.
@@ -135,6 +136,22 @@ export interface Fetched extends Entries {
   readonly last: boolean
 }
 
+/** Asks for a receipt as soon as it is read. */
+interface Mark {
+  readonly kind: 'mark'
+  /** By the sender's own count, which grows as long as the connection holds. */
+  readonly bytes: number
+}
+
+/** All up to the mark that said `bytes` has been read. It says nothing of disks. */
+interface Receipt {
+  readonly kind: 'receipt'
+  readonly bytes: number
+}
+
+/** About the connection, not about a segment. */
+export type Pacing = Mark | Receipt
+
 /** What carries nothing large. */
 export type DataWord =
   | Open
@@ -148,3 +165,4 @@ export type DataWord =
 /** What carries entries, or a state. */
 export type DataLoad = Append | Stage | Fetched
 export type DataMessage = DataWord | DataLoad
+export type DataFrame = DataMessage | Pacing

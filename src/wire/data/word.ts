@@ -10,13 +10,14 @@
 //   stage-stored   u64 order │ optional text failed
 //   stage-dropped  u64 order
 //   fetch          u64 id │ key │ optional text token │ u64 from │ u64 below │ u32 bytes at most
+//   mark, receipt  u64 bytes
 
 import { unreachable } from '../../base/assert.ts'
 import { type ByteReader, type ByteWriter, readList, Truncated } from '../../base/cursor.ts'
 import { NO_ENTRIES } from './entries.ts'
 import { readKey, readOptionalText, readToken, writeKey, writeOptionalText } from './fields.ts'
 import { frameOf } from './frame.ts'
-import type { DataWord, OpenedResult } from './types.ts'
+import type { DataWord, OpenedResult, Pacing } from './types.ts'
 
 const READY = 0
 const NOT_YET = 1
@@ -24,12 +25,12 @@ const REFUSED = 2
 /** A channel and a number. */
 const PAIR_BYTES = 12
 
-export function wordFrame(word: DataWord): Uint8Array {
+export function wordFrame(word: DataWord | Pacing): Uint8Array {
   const [frame] = frameOf(word.kind, (w) => writeWord(w, word), NO_ENTRIES)
   return frame as Uint8Array
 }
 
-function writeWord(w: ByteWriter, word: DataWord): void {
+function writeWord(w: ByteWriter, word: DataWord | Pacing): void {
   switch (word.kind) {
     case 'open':
       w.u32(word.channel)
@@ -64,13 +65,17 @@ function writeWord(w: ByteWriter, word: DataWord): void {
       writeOptionalText(w, word.token)
       w.i64(word.from).i64(word.below).u32(word.bytesMax)
       return
+    case 'mark':
+    case 'receipt':
+      w.i64(word.bytes)
+      return
     default:
       unreachable(word)
   }
 }
 
 /** Throws Truncated. */
-export function readWord(kind: DataWord['kind'], r: ByteReader): DataWord {
+export function readWord(kind: (DataWord | Pacing)['kind'], r: ByteReader): DataWord | Pacing {
   switch (kind) {
     case 'open':
       return {
@@ -106,6 +111,9 @@ export function readWord(kind: DataWord['kind'], r: ByteReader): DataWord {
         below: r.u53(),
         bytesMax: r.u32(),
       }
+    case 'mark':
+    case 'receipt':
+      return { kind, bytes: r.u53() }
     default:
       return unreachable(kind)
   }

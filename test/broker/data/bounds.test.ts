@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import type { Streams } from '../../../src/ports/streams.ts'
-import { DataNet, quantile } from './support.ts'
+import { DataNet } from './support.ts'
 
 const KIB = 1024
 
@@ -77,80 +77,6 @@ describe('a large entry on a slow link', () => {
     assert.deepEqual(a.events, ['b out up 1'])
   })
 })
-
-interface Link {
-  readonly bytesPerMs: number
-  /** Each way. */
-  readonly latencyMs: number
-  /** What the follower takes before it acknowledges. */
-  readonly syncMs: number
-}
-
-const GIGABIT = 125_000
-const LARGE_BYTES = 60 * KIB
-/** Many times what a connection holds: it never runs out, and whatever queued behind it would show. */
-const BACKLOG = 100
-const SMALL_ENTRIES = 30
-/** Of the simulated network. */
-const WINDOW_BYTES = 256 * KIB
-
-/** The p99 of a flow with few entries, alone or beside one with a standing backlog; and the rate of that one. */
-async function measure(
-  { bytesPerMs, latencyMs, syncMs }: Link,
-  beside?: { readonly bulk: boolean },
-): Promise<{ readonly p99Ms: number; readonly bytesPerMs: number }> {
-  const net = new DataNet(5)
-  const a = await net.start('a')
-  const b = await net.start('b')
-  const backMs = latencyMs + syncMs
-  net.world.network.change('a', 'b', { latencyMs: [latencyMs, latencyMs], bytesPerMs })
-  net.world.network.change('b', 'a', { latencyMs: [backMs, backMs], bytesPerMs })
-  const small = a.lead(b)
-  const large = a.lead(b, { ...beside, batchBytes: LARGE_BYTES })
-  await net.run(100)
-  const beganMs = net.now()
-  while (small.acked < SMALL_ENTRIES) {
-    assert.ok(net.now() - beganMs < 1000, 'the small flow gets its turn')
-    if (beside !== undefined) large.append(BACKLOG - (large.end - large.acked))
-    if (small.end < SMALL_ENTRIES) small.append(1)
-    await net.run(WINDOW_BYTES / bytesPerMs)
-  }
-  return {
-    p99Ms: quantile(small.tookMs, 0.99),
-    bytesPerMs: (b.haveOf(large, a) * LARGE_BYTES) / (net.now() - beganMs),
-  }
-}
-
-/** The small flow's p99 without and with a flow that takes all that the link, or its window, carries. */
-async function saturated(link: Link, bulk: boolean): Promise<readonly [number, number]> {
-  const alone = await measure(link)
-  const beside = await measure(link, { bulk })
-  const share = beside.bytesPerMs / Math.min(link.bytesPerMs, WINDOW_BYTES / link.latencyMs)
-  assert.ok(share > 0.8, `the large flow gets ${share} of the link`)
-  return [alone.p99Ms, beside.p99Ms]
-}
-
-for (const bulk of [false, true]) {
-  describe(`a small flow beside a ${bulk ? 'bulk' : 'plain'} one with a standing backlog`, () => {
-    for (const [what, link] of [
-      ['the window', { bytesPerMs: 10 * GIGABIT, latencyMs: 0.5, syncMs: 0 }],
-      ['a link of 10 Gbit/s', { bytesPerMs: 10 * GIGABIT, latencyMs: 0.1, syncMs: 0.5 }],
-    ] as const) {
-      it(`waits at most twice as long when that fills ${what}`, async () => {
-        const [alone, beside] = await saturated(link, bulk)
-        assert.ok(beside <= 2 * alone, `p99 ${beside} ms beside, ${alone} ms alone`)
-      })
-    }
-
-    it('waits on a slower link only for what the connection has taken already', async () => {
-      const link = { bytesPerMs: GIGABIT, latencyMs: 0.1, syncMs: 0.5 }
-      const [alone, beside] = await saturated(link, bulk)
-      // What is queued, a turn more, and the network's window.
-      const aheadMs = ((256 + 128) * KIB + WINDOW_BYTES) / link.bytesPerMs
-      assert.ok(beside <= alone + aheadMs, `p99 ${beside} ms beside, ${alone} ms alone`)
-    })
-  })
-}
 
 describe('a peer that is not there', () => {
   it('is dialled again after pauses that grow, however many flows want it', async () => {

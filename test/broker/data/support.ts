@@ -213,7 +213,7 @@ export class DataNode {
   }
 
   private receive(from: NodeId, boot: number, message: DataMessage): void {
-    const answers = message.kind === 'opened' || message.kind === 'acks'
+    const answers = ['opened', 'acks', 'fetched'].includes(message.kind)
     const which = `${from} ${answers ? 'out' : 'in'}`
     assert.ok(this.ups.has(which), `${message.kind} comes on a connection that is up: ${which}`)
     assert.ok(boot > 0)

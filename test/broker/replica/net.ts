@@ -147,7 +147,9 @@ export class MemoryNet {
     const bytes = frame.slice(4)
     setImmediate(() => {
       if (!this.linked(from, to)) return
-      this.all.get(to)?.receive(from.node, from.boot, readDataMessage(bytes))
+      const message = readDataMessage(bytes)
+      if (message.kind === 'mark' || message.kind === 'receipt') return
+      this.all.get(to)?.receive(from.node, from.boot, message)
     })
   }
 

@@ -7,6 +7,7 @@ import { placeOfKey } from '../../../src/model/segment-key.ts'
 import { encodeEntries } from '../../../src/wire/data/entries.ts'
 import { frameOf } from '../../../src/wire/data/frame.ts'
 import { appendFrame, readDataMessage } from '../../../src/wire/data/load.ts'
+import { wordFrame } from '../../../src/wire/data/word.ts'
 import { plain } from '../native/messages.ts'
 import { batchOf, dataMessage, entryOf, key, load, written } from './arbitraries.ts'
 
@@ -27,6 +28,13 @@ describe('a message on the data port', () => {
       assert.deepEqual(plain(readDataMessage(frame.subarray(LENGTH_BYTES))), plain(message))
     })
     fc.assert(holds, { numRuns: 500 })
+  })
+
+  it('comes back as it was written when it is a mark or a receipt', () => {
+    for (const kind of ['mark', 'receipt'] as const) {
+      const pacing = { kind, bytes: Number.MAX_SAFE_INTEGER }
+      assert.deepEqual(readDataMessage(wordFrame(pacing).subarray(LENGTH_BYTES)), pacing)
+    }
   })
 
   it('is refused when the end is missing, wherever', () => {
