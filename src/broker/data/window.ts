@@ -1,24 +1,28 @@
 // How much large flows may have under way, so that the link is busy and yet little waits before it: what a connection has
 // taken cannot be overtaken, and an operating system takes megabytes.
 //
-//   turn │ mark │ turn │ mark │ ──>          window = rate × the longer of GAIN round trips and silence
+//   turn │ mark │ turn │ mark │ ──>          window = rate × the longer of GAIN round trips and half a silence
 //                  <── receipt
 //
 //   rate         the best of late: bytes that were under way with marks, over the time until their receipts
 //   round trip   of a turn that travels alone, for which the link is let run empty now and then
 //
 // That is the model of BBR (Cardwell and others, 2016), but receipts come from an event loop, which pauses. With the least round
-// trip ever seen the link would idle in every pause. So the window also covers the longest silence between receipts, which fades;
-// unlike the delay of a receipt it does not grow with the queue that it allows.
+// trip ever seen the link would idle in every pause. So the window also covers part of the longest silence between receipts,
+// which fades.
 //
 // There is no timer: the window is shut only while a receipt is owed, and a connection brings that or breaks.
 
 /** Above 1, or a higher rate would never be found. What is above 1 waits before the link. */
 const GAIN = 1.25
-/** Of a silence, per millisecond. It is also the share of the time that pauses can leave the link idle. */
+/** Below 1: on real TCP silences grow with the queue, and a window that covers all of one brings about the next. */
+const SILENCE_SHARE = 1 / 2
+/** Of a silence, per millisecond. */
 const FADING = 1 / 8
 /** Beyond it there is no window: one grows by round trips, and would take as long as a follower may. */
 const ROUND_TRIP_MS_MAX = 50
+/** Beyond it the link is not even let run empty to be measured: a flow that is held back looks like a silent follower. */
+const HELD_MS_MAX = 250
 /** A round trip is trusted for the longer of these. Measuring it idles the link for two. */
 const TRUSTED_MS = 1000
 const TRUSTED_ROUND_TRIPS = 64
@@ -28,6 +32,8 @@ const DOUBTED_ROUND_TRIPS = 16
 const KEPT = 7 / 8
 /** Between two marks, at least. */
 const MARK_BYTES = 4096
+/** Without a receipt. */
+const MARKS_MAX = 4096
 const TURNS_PER_WINDOW = 8
 
 interface Mark {
@@ -62,15 +68,17 @@ export class SendWindow {
   }
 
   private get bytes(): number {
-    const ms = Math.max(GAIN * this.roundTripMs, this.silenceMs)
-    if (ms === 0 || ms > ROUND_TRIP_MS_MAX) return Number.POSITIVE_INFINITY
+    const ms = Math.max(GAIN * this.roundTripMs, SILENCE_SHARE * this.silenceMs)
+    if (ms === 0 || Math.max(ms, this.silenceMs) > ROUND_TRIP_MS_MAX)
+      return Number.POSITIVE_INFINITY
     return ms * Math.max(this.rate, this.rateBefore)
   }
 
   isOpen(nowMs: number): boolean {
     const oldest = this.marks[0]
     if (oldest === undefined) return true
-    if (oldest.measures) return this.roundTripMs === 0 || this.roundTripMs > ROUND_TRIP_MS_MAX
+    if (Math.max(this.roundTripMs, this.silenceMs) > HELD_MS_MAX) return true
+    if (oldest.measures) return this.bytes === Number.POSITIVE_INFINITY
     const underWayBytes = this.sentBytes - this.receiptedBytes
     // A link that was let run empty is filled in two steps: a whole window at once would wait before it.
     const refillBytes = this.bytes / 2 + this.receiptedBytes - this.measuredAtBytes
@@ -81,6 +89,7 @@ export class SendWindow {
   sent(bytes: number, nowMs: number): number | undefined {
     this.sentBytes += bytes
     if (this.sentBytes - this.markedBytes < MARK_BYTES) return undefined
+    if (this.marks.length === MARKS_MAX) return undefined
     this.markedBytes = this.sentBytes
     this.marks.push({
       bytes: this.sentBytes,
