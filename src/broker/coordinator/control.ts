@@ -142,7 +142,9 @@ export class Control {
   }
 
   private countTakers(): number {
-    const able = (node: NodeId): boolean => !(this.isStopping(node) || this.diskFull(node))
+    const { nodes } = this.options.metadata.state
+    const able = (node: NodeId): boolean =>
+      nodes.get(node)?.role === 'member' && !(this.isStopping(node) || this.diskFull(node))
     return this.options.brokers().filter(({ node, alive }) => alive && able(node)).length
   }
 
