@@ -4,6 +4,8 @@
 // EASTGUARD_CHURN_TOPICS=100000 makes it as many; the default is what the time of a test run allows.
 
 import assert from 'node:assert/strict'
+import { queryObjects } from 'node:v8'
+import { RangeCopy } from '../../src/broker/range/copy.ts'
 import type { Admin, Producer } from '../../src/client/api.ts'
 import type { EastGuardClient } from '../../src/client/client.ts'
 import { driven } from '../ports/support.ts'
@@ -14,7 +16,7 @@ const TOPICS = Number(process.env['EASTGUARD_CHURN_TOPICS'] ?? 1500)
 const WAVE = 500
 /** Of a topic that has left nothing: what engines and their compilers keep is not of its making. */
 const HEAP_BYTES_PER_TOPIC = 100
-const HEAP_BYTES_NOISE = 3 * 1024 * 1024
+const HEAP_BYTES_NOISE = 2 * 1024 * 1024
 
 const PROMISE = 'topics that were created and deleted leave nothing on disk or in memory'
 
@@ -47,6 +49,7 @@ await testApart(import.meta.url, PROMISE, async (tell) => {
     assert.deepEqual(after.paths, before.paths)
     assert.equal(after.topics, 1)
     assert.equal(after.segments, 1)
+    assert.equal(queryObjects(RangeCopy, { format: 'count' }), 1)
     assert.ok(after.wal <= (living.settings.walFilesMax + 2) * living.settings.walFileBytes)
     // In use at most a few; of those released eight are kept.
     assert.ok(after.journal <= 12 * living.settings.journalFileBytes)

@@ -1,7 +1,7 @@
 // A simulated broker that lives for long: started on a world's ports, killed and started again at will, with time passing
 // as fast as there is nothing to do. What it holds is measured: bytes by folder, and the heap of this process.
 
-import { setFlagsFromString } from 'node:v8'
+import { getHeapCodeStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import { REPLICATION_DEFAULTS } from '../../src/broker/options.ts'
 import type { ClientOptions } from '../../src/client/api.ts'
@@ -125,7 +125,7 @@ export class Living {
 
 let collect: (() => void) | undefined
 
-/** Bytes that are reachable in this process. */
+/** Bytes that are reachable in this thread, but for code: how much of that is compiled by now is a matter of chance. */
 export function heapBytes(): number {
   if (collect === undefined) {
     setFlagsFromString('--expose-gc')
@@ -134,5 +134,6 @@ export function heapBytes(): number {
   collect()
   collect()
   const { heapUsed, arrayBuffers } = process.memoryUsage()
-  return heapUsed + arrayBuffers
+  const code = getHeapCodeStatistics()
+  return heapUsed + arrayBuffers - code.code_and_metadata_size - code.bytecode_and_metadata_size
 }

@@ -253,6 +253,7 @@ export class RangeCopy implements SegmentListener {
     const { code, message, redirect } = fault
     this.pending.clear((sink, slot) => sink.refused(slot, code, message, redirect))
     this.role.ended(fault)
+    this.context.watched.delete(this)
     this.watchers.wakeAll()
   }
 }

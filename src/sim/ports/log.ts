@@ -12,14 +12,10 @@ export interface SimLog extends Log {
   readonly lines: readonly LogLine[]
 }
 
-/** `told` hears each line as it is written. */
-export function simLog(told: (line: LogLine) => void = () => {}): SimLog {
+/** `told` hears each line as it is written; then none is kept. */
+export function simLog(told?: (line: LogLine) => void): SimLog {
   const lines: LogLine[] = []
-  const keep = (line: LogLine): void => {
-    lines.push(line)
-    told(line)
-  }
-  return { ...logInto(keep, {}), lines }
+  return { ...logInto(told ?? ((line) => lines.push(line)), {}), lines }
 }
 
 function logInto(keep: (line: LogLine) => void, bound: LogFields): Log {
