@@ -8,7 +8,7 @@
 // A record is named `log/producer/number`, a log being one life of one topic, and its value is derived from its name, so
 // that bytes out of place are seen as such.
 
-import { concatBytes, equalBytes, fromUtf8, utf8 } from '../base/bytes.ts'
+import { concatBytes, fromUtf8, utf8 } from '../base/bytes.ts'
 
 export interface SentRecord {
   readonly name: string
@@ -127,7 +127,7 @@ export class Judge {
       wrong('bytes that nobody sent')
       return undefined
     }
-    if (!equalBytes(value, state.value)) wrong(`${name} with other bytes than were sent`)
+    if (Buffer.compare(value, state.value) !== 0) wrong(`${name} with other bytes than were sent`)
     if (state.log !== log || state.partition !== partition) {
       wrong(`${name} belongs to ${state.log} ${state.partition}`)
       return undefined

@@ -27,27 +27,27 @@ export function settling(): () => Promise<void> {
   }
 }
 
-const SETTLED = Promise.resolve()
+const STEPS_PER_TURN = 1000
 
-/** As a loop that awaits `settling` before each `step`, until that says false; with one promise for a step. */
+/** What Node itself calls between two timers: all ticks and promises go on as far as they can. It has no public name (DEP0134). */
+const settleNow = Reflect.get(process, '_tickCallback') as () => void
+
+/** As a loop that awaits `settle` before each `step`, until that says false; but a step costs no promise and no turn. */
 export function repeat(step: () => boolean): Promise<void> {
   return new Promise((resolve, reject) => {
-    let ticks = 0
-    // A tick comes behind all promises only when it is asked for from among them.
-    const next = (): void => void SETTLED.then(wait)
-    const wait = (): void => {
-      if (++ticks % TICKS_PER_TURN === 0) setImmediate(run)
-      else process.nextTick(run)
-    }
+    // From the event loop itself: within a promise's callback no other one can be run.
     const run = (): void => {
       try {
-        if (step()) next()
-        else resolve()
+        for (let steps = 0; steps < STEPS_PER_TURN; steps++) {
+          if (!step()) return resolve()
+          settleNow()
+        }
+        setImmediate(run)
       } catch (error) {
         reject(error as Error)
       }
     }
-    next()
+    setImmediate(run)
   })
 }
 

@@ -93,7 +93,9 @@ export class Brokers {
   }
 
   private numbers(standing: Standing): readonly number[] {
-    return this.all.flatMap((_, broker) => (this.standings[broker] === standing ? [broker] : []))
+    return this.all
+      .map((_, broker) => broker)
+      .filter((broker) => this.standings[broker] === standing)
   }
 
   nodeOf(broker: number): NodeId | undefined {

@@ -14,7 +14,7 @@
 
 import type { Address } from '../../base/address.ts'
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
-import { type ByteReader, type ByteWriter, Truncated } from '../../base/cursor.ts'
+import { type ByteReader, type ByteWriter, readItems, Truncated } from '../../base/cursor.ts'
 import { ID_BYTES, readClusterId, readNodeId, writeId } from '../../model/id-bytes.ts'
 import { isShardCount } from '../../model/shards.ts'
 import {
@@ -159,7 +159,7 @@ export function readUpdate(r: ByteReader): Update {
   if (count > (state === 'suspect' ? SUSPECTERS_MAX : 0)) {
     throw new Truncated(`${count} suspecters of a member that is ${state}`)
   }
-  const suspectedBy = Array.from({ length: count }, () => readNodeId(r))
+  const suspectedBy = readItems(r, count, readNodeId)
   return { member: { node, ...life, incarnation, state, profile }, suspectedBy }
 }
 
