@@ -84,10 +84,13 @@ function together(some: readonly string[], number: number): string {
   const list = `together-${number}.list.js`
   const imports = some.map((one) => `import './${one.replaceAll(sep, '/')}'\n`)
   writeFileSync(join(ROOT, list), imports.join(''))
-  writeFileSync(
-    join(ROOT, file),
-    `import { untracked } from './support/untracked.js'\nawait untracked(() => import('./${list}'))\n`,
-  )
+  const lines = [
+    "import { tuneForSimulations } from './support/engine.js'",
+    "import { untracked } from './support/untracked.js'",
+    'tuneForSimulations()',
+    `await untracked(() => import('./${list}'))`,
+  ]
+  writeFileSync(join(ROOT, file), lines.join('\n'))
   return file
 }
 

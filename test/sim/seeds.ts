@@ -1,8 +1,8 @@
 // Many seeds on all processors: each worker takes the next one, and the first that finds something ends it for all.
 
 import { availableParallelism } from 'node:os'
-import { setFlagsFromString } from 'node:v8'
 import { Worker } from 'node:worker_threads'
+import { tuneForSimulations } from '../support/engine.ts'
 import type { SeedsReport, SeedsTask } from './worker.ts'
 
 export interface SeedsResult {
@@ -23,16 +23,15 @@ export interface SeedsOptions {
   readonly workers?: number
 }
 
-// Many whole brokers are much code that is all a little warm: inlined as deeply as usual, compiling it takes a fifth of a run.
-setFlagsFromString('--max-inlined-bytecode-size-cumulative=200')
+tuneForSimulations()
 
 /**
  * Nothing is explained in a worker: a seed that fails is run again to be told. And a run throws much away at once, which costs
  * least when the young generation is large.
  */
 const WORKER = {
-  execArgv: process.execArgv.filter((flag) => flag !== '--enable-source-maps'),
-  resourceLimits: { maxYoungGenerationSizeMb: 64 },
+  execArgv: [],
+  resourceLimits: { maxYoungGenerationSizeMb: 192 },
 }
 
 /** Kept for what comes next: until all that brokers run is compiled, a worker takes more than twice as long for a seed. */
