@@ -161,8 +161,7 @@ export class Platter implements SimDisk {
   /** Begins an operation of a mount. After a crash it neither happens nor returns. */
   operate<T>(mount: number, work: DiskWork<T>): Promise<T> {
     if (mount !== this.crashes) return never()
-    const { kind, path, to, position, bytes } = work.what
-    const operation: Operation = { number: ++this.operations, kind, path, to, position, bytes }
+    const operation: Operation = { number: ++this.operations, ...work.what }
     if (this.traced) this.trace.push(operation)
     this.unfinished.add(work)
     this.crashAsPlanned()
