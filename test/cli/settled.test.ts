@@ -46,6 +46,12 @@ test('one broker, three, and five with a share each have settled', () => {
   assert.deepEqual(reasons(five), [])
 })
 
+test('two brokers are told that they wait for a third, not that shards move', () => {
+  assert.deepEqual(reasons([broker(1, 256, 256), broker(2, 0, 0)]), [
+    'one broker keeps all metadata until a third one joins',
+  ])
+})
+
 test('who is missing, and who was removed, are told apart', () => {
   const two = [broker(1, 256, 128), broker(2, 256, 128)]
   const gone = (how: Partial<Broker>): readonly string[] =>

@@ -38,7 +38,10 @@ export function unsettled(info: ClusterInfo): readonly string[] {
   const led = present.map((broker) => broker.leads)
   // Copies are made shard by shard: while some have more than others the sum is no multiple.
   const whole = sum(brokers.map((broker) => broker.shards)) % Math.max(1, shards) === 0
-  if (!whole || !isEven(held, shards))
+  // A group of one grows by two at once: two voters would need each other.
+  if (members.length === 2 && held.includes(0) && held.includes(shards))
+    reasons.push('one broker keeps all metadata until a third one joins')
+  else if (!whole || !isEven(held, shards))
     reasons.push(`shards are being moved: brokers hold ${list(held)}`)
   else if (shardsLed === shards && !isEven(led, shards))
     reasons.push(`leadership is being spread: brokers lead ${list(led)}`)
