@@ -1,4 +1,4 @@
-// npm run bench -- append|tiny|replicated|platform|failover|tail|catchup|metadata|sdk|all [--brokers N] [--seconds N] [--dir D] [--json]
+// npm run bench -- append|tiny|replicated|platform|failover|sharing|tail|catchup|metadata|sdk|all [--brokers N] [--seconds N] [--dir D] [--json]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
 
@@ -10,6 +10,7 @@ import { platform } from './cases/platform.ts'
 import { append, tiny } from './cases/produce.ts'
 import { replicated } from './cases/replicated.ts'
 import { sdk } from './cases/sdk.ts'
+import { sharing } from './cases/sharing.ts'
 import { tail } from './cases/tail.ts'
 import { print, type Result } from './report.ts'
 
@@ -21,6 +22,7 @@ const CASES: Readonly<
   replicated,
   platform,
   failover,
+  sharing,
   tail,
   catchup,
   metadata,

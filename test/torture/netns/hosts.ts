@@ -67,9 +67,21 @@ export class Host implements Place {
     this.enter = ['nsenter', `--net=/proc/${holder.pid}/ns/net`, '--']
   }
 
-  async ip(...args: readonly string[]): Promise<void> {
+  ip(...args: readonly string[]): Promise<void> {
+    return this.run('ip', args)
+  }
+
+  /** What it sends faster than that waits, for 50 ms at most. */
+  shape(mbits: number): Promise<void> {
+    return this.run(
+      'tc',
+      `qdisc add dev eth0 root tbf rate ${mbits}mbit burst 32k latency 50ms`.split(' '),
+    )
+  }
+
+  private async run(command: string, args: readonly string[]): Promise<void> {
     const [nsenter = '', ...words] = this.enter
-    await run(nsenter, [...words, 'ip', ...args])
+    await run(nsenter, [...words, command, ...args])
   }
 
   close(): void {
