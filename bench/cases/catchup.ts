@@ -6,8 +6,9 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { Histogram } from 'hdr-histogram-js'
+import { isSettling } from '../../src/cli/commands/describe-topic.ts'
 import type { EastGuard } from '../../src/index.ts'
-import { pause } from '../../test/support/time.ts'
+import { pause, within } from '../../test/support/time.ts'
 import { openLoop } from '../open-loop.ts'
 import { preload } from '../preload.ts'
 import { probeSequentialRead } from '../probes/disk.ts'
@@ -18,6 +19,7 @@ import { latencies, type Result } from '../report.ts'
 import { makeBatch, policyOn, withBrokers } from '../workload.ts'
 
 const HISTORY_BYTES = Number(process.env['BENCH_HISTORY_BYTES'] ?? 4 * 1024 ** 3)
+const SETTLED_MS = 300_000
 const TOPIC = 'bench'
 const PRODUCED_PER_SECOND = 1000
 
@@ -31,6 +33,11 @@ export async function catchup(dir: string, seconds: number, brokers: number): Pr
     const [broker] = await replicasOf(measured, TOPIC)
     if (broker === undefined) throw new Error('the topic has no leader')
     await preload(broker.port, topic.topicId, 1, batch, batches)
+    // Their digests would be made beside the producers that are measured alone.
+    await within(SETTLED_MS, 'the sealed segments are settled', async () => {
+      const { ranges } = await client.admin().describeTopic(TOPIC)
+      return !ranges.some(({ segments }) => segments.some(isSettling))
+    })
     const fromFiles = await readAll(broker.dataDir)
     const limit = Math.min(fromFiles, await probeLoopback(batch.length, 2)) / 1e6
     const quiet = await produceUntil(client, pause(seconds * 1000))

@@ -118,7 +118,7 @@ function stateOf(segment: ComparedSegment, copies: number): string {
 }
 
 /** Its replicas are being compared, or completed. One alone has nothing to be compared with. */
-function isSettling({ state, digest = '', tail, replicas }: SegmentView): boolean {
+export function isSettling({ state, digest = '', tail, replicas }: SegmentView): boolean {
   return state === 'sealed' && digest === '' && (tail !== undefined || replicas.length > 1)
 }
 
