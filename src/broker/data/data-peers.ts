@@ -2,7 +2,7 @@
 //
 //   out   open, append, watermarks, stage, stage-dropped, fetch    this broker leads, holds or asks
 //   in    opened, acks, refuse, stage-stored, fetched              the peer does
-//   both  mark, receipt                                            between the outlets; nobody else hears of them
+//   both  mark, receipt, slice                                     between the outlets; nobody else hears of them
 //
 // As long as a connection holds nothing of a flow is lost or comes in another order. When it breaks, both sides are told, each
 // as soon as it knows; what was on the way then may have arrived or not, and channels have to be opened anew.
@@ -14,8 +14,9 @@ import type { StartMemory } from '../../model/starts.ts'
 import type { Address, Listener } from '../../ports/streams.ts'
 import { DATA_FRAME_BYTES_MAX, DATA_MAGIC, DATA_VERSION } from '../../wire/data/frame.ts'
 import { readDataMessage } from '../../wire/data/load.ts'
-import type { DataMessage, DataWord, Pacing } from '../../wire/data/types.ts'
+import type { DataFrame, DataMessage, DataWord, Pacing } from '../../wire/data/types.ts'
 import { wordFrame } from '../../wire/data/word.ts'
+import { FrameReader } from '../../wire/native/frame-reader.ts'
 import type { Identity } from '../../wire/peer/hello.ts'
 import { Links } from '../links/links.ts'
 import {
@@ -63,14 +64,25 @@ const PROTOCOL: Protocol<Heard> = {
   magic: DATA_MAGIC,
   version: DATA_VERSION,
   frameBytesMax: DATA_FRAME_BYTES_MAX,
-  read(frame, _from, _to, way) {
-    const message = readDataMessage(frame)
-    if (message.kind === 'mark' || message.kind === 'receipt') {
-      return [{ kind: 'pacing', way, pacing: message }]
+  decoder() {
+    const sliced = new FrameReader(DATA_FRAME_BYTES_MAX)
+    return (frame, _from, _to, way) => {
+      const message = readDataMessage(frame)
+      if (message.kind !== 'slice') return [heard(message, way)]
+      const whole: Heard[] = []
+      sliced.push(message.bytes, (inner) => void whole.push(heard(readDataMessage(inner), way)))
+      return whole
     }
-    if (WAYS[message.kind] === way) throw new Truncated(`${message.kind} came the wrong way`)
-    return [message]
   },
+}
+
+function heard(message: DataFrame, way: Way): Heard {
+  if (message.kind === 'slice') throw new Truncated('a slice came within a slice')
+  if (message.kind === 'mark' || message.kind === 'receipt') {
+    return { kind: 'pacing', way, pacing: message }
+  }
+  if (WAYS[message.kind] === way) throw new Truncated(`${message.kind} came the wrong way`)
+  return message
 }
 
 interface Peer {
@@ -149,7 +161,9 @@ export class DataPeers implements DataLinks {
     if (way === 'out') this.links.ask(to)
     const outlet = this.peerOf(to)[way]
     if (message.kind === 'acks') outlet.leaveRoom()
-    return outlet.send(wordFrame(message))
+    // These speak of entries that have arrived, and so of none that is being sliced.
+    const overtakes = message.kind === 'acks' || message.kind === 'watermarks'
+    return outlet.send(wordFrame(message), overtakes)
   }
 
   onLink(listener: DataLinkListener): void {

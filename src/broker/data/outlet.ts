@@ -5,7 +5,7 @@
 //   words, in their order ───────┼──> connection, while it has not enough
 //   flows, in turn ──────────────┘
 //
-// Nothing is kept for flows: they are asked when the connection takes more, so what waits here and in the connection is
+// No more than a turn is kept for flows: they are asked when the connection takes more, so what waits here and in the connection is
 // bounded whatever the peer does. Words are few and small, and what does not find room is dropped: their senders repeat.
 // All that becomes due while one event is handled is gathered behind it, and the connection sends a turn's writes at once.
 
@@ -28,6 +28,8 @@ export class DataOutlet implements Outlet {
   private owedReceipt: number | undefined
   private words: Uint8Array[] = []
   private wordBytes = 0
+  /** Some word must not overtake slices. */
+  private ordered = false
   private blocked = false
   private due = false
 
@@ -37,14 +39,15 @@ export class DataOutlet implements Outlet {
     this.counters = counters
   }
 
-  /** False: it was dropped. */
-  send(word: Uint8Array): boolean {
+  /** False: it was dropped. Unless it `overtakes`, it comes behind all that flows have given. */
+  send(word: Uint8Array, overtakes: boolean): boolean {
     const { connection, wordBytes, settings } = this
     if (connection === undefined || wordBytes + word.length > settings.wordBytesMax) {
       this.counters.dropped.add(1)
       return false
     }
     this.words.push(word)
+    this.ordered ||= !overtakes
     this.wordBytes += word.length
     this.pumpSoon()
     return true
@@ -76,6 +79,8 @@ export class DataOutlet implements Outlet {
   open(connection: Connection): void {
     connection.highWaterBytes = this.settings.queuedBytesMax
     this.connection = connection
+    // The flow that was being asked may have closed the last one.
+    this.flows.reset()
     this.blocked = false
     this.pumpSoon()
   }
@@ -100,8 +105,8 @@ export class DataOutlet implements Outlet {
   close(): void {
     if (this.words.length > 0) this.counters.dropped.add(this.words.length)
     this.connection = undefined
+    this.flows.reset()
     this.takeWords()
-    this.flows.disconnected()
   }
 
   private pumpSoon(): void {
@@ -133,7 +138,9 @@ export class DataOutlet implements Outlet {
     this.lastBeat = undefined
     this.words = []
     this.wordBytes = 0
-    return lastBeat === undefined ? words : [lastBeat, ...words]
+    const all = this.ordered ? [...this.flows.takeSlices(), ...words] : words
+    this.ordered = false
+    return lastBeat === undefined ? all : [lastBeat, ...all]
   }
 
   private write(connection: Connection, buffers: readonly Uint8Array[]): void {

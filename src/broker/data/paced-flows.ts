@@ -1,5 +1,6 @@
 // Large flows leave room for small ones. All take their turns (fair-flows.ts); while small ones use the connection, what the
-// large ones send counts against a window (window.ts), and when that is shut only small ones are asked.
+// large ones send counts against a window (window.ts), and when that is shut only small ones are asked. An entry that is
+// much longer than a turn goes in slices (slices.ts).
 //
 // A flow is large by what it has sent of late, not by its backlog: that is in the operating system's buffer, where nobody sees
 // it. Without both kinds on a connection nothing is marked or held back.
@@ -7,6 +8,7 @@
 import type { Clock } from '../../ports/clock.ts'
 import { wordFrame } from '../../wire/data/word.ts'
 import { FairFlows, type Source, sizeOf, type Turn } from './fair-flows.ts'
+import { Slices } from './slices.ts'
 import { SendWindow } from './window.ts'
 
 /** A small flow's allowance: this rate and this share of what all flows send. It may be a burst ahead of that. */
@@ -17,6 +19,7 @@ const SMALL_BURST_BYTES: number = 64 * 1024
 const AHEAD_BYTES_MAX: number = 1000 * SMALL_BYTES_PER_MS
 /** For so long after something small more of it is expected. */
 const SHARED_MS = 10_000
+const SLICE_BYTES_MAX: number = 64 * 1024
 
 interface Metered {
   readonly source: Source
@@ -31,6 +34,8 @@ export class PacedFlows {
   /** Small and ready. They wait for a turn too, and take what comes first. */
   private readonly passing = new Set<Metered>()
   private window = new SendWindow()
+  private slices = new Slices<Metered>()
+  private filled: Metered | undefined
   private sentBytes = 0
   /** Of the last call of `next`. */
   private nowMs = 0
@@ -62,15 +67,24 @@ export class PacedFlows {
 
   /** What goes next; nothing when no flow has anything, or may send it. */
   next(): readonly Uint8Array[] {
-    const { flows, window } = this
+    const { flows, window, slices } = this
     this.nowMs = this.clock.monotonic()
-    if (this.nowMs >= this.sharedUntilMs) return flows.next()
-    if (window.isOpen(this.nowMs)) return flows.next(window.turnBytes)
+    const { shared } = this
+    const open = !shared || window.isOpen(this.nowMs)
+    if (open && slices.empty) return this.paced(flows.next(shared ? window.turnBytes : undefined))
     for (const flow of this.passing) {
+      if (slices.has(flow)) continue
       const buffers = this.fill(flow, SMALL_BURST_BYTES)
-      if (buffers.length > 0) return buffers
+      if (buffers.length > 0) return this.paced(buffers)
     }
-    return []
+    return open ? this.marked(slices.next(this.sliceBytes)) : []
+  }
+
+  /** All that wait, whatever the window says. */
+  takeSlices(): readonly Uint8Array[] {
+    const all: Uint8Array[] = []
+    while (!this.slices.empty) all.push(...this.slices.next(SLICE_BYTES_MAX))
+    return all
   }
 
   /** Something that is no flow is as urgent as a small one. */
@@ -82,18 +96,20 @@ export class PacedFlows {
     this.window.receipted(bytes, this.clock.monotonic())
   }
 
-  /** No receipt comes for what was sent until now. */
-  disconnected(): void {
+  /** No receipt comes for what was sent until now, and nobody waits for the rest of it. */
+  reset(): void {
+    this.slices = new Slices()
     this.window = new SendWindow()
   }
 
   private fill(flow: Metered, budgetBytes: number): readonly Uint8Array[] {
     const { source } = flow
-    const { window, nowMs, allowedBytes } = this
+    const { nowMs, allowedBytes } = this
     this.passing.delete(flow)
     const buffers = source.fill(budgetBytes)
     const bytes = sizeOf(buffers)
     if (bytes === 0) return buffers
+    this.filled = flow
     const aheadBytes = Math.max(0, flow.usedBytes - allowedBytes) + bytes
     flow.usedBytes = allowedBytes + Math.min(aheadBytes, AHEAD_BYTES_MAX)
     this.sentBytes += bytes
@@ -107,8 +123,31 @@ export class PacedFlows {
     }
     // Every flow begins small, and need not leave room for itself.
     if (this.lastSmall === flow) this.sharedUntilMs = this.othersUntilMs
-    const mark = nowMs < this.sharedUntilMs ? window.sent(bytes, nowMs) : undefined
+    return buffers
+  }
+
+  /** Of the turn that was filled last. */
+  private paced(buffers: readonly Uint8Array[]): readonly Uint8Array[] {
+    const flow = this.filled
+    this.filled = undefined
+    if (flow === undefined || !this.shared || this.isSmall(flow)) return buffers
+    const { slices, sliceBytes } = this
+    if (sizeOf(buffers) <= 2 * sliceBytes) return this.marked(buffers)
+    slices.add(flow, buffers)
+    return this.marked(slices.next(sliceBytes))
+  }
+
+  private marked(buffers: readonly Uint8Array[]): readonly Uint8Array[] {
+    const mark = this.window.sent(sizeOf(buffers), this.nowMs)
     return mark === undefined ? buffers : [...buffers, wordFrame({ kind: 'mark', bytes: mark })]
+  }
+
+  private get shared(): boolean {
+    return this.nowMs < this.sharedUntilMs
+  }
+
+  private get sliceBytes(): number {
+    return Math.min(this.window.turnBytes, SLICE_BYTES_MAX)
   }
 
   /** Only grows. */

@@ -1,7 +1,7 @@
 // How much large flows may have under way, so that the link is busy and yet little waits before it: what a connection has
 // taken cannot be overtaken, and an operating system takes megabytes.
 //
-//   turn │ mark │ turn │ mark │ ──>          window = rate × the longer of GAIN round trips and half a silence
+//   turn │ mark │ turn │ mark │ ──>          window = rate × (GAIN round trips + half of what a silence is longer than one)
 //                  <── receipt
 //
 //   rate         the best of late: bytes that were under way with marks, over the time until their receipts
@@ -62,13 +62,15 @@ export class SendWindow {
   private rate = 0
   private rateBefore = 0
 
-  /** Small turns fill a small window more exactly. */
+  /** Small turns fill a small window more exactly; and a long one would count as part of a round trip that is measured anew. */
   get turnBytes(): number {
+    if (this.marks.length === 0 && this.receiptAtMs > this.trustedUntilMs) return 2 * MARK_BYTES
     return Math.max(2 * MARK_BYTES, Math.floor(this.bytes / TURNS_PER_WINDOW))
   }
 
   private get bytes(): number {
-    const ms = Math.max(GAIN * this.roundTripMs, SILENCE_SHARE * this.silenceMs)
+    const pauseMs = Math.max(0, this.silenceMs - this.roundTripMs)
+    const ms = GAIN * this.roundTripMs + SILENCE_SHARE * pauseMs
     if (ms === 0 || Math.max(ms, this.silenceMs) > ROUND_TRIP_MS_MAX)
       return Number.POSITIVE_INFINITY
     return ms * Math.max(this.rate, this.rateBefore)

@@ -22,11 +22,13 @@ export class Frames<M> {
   private readonly protocol: Protocol<M>
   private readonly way: Way
   private readonly reader = new FrameReader(PEER_HELLO_BYTES_MAX)
+  private readonly decode: ReturnType<Protocol<M>['decoder']>
   private from: NodeId | undefined
 
   constructor(self: NodeId, protocol: Protocol<M>, way: Way) {
     this.self = self
     this.protocol = protocol
+    this.decode = protocol.decoder()
     this.way = way
   }
 
@@ -54,8 +56,8 @@ export class Frames<M> {
     // What the acceptor says comes right behind its welcome.
     if (own?.kind === 'welcome' && this.way === 'out') this.greeted(own.welcome.nodeId)
     if (own !== undefined) return own
-    const { from, self, protocol, way } = this
+    const { from, self, way } = this
     if (from === undefined) throw new Truncated('messages came before a hello')
-    return { kind: 'messages', messages: protocol.read(frame, from, self, way) }
+    return { kind: 'messages', messages: this.decode(frame, from, self, way) }
   }
 }

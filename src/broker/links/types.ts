@@ -34,10 +34,10 @@ export interface Protocol<M> {
   readonly version: number
   readonly frameBytesMax: number
   /**
-   * What a frame of another kind than the links' own says (wire/peer/frame.ts), with the node that it came from and the one
+   * For one connection: what a frame of another kind than the links' own says (wire/peer/frame.ts), with the node that it came from and the one
    * that it came to. `way`: of the connection that it came on. Throws Truncated.
    */
-  read(frame: Uint8Array, from: NodeId, to: NodeId, way: Way): readonly M[]
+  decoder(): (frame: Uint8Array, from: NodeId, to: NodeId, way: Way) => readonly M[]
 }
 
 /** What this broker has to send on one connection, and when there is none, on the next. */

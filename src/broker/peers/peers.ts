@@ -46,7 +46,7 @@ const PROTOCOL: Protocol<PeerMessage> = {
   magic: PEER_MAGIC,
   version: PEER_VERSION,
   frameBytesMax: PEER_FRAME_BYTES_MAX,
-  read(frame, from, to, way) {
+  decoder: () => (frame, from, to, way) => {
     if (way === 'out') throw new Truncated('messages came on a link that is up')
     return readMessagesFrame(frame, from, to)
   },

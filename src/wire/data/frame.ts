@@ -7,7 +7,7 @@
 //   33 opened        word.ts         37 refuse         word.ts         41 fetched    load.ts
 //   34 append        load.ts         38 stage          load.ts
 //   35 acks          word.ts         39 stage-stored   word.ts         42 stage-dropped   word.ts
-//   43 mark          word.ts         44 receipt        word.ts
+//   43 mark          word.ts         44 receipt        word.ts         45 slice      load.ts
 //
 // `length` counts the bytes behind it. The entries have their own checksums (entries.ts) and are not covered again: they are
 // nearly all of the bytes. How many they are stands in the head's checksum, so none is missing unnoticed. Kinds below 32 are
@@ -36,6 +36,7 @@ const KINDS: readonly DataFrame['kind'][] = [
   'stage-dropped',
   'mark',
   'receipt',
+  'slice',
 ]
 
 /** 'EGDL', of the hellos on this port. */

@@ -49,9 +49,16 @@ export function fetchedFrame(
   )
 }
 
+/** No head, and in place of entries bytes of other frames, which have checksums of their own. */
+export function sliceFrame(pieces: readonly Uint8Array[]): readonly Uint8Array[] {
+  const bytes = pieces.reduce((sum, { length }) => sum + length, 0)
+  return frameOf('slice', () => {}, { count: 0, bytes, pieces })
+}
+
 /** `frame` is without its length field; the message has views of it. Throws Truncated. */
 export function readDataMessage(frame: Uint8Array): DataFrame {
   const { kind, head, entries, entriesAt } = openFrame(frame)
+  if (kind === 'slice') return { kind, bytes: frame.subarray(entriesAt) }
   const found = decodeEntries(frame, entriesAt, entries)
   const message = isLoad(kind) ? readLoad(kind, head, found) : readWord(kind, head)
   head.done()

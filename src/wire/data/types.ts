@@ -3,7 +3,7 @@
 //
 //   dialer -> acceptor    open, append, watermarks, stage, stage-dropped, fetch
 //   acceptor -> dialer    opened, acks, refuse, stage-stored, fetched
-//   either way            mark, receipt
+//   either way            mark, receipt, slice
 //
 // A channel is a segment and a follower of it, by a number that its leader chose when it opened it on this connection: what
 // is said again and again need not name the segment. Channels end with the connection.
@@ -152,6 +152,12 @@ interface Receipt {
 /** About the connection, not about a segment. */
 export type Pacing = Mark | Receipt
 
+/** The next bytes of frames that others may overtake, length fields and all. */
+interface Slice {
+  readonly kind: 'slice'
+  readonly bytes: Uint8Array
+}
+
 /** What carries nothing large. */
 export type DataWord =
   | Open
@@ -165,4 +171,4 @@ export type DataWord =
 /** What carries entries, or a state. */
 export type DataLoad = Append | Stage | Fetched
 export type DataMessage = DataWord | DataLoad
-export type DataFrame = DataMessage | Pacing
+export type DataFrame = DataMessage | Pacing | Slice

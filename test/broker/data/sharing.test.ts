@@ -98,6 +98,8 @@ for (const bulk of [false, true]) {
       ['the window', { ...FAR, bytesPerMs: 10 * GIGABIT }],
       ['a link of 10 Gbit/s', { ...NEAR, bytesPerMs: 10 * GIGABIT }],
       ['a link of 1 Gbit/s', FAR],
+      ['a short link of 1 Gbit/s', NEAR],
+      ['a link of 1 Gbit/s with entries of 1 MiB', { ...FAR, entryBytes: 1024 * KIB }],
       [
         'a long link of 100 Mbit/s',
         { ...FAR, bytesPerMs: GIGABIT / 10, latencyMs: 5, entryBytes: 30 * KIB },
@@ -108,12 +110,6 @@ for (const bulk of [false, true]) {
         assert.ok(beside <= 2 * alone, `p99 ${beside} ms beside, ${alone} ms alone`)
       })
     }
-
-    it('waits for less than three entries where each takes most of a round trip', async () => {
-      const [alone, beside] = await waits(NEAR, bulk)
-      const entryMs = NEAR.entryBytes / NEAR.bytesPerMs
-      assert.ok(beside < alone + 3 * entryMs, `p99 ${beside} ms beside, ${alone} ms alone`)
-    })
   })
 }
 
@@ -183,5 +179,39 @@ describe('acknowledgements beside a copy that saturates the way back', () => {
     }
     const beside = quantile(small.tookMs.slice(STEPS), 0.99)
     assert.ok(beside <= 2 * (small.tookMs[0] as number), `p99 ${beside} ms`)
+  })
+})
+
+describe('an entry that goes in slices', () => {
+  /** Of one large entry a part is sent. */
+  async function midway(): Promise<Pair> {
+    const pair = await pairOn({ ...FAR, entryBytes: 2048 * KIB })
+    pair.small.append(1)
+    await pair.net.run(10)
+    pair.large.append(1)
+    await pair.net.run(2)
+    return pair
+  }
+
+  it('is overtaken by a small flow', async () => {
+    const { net, a, b, small, large } = await midway()
+    small.append(1)
+    await net.run(8)
+    assert.deepEqual([b.haveOf(small, a), b.haveOf(large, a)], [2, 0])
+  })
+
+  it('is not overtaken by a word that may speak of it', async () => {
+    const { net, a, b, large } = await midway()
+    assert.ok(a.links.send(b.id, { kind: 'stage-dropped', order: 1 }))
+    while (!b.words.includes('stage-dropped')) await net.run(1)
+    assert.equal(b.haveOf(large, a), 1)
+  })
+
+  it('leaves nothing for the next connection', async () => {
+    const { net, a, b, large } = await midway()
+    net.world.network.resetConnections('b')
+    await net.until('it comes whole', () => large.acked === 1, 5000)
+    assert.equal(b.haveOf(large, a), 1)
+    assert.equal(a.events.filter((event) => event.includes('out down')).length, 1)
   })
 })
