@@ -100,9 +100,11 @@ async function noteLoneReplica(
   if (policy.replicationFactor > 1) return
   const { brokers } = await client.admin().describeCluster(call)
   if (brokers.length < 2) return
-  const at = ranges[0]?.segments.at(-1)?.replicas[0]
-  const holder = brokers.find(({ nodeId }) => nodeId === at)
-  const where = holder === undefined ? 'one broker' : `broker ${holder.nodeNumber} alone`
+  const holder = brokers.find(({ nodeId }) =>
+    ranges.every(({ segments }) => segments.at(-1)?.replicas[0] === nodeId),
+  )
+  const where =
+    holder === undefined ? 'one broker for each range' : `broker ${holder.nodeNumber} alone`
   out.note(
     `its records are kept by ${where}: while it is down they can be neither read nor written`,
   )
