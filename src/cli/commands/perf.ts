@@ -6,7 +6,8 @@ import type { Histogram } from 'hdr-histogram-js'
 import { CODECS, type Codec } from '../../base/codec.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Producer } from '../../client/api.ts'
-import { ACKS, type Acks } from '../../model/policy.ts'
+import { BATCH_BYTES_MAX } from '../../model/limits.ts'
+import { ACKS, type Acks, MIB } from '../../model/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { size, wholeNumber } from './arguments.ts'
 
@@ -59,6 +60,8 @@ async function perfProduce(
   await client.admin().describeTopic(topic, call)
   const producer = client.producer({
     codec: options.codec,
+    // Whether a record is too large is for the topic to say.
+    ...(options.size > MIB / 2 && { maxBatchBytes: BATCH_BYTES_MAX }),
     ...(options.acks === undefined ? {} : { acks: options.acks }),
   })
   // Only here: to load it would be a tenth of the time of every other command.
