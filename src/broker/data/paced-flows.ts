@@ -25,6 +25,8 @@ interface Metered {
   readonly source: Source
   /** The allowance that covers all that it has sent. */
   usedBytes: number
+  /** Its last turn was. It does not pass then: nobody else has a turn until the slices run out. */
+  sliced: boolean
   closed: boolean
 }
 
@@ -36,6 +38,8 @@ export class PacedFlows {
   private window = new SendWindow()
   private slices = new Slices<Metered>()
   private filled: Metered | undefined
+  /** How far small flows are ahead of slices that could have gone. Beyond a burst the two share the link evenly. */
+  private passedBytes = 0
   private sentBytes = 0
   /** Of the last call of `next`. */
   private nowMs = 0
@@ -49,12 +53,13 @@ export class PacedFlows {
   }
 
   add(source: Source): Turn {
-    const flow: Metered = { source, usedBytes: 0, closed: false }
+    const flow: Metered = { source, usedBytes: 0, sliced: false, closed: false }
     const turn = this.flows.add({ bulk: source.bulk, fill: (budget) => this.fill(flow, budget) })
     return {
       ready: () => {
         turn.ready()
-        if (!source.bulk && !flow.closed && this.isSmall(flow)) this.passing.add(flow)
+        if (source.bulk || flow.closed || flow.sliced) return
+        if (this.isSmall(flow)) this.passing.add(flow)
       },
       close: () => {
         turn.close()
@@ -74,10 +79,14 @@ export class PacedFlows {
     if (open && slices.empty) return this.paced(flows.next(shared ? window.turnBytes : undefined))
     for (const flow of this.passing) {
       if (slices.has(flow)) continue
-      const buffers = this.fill(flow, SMALL_BURST_BYTES)
-      if (buffers.length > 0) return this.paced(buffers)
+      if (open && this.passedBytes > SMALL_BURST_BYTES) break
+      const buffers = this.paced(this.fill(flow, SMALL_BURST_BYTES))
+      if (open) this.passedBytes += sizeOf(buffers)
+      if (buffers.length > 0) return buffers
     }
-    return open ? this.marked(slices.next(this.sliceBytes)) : []
+    if (!open) return []
+    this.passedBytes = Math.max(0, this.passedBytes - this.sliceBytes)
+    return this.marked(slices.next(this.sliceBytes))
   }
 
   /** All that wait, whatever the window says. */
@@ -110,6 +119,7 @@ export class PacedFlows {
     const bytes = sizeOf(buffers)
     if (bytes === 0) return buffers
     this.filled = flow
+    flow.sliced = false
     const aheadBytes = Math.max(0, flow.usedBytes - allowedBytes) + bytes
     flow.usedBytes = allowedBytes + Math.min(aheadBytes, AHEAD_BYTES_MAX)
     this.sentBytes += bytes
@@ -133,6 +143,7 @@ export class PacedFlows {
     if (flow === undefined || !this.shared || this.isSmall(flow)) return buffers
     const { slices, sliceBytes } = this
     if (sizeOf(buffers) <= 2 * sliceBytes) return this.marked(buffers)
+    flow.sliced = true
     slices.add(flow, buffers)
     return this.marked(slices.next(sliceBytes))
   }

@@ -215,3 +215,21 @@ describe('an entry that goes in slices', () => {
     assert.equal(a.events.filter((event) => event.includes('out down')).length, 1)
   })
 })
+
+describe('flows that are small by their rate and together fill the link', () => {
+  for (const batchBytes of [30 * KIB, 140 * KIB]) {
+    it(`do not starve a copy with their entries of ${batchBytes} bytes`, async () => {
+      const link = { ...FAR, bytesPerMs: 2000, latencyMs: 30, entryBytes: 140 * KIB }
+      const { net, a, b, small, large } = await pairOn(link, true)
+      const length = Math.ceil((1200 * KIB) / batchBytes)
+      const others = [small, ...Array.from({ length }, () => a.lead(b, { batchBytes }))]
+      await net.run(400)
+      large.append(3)
+      for (let step = 0; step < 100 && large.acked < 3; step++) {
+        for (const one of others) if (one.acked === one.end) one.append(1)
+        await net.run(40)
+      }
+      assert.equal(large.acked, 3)
+    })
+  }
+})
