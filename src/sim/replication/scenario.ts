@@ -273,6 +273,8 @@ class Run extends Stage {
     this.say('the faults end')
     this.dataFaults.calm()
     this.faults.calm()
+    // A drain that timed out may take effect after it was undone: only who looks finds that out.
+    this.operator.start()
   }
 
   private look(): void {
