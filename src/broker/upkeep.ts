@@ -72,6 +72,7 @@ export class Upkeep {
     if (runtime.deleted) return
     for (const leader of runtime.allLeaders()) leader.rollWhenOld()
     try {
+      await this.pinProducerExpiry(runtime)
       const dropped = await retain(this.broker.parts, runtime.topic, this.context.nodeId, now)
       if (dropped > 0) {
         this.context.log.info('segments past their retention were dropped', {
@@ -85,6 +86,14 @@ export class Upkeep {
         err: error,
       })
     }
+  }
+
+  /** Stores this broker's producer expiry in the policy of a topic that an older release created. */
+  private async pinProducerExpiry(runtime: TopicRuntime): Promise<void> {
+    const { topicId, policy } = runtime.topic
+    if (policy.producerIdExpiryMs !== undefined || runtime.leaderOf(0) === undefined) return
+    const { metadata, producerIdExpiryMs } = this.context
+    await metadata.propose({ kind: 'AlterTopic', topicId, changes: { producerIdExpiryMs } })
   }
 
   private nextTurn(): Promise<void> {

@@ -4,7 +4,7 @@
 import { EastGuardError } from '../base/errors.ts'
 import { BATCH_BYTES_MAX } from './limits.ts'
 import { ACKS, MIB, PARTITIONS_MAX, RANGE_MODES, TIERS, type TopicPolicy } from './policy.ts'
-import { policyKeyName as name } from './policy-keys.ts'
+import { policyKeyName as name, REQUIRED_POLICY_PROPERTIES } from './policy-keys.ts'
 
 const REPLICATION_FACTOR_MAX = 7
 
@@ -16,7 +16,7 @@ interface Bounds {
 }
 
 type NumberKey = {
-  [Key in keyof TopicPolicy]: TopicPolicy[Key] extends number ? Key : never
+  [Key in keyof TopicPolicy]-?: TopicPolicy[Key] extends number | undefined ? Key : never
 }[keyof TopicPolicy]
 
 const BOUNDS: readonly (readonly [NumberKey, Bounds])[] = [
@@ -30,6 +30,7 @@ const BOUNDS: readonly (readonly [NumberKey, Bounds])[] = [
   ['segmentEntries', { least: 1, most: 100_000_000 }],
   ['segmentMs', { least: 1000, most: 365 * 24 * 3600 * 1000 }],
   ['maxMessageBytes', { least: 1024, most: BATCH_BYTES_MAX }],
+  ['producerIdExpiryMs', { least: 1000, most: 365 * 24 * 3600 * 1000 }],
 ]
 
 /** Throws INVALID_POLICY with the key, the value and what is allowed. */
@@ -37,8 +38,14 @@ export function checkPolicy(policy: TopicPolicy): void {
   const { partitions, ranges, rangeMode, replicationFactor, minInsyncReplicas } = policy
   for (const [key, bounds] of BOUNDS) {
     const value = policy[key]
+    if (value === undefined && !REQUIRED_POLICY_PROPERTIES.includes(key)) continue
     if (bounds.unlimited === true && value === -1) continue
-    if (!Number.isSafeInteger(value) || value < bounds.least || value > bounds.most) {
+    if (
+      value === undefined ||
+      !Number.isSafeInteger(value) ||
+      value < bounds.least ||
+      value > bounds.most
+    ) {
       const extra = bounds.unlimited === true ? ', or -1 for no limit' : ''
       throw invalid(policy, key, `${bounds.least} to ${bounds.most} is allowed${extra}`)
     }

@@ -42,6 +42,7 @@ const KEYS: ReadonlyMap<string, readonly [keyof TopicPolicy, Reader]> = new Map<
   ['segment_ms', ['segmentMs', number]],
   ['max_message_bytes', ['maxMessageBytes', number]],
   ['tier', ['tier', word(TIERS)]],
+  ['producer_id_expiry_ms', ['producerIdExpiryMs', number]],
 ])
 
 const NAMES: ReadonlyMap<keyof TopicPolicy, string> = new Map(
@@ -57,6 +58,16 @@ export function policyKeyName(key: keyof TopicPolicy): string {
 export const POLICY_PROPERTIES: readonly (keyof TopicPolicy)[] = [...NAMES.keys()]
 
 export const POLICY_KEYS: readonly string[] = [...KEYS.keys()]
+
+/** Every policy has the keys up to `tier`. The others are optional. */
+export const REQUIRED_POLICY_PROPERTIES: readonly (keyof TopicPolicy)[] = POLICY_PROPERTIES.slice(
+  0,
+  POLICY_PROPERTIES.indexOf('tier') + 1,
+)
+
+export function isCompletePolicy(policy: Partial<TopicPolicy>): policy is TopicPolicy {
+  return REQUIRED_POLICY_PROPERTIES.every((key) => policy[key] !== undefined)
+}
 
 /** Some of a policy, from texts by wire name. Throws INVALID_POLICY for an unknown key or an unreadable value. */
 export function parsePolicy(texts: Iterable<readonly [string, string]>): Partial<TopicPolicy> {

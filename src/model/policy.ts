@@ -27,6 +27,9 @@ export interface TopicPolicy {
   readonly maxMessageBytes: number
   /** How much a bad write costs; permissions go by it. */
   readonly tier: Tier
+  // Further keys are optional, because topics and brokers of an older release lack them.
+  /** Idle time after which a partition forgets an idempotent producer. Fixed once set. */
+  readonly producerIdExpiryMs?: number
 }
 
 export const MIB: number = 1024 * 1024

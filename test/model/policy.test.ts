@@ -4,7 +4,12 @@ import { MIB, POLICY_DEFAULTS, type TopicPolicy } from '../../src/model/policy.t
 import { checkPolicy } from '../../src/model/policy-check.ts'
 import { POLICY_KEYS, parsePolicy, policyTexts } from '../../src/model/policy-keys.ts'
 
-const GOOD: TopicPolicy = { ...POLICY_DEFAULTS, replicationFactor: 3, minInsyncReplicas: 2 }
+const GOOD: TopicPolicy = {
+  ...POLICY_DEFAULTS,
+  replicationFactor: 3,
+  minInsyncReplicas: 2,
+  producerIdExpiryMs: 60_000,
+}
 
 describe('a topic policy', () => {
   it('of defaults is allowed', () => {

@@ -60,15 +60,16 @@ async function loadFold(copy: RangeCopy): Promise<void> {
 export async function stagedState(copy: RangeCopy): Promise<RangeState> {
   const { range, context, open, key } = copy
   const { token, firstOffsets } = open
+  const expiryMs = copy.topic.policy.producerIdExpiryMs ?? context.producerIdExpiryMs
   if (token === '') {
-    return new RangeState(range.firstPartition, firstOffsets, context.producerIdExpiryMs)
+    return new RangeState(range.firstPartition, firstOffsets, expiryMs)
   }
   const bytes = context.staged.recall(key, token) ?? (await context.store.loadState(key, token))
   if (bytes === undefined) {
     throw new EastGuardError('DAMAGED', 'the range state at its start is not on this disk')
   }
   try {
-    return await inTurns(RangeState.decoding(bytes, context.producerIdExpiryMs), context.clock)
+    return await inTurns(RangeState.decoding(bytes, expiryMs), context.clock)
   } catch (error) {
     if (!(error instanceof Truncated)) throw error
     const what = `the range state at its start is damaged: ${error.message}`

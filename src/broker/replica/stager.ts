@@ -167,7 +167,7 @@ export class Stager {
   /** The range state as it is with all entries below the end, and none above. */
   private async fold(copy: RangeCopy, order: StageOrder): Promise<Fold> {
     const { key, end } = order
-    const { clock, producerIdExpiryMs } = this.context
+    const { clock } = this.context
     if (copy.status === 'broken' && copy.key.segment === key.segment) {
       return await encoded(await this.foldDamaged(copy, end), clock)
     }
@@ -185,7 +185,7 @@ export class Stager {
     // Of what was to end here more was committed meanwhile: there is less left to fold, or the end was taken back.
     if (state.digest() !== now.digest) return await this.fold(copy, order)
     if (committed === end) return now
-    const own = await inTurns(RangeState.decoding(now.bytes, producerIdExpiryMs), clock)
+    const own = await inTurns(RangeState.decoding(now.bytes, state.expiryMs), clock)
     own.begin(committed)
     await inTurns(folding(own, await this.entries(key, committed, end)), clock)
     return await encoded(own, clock)

@@ -91,6 +91,7 @@ export class TopicService {
     const minInsyncMost = fewer ? minInsyncDefault(replicationFactor) : replicationFactor
     const policy: TopicPolicy = {
       ...defaults,
+      producerIdExpiryMs: this.options.producerIdExpiryMs,
       ...given,
       replicationFactor,
       minInsyncReplicas:

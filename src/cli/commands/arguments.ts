@@ -61,6 +61,7 @@ const POLICY_READERS: Readonly<Record<keyof PolicyChanges, Reader>> = {
   segmentBytes: SIZE,
   segmentEntries: COUNT,
   segmentMs: DURATION,
+  producerIdExpiryMs: DURATION,
   maxMessageBytes: SIZE,
   tier: oneOf(TIERS),
 }

@@ -57,9 +57,9 @@ interface Codec<K extends CommandKind> {
 const FIRST_VERSION = 1
 
 const CODECS: { readonly [K in CommandKind]: Codec<K> } = {
-  CreateTopic: { number: 1, write: writeCreateTopic, read: readCreateTopic },
+  CreateTopic: { number: 1, version: 2, write: writeCreateTopic, read: readCreateTopic },
   DeleteTopic: { number: 2, write: writeDeleteTopic, read: readDeleteTopic },
-  AlterTopic: { number: 3, write: writeAlterTopic, read: readAlterTopic },
+  AlterTopic: { number: 3, version: 2, write: writeAlterTopic, read: readAlterTopic },
   AddPartitions: { number: 4, write: writeAddPartitions, read: readAddPartitions },
   RollSegment: { number: 5, version: 2, write: writeRollSegment, read: readRollSegment },
   CancelEnd: { number: 6, write: writeCancelEnd, read: readCancelEnd },

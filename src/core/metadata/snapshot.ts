@@ -1,6 +1,6 @@
 // The machine's state as bytes: what a checkpoint stores, and what Raft sends to a member that is far behind.
 //
-//   u16 version (4), i64 applied index, i64 next producer id,
+//   u16 version (5), i64 applied index, i64 next producer id,
 //   bool founded, then 16B cluster id, u32 shards, i64 founded at; u32 next node number, u32 nodes, then each:
 //     16B node id, u32 number, u8 role
 //   u32 topics, then each topic:
@@ -12,7 +12,7 @@
 //         [from version 4: bool size, then i64 bytes]
 //
 // Topics go in the order of creation, which is the same on every replica, so equal states have equal bytes. A decoded
-// state is checked by the invariants before it is believed. Older versions are read too: 3 knew no sizes, 2 one replica and no tails.
+// state is checked by the invariants before it is believed. Older versions are read too: 4 has a positional policy, 3 knew no sizes, 2 one replica and no tails.
 
 import { ByteReader, ByteWriter, readList, writeList } from '../../base/cursor.ts'
 import {
@@ -24,15 +24,14 @@ import {
   writeNodeIds,
 } from '../../model/id-bytes.ts'
 import { readNodeRole, writeNodeRole } from './codec/cluster.ts'
+import { readPolicy, readPositionalPolicy, writePolicy } from './codec/policy.ts'
 import {
   malformed,
   readNumbers,
   readOffsets,
-  readPolicy,
   readSize,
   writeNumbers,
   writeOffsets,
-  writePolicy,
   writeSize,
 } from './fields.ts'
 import { stateFault } from './invariants.ts'
@@ -40,7 +39,7 @@ import { emptyState, putTopic } from './machine.ts'
 import { activeOf } from './topic.ts'
 import type { MetadataState, Range, Segment, Tail, Topic } from './types.ts'
 
-const VERSION = 4
+const VERSION = 5
 const VERSION_OLDEST = 2
 const NODE_BYTES = 21
 const OPEN = -1
@@ -114,7 +113,7 @@ function writeTopic(w: ByteWriter, topic: Topic): void {
 function readTopic(r: ByteReader, snapshot: number): Topic {
   const topicId = readTopicId(r)
   const name = r.text()
-  const policy = readPolicy(r)
+  const policy = snapshot >= 5 ? readPolicy(r) : readPositionalPolicy(r)
   const createdAtMs = r.u53()
   const version = r.u53()
   const nextRange = r.u32()

@@ -7,7 +7,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { PARTITIONS_MAX, type TopicPolicy } from '../../model/policy.ts'
 import { checkPolicy } from '../../model/policy-check.ts'
-import { policyTexts } from '../../model/policy-keys.ts'
+import { POLICY_KEYS, policyTexts } from '../../model/policy-keys.ts'
 import { isSystemTopic, topicNameFault } from '../../model/topic-name.ts'
 import type { AddPartitions, AlterTopic, CreateTopic, Refusal, ResultOf } from './commands.ts'
 import { requireTiles } from './invariants.ts'
@@ -52,13 +52,15 @@ function createExisting(topic: Topic, command: CreateTopic): ResultOf<'CreateTop
   if (command.creationToken !== '' && command.creationToken === topic.creationToken) {
     return { ok: true, answer: { topic, outcome: 'created' } }
   }
-  if (command.ifNotExists && samePolicy(topic.policy, command.policy)) {
+  // The expiry defaults to each broker's own configuration, so it does not make policies differ.
+  const { producerIdExpiryMs: _present, ...present } = topic.policy
+  const { producerIdExpiryMs: _asked, ...asked } = command.policy
+  const different = difference(present, asked)
+  if (command.ifNotExists && different === '') {
     return { ok: true, answer: { topic, outcome: 'existing' } }
   }
   const { name, topicId, policy } = topic
-  const differ = command.ifNotExists
-    ? ` with another policy: ${difference(policy, command.policy)}`
-    : ''
+  const differ = command.ifNotExists ? ` with another policy: ${different}` : ''
   return refuse('TOPIC_EXISTS', `the topic '${name}' exists${differ}`, { name, topicId, policy })
 }
 
@@ -111,9 +113,9 @@ export function alterTopic(topic: Topic, command: AlterTopic): Step<ResultOf<'Al
   // The shape is not an AlterTopic's to change, whatever a decoder let through.
   const { partitions, rangeMode, ranges } = topic.policy
   const policy = { ...topic.policy, ...command.changes, partitions, rangeMode, ranges }
-  const fault = faultOf(policy)
+  const fault = faultOf(policy) ?? expiryChangeFault(topic.policy, policy)
   if (fault !== undefined) return { result: fault }
-  if (samePolicy(policy, topic.policy)) return { result: { ok: true, answer: { topic } } }
+  if (difference(policy, topic.policy) === '') return { result: { ok: true, answer: { topic } } }
   const changed: Topic = { ...topic, version: topic.version + 1, policy }
   return { result: { ok: true, answer: { topic: changed } }, topic: changed }
 }
@@ -159,9 +161,11 @@ export function protectedFault(topic: Topic, what: string): Refusal | undefined 
   })
 }
 
-function samePolicy(a: TopicPolicy, b: TopicPolicy): boolean {
-  const keys = Object.keys(a) as (keyof TopicPolicy)[]
-  return keys.every((key) => a[key] === b[key])
+/** Replicas apply a change at different log positions and would expire different producers. */
+function expiryChangeFault(before: TopicPolicy, after: TopicPolicy): Refusal | undefined {
+  const { producerIdExpiryMs: expiryMs } = before
+  if (expiryMs === undefined || expiryMs === after.producerIdExpiryMs) return undefined
+  return refuse('INVALID_POLICY', 'producer_id_expiry_ms can only be set when a topic is created')
 }
 
 function faultOf(policy: TopicPolicy): Refusal | undefined {
@@ -176,10 +180,9 @@ function faultOf(policy: TopicPolicy): Refusal | undefined {
 
 /** Only what differs, as people write it. */
 function difference(present: TopicPolicy, asked: TopicPolicy): string {
-  const wanted = policyTexts(asked)
-  return policyTexts(present)
-    .map(([name, text], i) => [name, text, wanted[i]?.[1]])
-    .filter(([, text, other]) => text !== other)
-    .map(([name, text, other]) => `${name} is ${text}, not ${other}`)
+  const has = new Map(policyTexts(present))
+  const wanted = new Map(policyTexts(asked))
+  return POLICY_KEYS.filter((key) => has.get(key) !== wanted.get(key))
+    .map((key) => `${key} is ${has.get(key) ?? 'unset'}, not ${wanted.get(key) ?? 'unset'}`)
     .join(', ')
 }

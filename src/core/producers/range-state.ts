@@ -59,7 +59,7 @@ export class RangeState implements RangeFold {
   private readonly next: Float64Array
   private readonly committed: Float64Array
   private readonly producers: ProducerTable
-  private readonly expiryMs: number
+  readonly expiryMs: number
   private greatestExpired = NO_PRODUCER
   private greatestTime = 0
   /** Of what is committed. */

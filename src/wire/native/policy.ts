@@ -6,7 +6,7 @@
 
 import { type ByteReader, type ByteWriter, Truncated, writeList } from '../../base/cursor.ts'
 import type { TopicPolicy } from '../../model/policy.ts'
-import { POLICY_KEYS, parsePolicy, policyTexts } from '../../model/policy-keys.ts'
+import { isCompletePolicy, POLICY_KEYS, parsePolicy, policyTexts } from '../../model/policy-keys.ts'
 import { readBounded } from './message.ts'
 
 /** A newer broker may have more keys than are known here, but not so many. */
@@ -25,9 +25,9 @@ export function readPolicy(r: ByteReader): Partial<TopicPolicy> {
 
 /** All of a policy, as a broker gives it. */
 export function readWholePolicy(r: ByteReader): TopicPolicy {
-  const known = readTexts(r).filter(([key]) => POLICY_KEYS.includes(key))
-  if (known.length !== POLICY_KEYS.length) throw new Truncated('a policy lacks keys')
-  return parsePolicy(known) as TopicPolicy
+  const policy = parsePolicy(readTexts(r).filter(([key]) => POLICY_KEYS.includes(key)))
+  if (!isCompletePolicy(policy)) throw new Truncated('a topic policy lacks a required key')
+  return policy
 }
 
 function readTexts(r: ByteReader): readonly (readonly [string, string])[] {

@@ -21,7 +21,7 @@ import { FRAME, frameOf } from './frame.ts'
 /** 'EGPL': on the cluster port. Other ports have others, so that who reaches the wrong one is told apart. */
 export const PEER_MAGIC = 0x4547504c
 /** Raised with every message, metadata command or snapshot that the version before cannot read. Only equal versions link. */
-export const PEER_VERSION = 2
+export const PEER_VERSION = 3
 /** Of a frame before the link is up. */
 export const PEER_HELLO_BYTES_MAX = 1024
 

@@ -7,14 +7,14 @@
 import { type ByteReader, type ByteWriter, readList, writeList } from '../../../base/cursor.ts'
 import { readTopicId, writeId } from '../../../model/id-bytes.ts'
 import type { AddPartitions, AlterTopic, CreateTopic, DeleteTopic } from '../commands.ts'
+import { readPlacement, writePlacement } from '../fields.ts'
 import {
   readChanges,
-  readPlacement,
   readPolicy,
-  writeChanges,
-  writePlacement,
+  readPositionalChanges,
+  readPositionalPolicy,
   writePolicy,
-} from '../fields.ts'
+} from './policy.ts'
 
 /** An empty replica list and two empty texts. */
 const PLACEMENT_BYTES_LEAST = 5
@@ -26,12 +26,12 @@ export function writeCreateTopic(w: ByteWriter, command: CreateTopic): void {
   writeList(w, command.placement, writePlacement)
   w.text(command.creationToken).bool(command.ifNotExists).bool(command.system).i64(command.timeMs)
 }
-export function readCreateTopic(r: ByteReader): CreateTopic {
+export function readCreateTopic(r: ByteReader, version: number): CreateTopic {
   return {
     kind: 'CreateTopic',
     topicId: readTopicId(r),
     name: r.text(),
-    policy: readPolicy(r),
+    policy: version >= 2 ? readPolicy(r) : readPositionalPolicy(r),
     placement: readList(r, PLACEMENT_BYTES_LEAST, readPlacement),
     creationToken: r.text(),
     ifNotExists: r.bool(),
@@ -49,10 +49,14 @@ export function readDeleteTopic(r: ByteReader): DeleteTopic {
 
 export function writeAlterTopic(w: ByteWriter, command: AlterTopic): void {
   writeId(w, command.topicId)
-  writeChanges(w, command.changes)
+  writePolicy(w, command.changes)
 }
-export function readAlterTopic(r: ByteReader): AlterTopic {
-  return { kind: 'AlterTopic', topicId: readTopicId(r), changes: readChanges(r) }
+export function readAlterTopic(r: ByteReader, version: number): AlterTopic {
+  return {
+    kind: 'AlterTopic',
+    topicId: readTopicId(r),
+    changes: version >= 2 ? readChanges(r) : readPositionalChanges(r),
+  }
 }
 
 export function writeAddPartitions(w: ByteWriter, command: AddPartitions): void {

@@ -1,0 +1,80 @@
+// Topic policy in metadata commands and snapshots. Keys are stored by name, so adding a key to
+// model/policy-keys.ts needs no new format version.
+//
+//   policy, changes   u32 count, count x { text key, text value }
+//
+// The positional encoding of snapshot versions up to 4 and of command version 1 is still read:
+//
+//   policy    the 13 POSITIONAL_FIELDS in order; a choice is one byte, a number is an i64
+//   changes   u16 mask with bit i for field i, then the fields whose bit is set
+
+import { type ByteReader, type ByteWriter, readList, writeList } from '../../../base/cursor.ts'
+import { EastGuardError } from '../../../base/errors.ts'
+import { ACKS, RANGE_MODES, TIERS, type TopicPolicy } from '../../../model/policy.ts'
+import { isCompletePolicy, parsePolicy, policyTexts } from '../../../model/policy-keys.ts'
+import { malformed } from '../fields.ts'
+
+/** Two empty texts. */
+const PAIR_BYTES_MIN = 4
+
+export function writePolicy(w: ByteWriter, policy: Partial<TopicPolicy>): void {
+  writeList(w, policyTexts(policy), (_, [key, value]) => w.text(key).text(value))
+}
+
+/** An unknown key is an error: a broker must not apply half of what a newer broker wrote. */
+export function readChanges(r: ByteReader): Partial<TopicPolicy> {
+  const pairs = readList(r, PAIR_BYTES_MIN, () => [r.text(), r.text()] as const)
+  try {
+    return parsePolicy(pairs)
+  } catch (error) {
+    throw error instanceof EastGuardError ? malformed(error.message) : error
+  }
+}
+
+export function readPolicy(r: ByteReader): TopicPolicy {
+  return complete(readChanges(r))
+}
+
+function complete(policy: Partial<TopicPolicy>): TopicPolicy {
+  if (!isCompletePolicy(policy)) throw malformed('a topic policy lacks a required key')
+  return policy
+}
+
+/** Each field, with its values if it is a choice. */
+const POSITIONAL_FIELDS: readonly (readonly [keyof TopicPolicy, (readonly string[])?])[] = [
+  ['partitions'],
+  ['rangeMode', RANGE_MODES],
+  ['ranges'],
+  ['replicationFactor'],
+  ['minInsyncReplicas'],
+  ['acksDefault', ACKS],
+  ['retentionMs'],
+  ['retentionBytes'],
+  ['segmentBytes'],
+  ['segmentEntries'],
+  ['segmentMs'],
+  ['maxMessageBytes'],
+  ['tier', TIERS],
+]
+const ALL_FIELDS = (1 << POSITIONAL_FIELDS.length) - 1
+
+export function readPositionalPolicy(r: ByteReader): TopicPolicy {
+  return complete(readFields(r, ALL_FIELDS))
+}
+
+export function readPositionalChanges(r: ByteReader): Partial<TopicPolicy> {
+  const mask = r.u16()
+  if (mask > ALL_FIELDS) throw malformed(`unknown policy fields in mask 0x${mask.toString(16)}`)
+  return readFields(r, mask)
+}
+
+function readFields(r: ByteReader, mask: number): Partial<TopicPolicy> {
+  const policy: Record<string, string | number> = {}
+  for (const [i, [field, choices]] of POSITIONAL_FIELDS.entries()) {
+    if ((mask & (1 << i)) === 0) continue
+    const value = choices === undefined ? r.i64() : choices[r.u8()]
+    if (value === undefined) throw malformed(`unknown value of the policy field ${field}`)
+    policy[field] = value
+  }
+  return policy
+}
