@@ -30,7 +30,7 @@ test('the configuration page is what the keys say', () => {
 
 test('every key has an effect, or says that clustering will give it one', () => {
   const sources = readdirSync('src', { recursive: true, encoding: 'utf8' })
-    .filter((name) => name.endsWith('.ts') && !name.endsWith('keys.ts'))
+    .filter((name) => name.endsWith('.ts') && !/keys(\.ts$|\/)/.test(name))
     .map((name) => readFileSync(join('src', name), 'utf8'))
     .join('\n')
   const idle = CONFIG_KEYS.filter((key) => {
