@@ -6,6 +6,7 @@
 //
 // What runs here follows the applied metadata only, so that a restart arrives at the same state.
 
+import { DecompressionBudget } from '../base/compression/budget.ts'
 import { EastGuardError } from '../base/errors.ts'
 import type { NodeId, TopicId } from '../model/ids.ts'
 import type { NodeRole, TopicView } from '../model/metadata.ts'
@@ -25,8 +26,9 @@ import type { RangeContext } from './range/context.ts'
 import { RangeLeader } from './range/leader.ts'
 import { Cursor } from './read/cursor.ts'
 import { type FileReads, type ReadingClient, readingClient } from './read/file-reads.ts'
-import { earliestOffset, type FoundOffset, latestOffset, offsetByTime } from './read/offsets.ts'
+import { earliestOffset, latestOffset, offsetByTime } from './read/offsets.ts'
 import { StaleWatch } from './read/staleness.ts'
+import { type FoundOffset, TimeSearch } from './read/time-search.ts'
 import { Channels } from './replica/channels.ts'
 import { DataPlane } from './replica/data-plane.ts'
 import { Leftovers } from './replica/leftovers.ts'
@@ -50,6 +52,7 @@ export class Broker {
   readonly replicas: Replicas
   private readonly control: Control
   private readonly context: RangeContext
+  private readonly decompression = new DecompressionBudget()
   private readonly stager: Stager
   private readonly leftovers: Leftovers
   private readonly staleWatch: StaleWatch
@@ -262,6 +265,11 @@ export class Broker {
     return new Cursor(this.context, runtime, partition, offset, client)
   }
 
+  /** Pass one to all `findOffset` calls of a request, so that they share its decompression limit. */
+  timeSearch(): TimeSearch {
+    return new TimeSearch(this.parts.ports, this.decompression)
+  }
+
   /** `at`: 'earliest', 'latest' or a timestamp in milliseconds, which is looked for from `fromSegment` on. Rejects with an EastGuardError. */
   async findOffset(
     topicId: TopicId,
@@ -269,13 +277,14 @@ export class Broker {
     at: 'earliest' | 'latest' | number,
     client: ReadingClient = readingClient(),
     fromSegment: number = 0,
+    search: TimeSearch = this.timeSearch(),
   ): Promise<FoundOffset> {
     const cursor = this.cursor(topicId, partition, 0, client)
     if (cursor instanceof EastGuardError) throw cursor
     try {
       if (at === 'earliest') return await earliestOffset(cursor)
       if (at === 'latest') return await latestOffset(cursor)
-      return await offsetByTime(this.parts.ports.compute, cursor, at, fromSegment)
+      return await offsetByTime(search, cursor, at, fromSegment)
     } catch (error) {
       throw toEastGuardError(error)
     }

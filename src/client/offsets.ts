@@ -1,6 +1,7 @@
 // Asking the leaders of a topic's partitions where things are: the start, the end, the first record at or after a time.
 
 import { Backoff } from '../base/backoff.ts'
+import { DECOMPRESSION_LIMIT } from '../base/compression/budget.ts'
 import { EastGuardError, ERRORS, type ErrorCode } from '../base/errors.ts'
 import type { Address } from '../ports/streams.ts'
 import { AT_EARLIEST, AT_LATEST, listOffsets } from '../wire/native/list-offsets.ts'
@@ -168,6 +169,12 @@ async function askOn(
 
 /** A broker that has not heard of the topic yet is behind: the look-up before the next attempt tells whether it is gone. */
 function failureOf(code: ErrorCode, what: string): EastGuardError {
+  if (code === 'DECODE_FAILED') {
+    const why = `the seek by time could not decode its batches within ${DECOMPRESSION_LIMIT}`
+    const hint =
+      'seek in fewer partitions at once or start at an offset, and produce smaller batches'
+    return new EastGuardError(code, `${what}: ${why}`, { hint })
+  }
   const message = `${what}: ${ERRORS[code].meaning}`
   const behind = code === 'UNKNOWN_TOPIC' || code === 'UNKNOWN_PARTITION'
   return new EastGuardError(code, message, behind ? { retriable: true } : {})

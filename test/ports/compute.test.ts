@@ -4,6 +4,7 @@ import { gzipSync } from 'node:zlib'
 import { Encoder } from '@toondepauw/node-zstd'
 import { compressFrameSync } from 'lz4-napi'
 import snappy from 'snappy'
+import { openZstd } from '../../src/base/compression/zstd.ts'
 import { prng } from '../../src/base/prng.ts'
 import { nodeCompute } from '../../src/io/compute/node-compute.ts'
 import type { Compute } from '../../src/ports/compute.ts'
@@ -15,8 +16,21 @@ const SIDES: readonly (readonly [string, Compute])[] = [
   ['simulated', simCompute],
 ]
 
+const FRAMES = ['one', 'two'].map((text) => new Encoder(3).encodeSync(Buffer.from(text)))
+const SKIPPABLE = Buffer.from('502a4d1801000000ff', 'hex')
+
+test('the zstd decoder is given one frame at a time', () => {
+  const pieces = openZstd(Buffer.concat([SKIPPABLE, ...FRAMES]), 2 ** 20)
+  assert.deepEqual([pieces.next().value, pieces.next(Buffer.from('one')).value], FRAMES)
+})
+
 for (const [name, compute] of SIDES) {
   computeSuite(name, compute)
+
+  test(`${name} compute: every zstd frame is decoded, also after a skippable frame`, async () => {
+    const content = await compute.decompress('zstd', Buffer.concat([SKIPPABLE, ...FRAMES]), 2 ** 20)
+    assert.equal(Buffer.from(content).toString(), 'onetwo')
+  })
 
   test(`${name} compute: snappy is framed for Java's readers, and read with and without`, async () => {
     const content = prng(1).bytes(100_000)

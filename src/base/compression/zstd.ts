@@ -9,7 +9,7 @@
 // how many more surely fit.
 
 import { concatBytes } from '../bytes.ts'
-import { CompressionRefused, refuseGrowth } from './refusal.ts'
+import { CompressionRefused, OutputLimitExceeded, refuseGrowth } from './refusal.ts'
 
 const MAGIC = 0xfd2fb528
 const SKIPPABLE = 0x184d2a50
@@ -28,7 +28,6 @@ interface ZstdFrame {
   readonly end: number
   readonly windowBytes: number
   readonly blocks: readonly ZstdBlock[]
-  readonly contentMax: number
 }
 
 /** All frames in the bytes; refuses what is not zstd, is cut off, or admits to being larger than `maxBytes`. */
@@ -63,13 +62,11 @@ function oneFrame(bytes: Uint8Array, at: number, maxBytes: number): ZstdFrame {
   if (declared > maxBytes) throw refuseGrowth(declared, maxBytes)
   const windowBytes = singleSegment ? declared : windowSize(byte(bytes, at + 5))
   if (windowBytes > Math.max(WINDOW_BYTES_MIN, 2 * maxBytes))
-    throw new CompressionRefused(`the zstd frame asks for a window of ${windowBytes} bytes`)
+    throw new OutputLimitExceeded(`the zstd frame asks for a window of ${windowBytes} bytes`)
   const blocks = frameBlocks(bytes, sizeAt + sizeBytes)
   const end = (blocks.at(-1) as ZstdBlock).end + ((descriptor & 4) !== 0 ? 4 : 0)
   if (end > bytes.length) throw cutOff()
-  let contentMax = 0
-  for (const block of blocks) contentMax += block.contentMax
-  return { at, end, windowBytes, blocks, contentMax }
+  return { at, end, windowBytes, blocks }
 }
 
 function frameBlocks(bytes: Uint8Array, from: number): ZstdBlock[] {
@@ -94,22 +91,22 @@ const PIECES_MAX = 16
 /**
  * Decompresses within `maxBytes` (and a block) of memory, given a decoder that knows no bounds. Yields what to decode,
  * takes what came of it, returns the content; as a generator, so that the decoder may be synchronous or not.
+ * Yields one frame at a time, because Node 22's decoder ignores everything after the first.
  */
 export function* openZstd(
   bytes: Uint8Array,
   maxBytes: number,
 ): Generator<Uint8Array, Uint8Array, Uint8Array> {
   const frames = zstdFrames(bytes, maxBytes)
-  let bound = 0
-  for (const frame of frames) bound += frame.contentMax
-  if (bound <= maxBytes) return yield bytes
   const contents: Uint8Array[] = []
   let room = maxBytes
   for (const frame of frames) {
     const content = yield* openFrame(bytes, frame, room)
     if (content.length > room) throw refuseGrowth(maxBytes - room + content.length, maxBytes)
     room -= content.length
-    contents.push(content)
+    if (frames.length === 1) return content
+    // A short result is a view of the decoder's much larger buffer, which must not be retained.
+    contents.push(content.length < BLOCK_BYTES_MAX ? new Uint8Array(content) : content)
   }
   return concatBytes(contents)
 }
@@ -133,7 +130,7 @@ function* openFrame(
     known = (yield prefix(bytes, frame, next)).length
     if (known > room) throw refuseGrowth(known, room)
   }
-  throw new CompressionRefused('the zstd frame has too many small blocks for what is allowed')
+  throw new OutputLimitExceeded('the zstd frame has too many small blocks for what is allowed')
 }
 
 /** A frame of the first `count` blocks of `frame`. */

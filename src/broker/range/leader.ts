@@ -14,13 +14,8 @@
 import { pauseMs } from '../../core/segment/avoided.ts'
 import { SegmentLeader } from '../../core/segment/leader.ts'
 import type { EndReason } from '../../core/segment/types.ts'
-import {
-  batchFault,
-  NO_PRODUCER,
-  placeBatch,
-  producerId,
-  recordCount,
-} from '../../model/batch/header.ts'
+import { NO_PRODUCER, placeBatch, producerId, recordCount } from '../../model/batch/header.ts'
+import { validateProducedBatch } from '../../model/batch/validate.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../model/entry.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { IN_FLIGHT_BYTES_MAX } from '../../model/limits.ts'
@@ -108,7 +103,7 @@ export class RangeLeader implements RangeRole {
     sink: ProduceSink,
     slot: number,
   ): void {
-    const fault = batchFault(batch, this.copy.topic.policy.maxMessageBytes)
+    const fault = validateProducedBatch(batch, this.copy.topic.policy.maxMessageBytes)
     if (fault !== undefined) {
       sink.refused(slot, fault.code, fault.message)
       return

@@ -2,22 +2,11 @@
 // timestamp, so the batch found is opened, and decompressed when it must be, to find the record.
 
 import { segmentsOf } from '../../core/metadata/lookup.ts'
-import { RecordReader, recordsSection } from '../../model/batch/decode.ts'
-import { batchCodec, maxTimestamp } from '../../model/batch/header.ts'
-import type { Entry } from '../../model/entry.ts'
+import { maxTimestamp } from '../../model/batch/header.ts'
 import { NO_REDIRECT, redirectError } from '../../model/redirect.ts'
-import type { Compute } from '../../ports/compute.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { Cursor } from './cursor.ts'
-
-export interface FoundOffset {
-  readonly offset: number
-  /** Of the record that was found by its time; else -1. */
-  readonly timestamp: number
-}
-
-/** What a batch may grow to when it is opened for its timestamps. */
-const OPENED_BYTES_MAX = 256 * 1024 * 1024
+import type { FoundOffset, TimeSearch } from './time-search.ts'
 
 export async function latestOffset(cursor: Cursor): Promise<FoundOffset> {
   await cursor.learnEnd()
@@ -34,7 +23,7 @@ export async function earliestOffset(cursor: Cursor): Promise<FoundOffset> {
 
 /** The segment that a NOT_REPLICA names is where another broker goes on: nothing before it is so young. */
 export async function offsetByTime(
-  compute: Compute,
+  search: TimeSearch,
   cursor: Cursor,
   timestamp: number,
   fromSegment: number,
@@ -56,12 +45,12 @@ export async function offsetByTime(
     const log = cursor.logOf(range, segment)
     if (log === undefined) continue
     try {
-      const found = await cursor.inTurn(0, () => firstInSegment(compute, cursor, log, timestamp))
+      const found = await cursor.inTurn(0, () => firstInSegment(search, cursor, log, timestamp))
       if (found !== undefined) return found
     } catch (error) {
       const why = cursor.unreadable(log, error)
       if (why !== undefined) throw why
-      return offsetByTime(compute, cursor, timestamp, segment.segment)
+      return offsetByTime(search, cursor, timestamp, segment.segment)
     }
   }
   if (broken !== undefined) throw broken
@@ -70,40 +59,19 @@ export async function offsetByTime(
 }
 
 async function firstInSegment(
-  compute: Compute,
+  search: TimeSearch,
   { partition, logStart }: Cursor,
   log: SegmentLog,
   timestamp: number,
 ): Promise<FoundOffset | undefined> {
   let entry = await log.readByTime(partition, timestamp)
   while (entry !== undefined) {
-    const found = await recordByTime(compute, entry, timestamp, logStart)
+    const found = await search.inBatch(entry.batch, timestamp, logStart)
     if (found !== undefined) return found
     // Its matching records lie before the log start, or its header promised a timestamp that no record has.
     const next = await log.read(partition, entry.baseOffset + entry.recordCount, 1)
     entry = next.find((candidate) => maxTimestamp(candidate.batch) >= timestamp)
     if (entry === undefined && next.length > 0) entry = next[0]
-  }
-  return undefined
-}
-
-async function recordByTime(
-  compute: Compute,
-  entry: Entry,
-  timestamp: number,
-  logStart: number,
-): Promise<FoundOffset | undefined> {
-  const { batch } = entry
-  const codec = batchCodec(batch)
-  if (codec === undefined || maxTimestamp(batch) < timestamp) return undefined
-  const section = recordsSection(batch)
-  const records =
-    codec === 'none' ? section : await compute.decompress(codec, section, OPENED_BYTES_MAX)
-  const reader = new RecordReader(batch, records)
-  for (let record = reader.next(); record !== undefined; record = reader.next()) {
-    if (record.timestamp >= timestamp && record.offset >= logStart) {
-      return { offset: record.offset, timestamp: record.timestamp }
-    }
   }
   return undefined
 }

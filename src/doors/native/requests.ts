@@ -5,6 +5,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { Broker } from '../../broker/broker.ts'
 import { toEastGuardError } from '../../broker/errors.ts'
 import type { ReadingClient } from '../../broker/read/file-reads.ts'
+import type { TimeSearch } from '../../broker/read/time-search.ts'
 import { addPartitions } from '../../wire/native/add-partitions.ts'
 import { allocateProducerId } from '../../wire/native/allocate-producer-id.ts'
 import { alterTopic } from '../../wire/native/alter-topic.ts'
@@ -79,14 +80,8 @@ const HANDLERS: ReadonlyMap<number, Handler> = new Map([
     role: await broker.setRole(nodeId, role),
   })),
   handler(forceEnd, (broker, request) => broker.forceEnd(request)),
-  handler(listOffsets, async (broker, request, client) => ({
-    partitions: await Promise.all(request.partitions.map((asked) => find(broker, asked, client))),
-  })),
-  handler(resumeSearch, async (broker, request, client) => ({
-    partitions: await Promise.all(
-      request.partitions.map((asked) => find(broker, asked, client, asked.fromSegment)),
-    ),
-  })),
+  handler(listOffsets, (broker, { partitions }, client) => findAll(broker, partitions, client)),
+  handler(resumeSearch, (broker, { partitions }, client) => findAll(broker, partitions, client)),
   handler(allocateProducerId, async (broker) => ({
     producerId: await broker.topics.allocateProducerId(),
     epoch: 0,
@@ -124,15 +119,27 @@ function list(broker: Broker, after: string, limit: number): ListTopicsResponse 
   }
 }
 
+type OffsetQuery = ListOffsetsRequest['partitions'][number] & { readonly fromSegment?: number }
+
+async function findAll(
+  broker: Broker,
+  queries: readonly OffsetQuery[],
+  client: ReadingClient,
+): Promise<{ partitions: ListedOffset[] }> {
+  const search = broker.timeSearch()
+  const found = queries.map((query) => find(broker, query, client, search))
+  return { partitions: await Promise.all(found) }
+}
+
 async function find(
   broker: Broker,
-  { topicId, partition, at }: ListOffsetsRequest['partitions'][number],
+  { topicId, partition, at, fromSegment }: OffsetQuery,
   client: ReadingClient,
-  fromSegment?: number,
+  search: TimeSearch,
 ): Promise<ListedOffset> {
   const place = at === AT_LATEST ? 'latest' : at === AT_EARLIEST ? 'earliest' : at
   try {
-    const found = await broker.findOffset(topicId, partition, place, client, fromSegment)
+    const found = await broker.findOffset(topicId, partition, place, client, fromSegment, search)
     return { error: undefined, ...found }
   } catch (error) {
     return { ...statusOf(toEastGuardError(error)), offset: -1, timestamp: -1 }

@@ -10,6 +10,7 @@ import zlib from 'node:zlib'
 import { compressFrame, compressFrameSync, decompressFrame, decompressFrameSync } from 'lz4-napi'
 import snappy from 'snappy'
 import type { Codec } from '../../base/codec.ts'
+import { SMALL_OUTPUT_BYTES } from '../../base/compression/budget.ts'
 import { checkLz4 } from '../../base/compression/lz4.ts'
 import { refuseGrowth } from '../../base/compression/refusal.ts'
 import { snappyBlocks, XERIAL_BLOCK_BYTES, xerialFrame } from '../../base/compression/snappy.ts'
@@ -72,19 +73,30 @@ function open(codec: Codec, input: Buffer, maxBytes: number): Uint8Array | Promi
       checkLz4(input, maxBytes)
       return small ? decompressFrameSync(input) : decompressFrame(input)
     case 'zstd':
-      return decompressZstd(input, maxBytes, small)
+      // A few KiB of zstd can expand to hundreds of MiB.
+      return decompressZstd(input, maxBytes, small && maxBytes <= SMALL_OUTPUT_BYTES)
   }
 }
 
 function openGzip(input: Buffer, maxBytes: number, small: boolean): Buffer | Promise<Buffer> {
   const bound = Math.max(1, maxBytes)
-  if (!small) return gunzip(input, { maxOutputLength: bound })
+  const options = { maxOutputLength: bound, chunkSize: gzipChunkBytes(input, bound) }
+  if (!small) return gunzip(input, options)
   try {
     return zlib.gunzipSync(input, { maxOutputLength: Math.min(bound, SYNC_CONTENT_BYTES_MAX) })
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'ERR_BUFFER_TOO_LARGE') throw error
-    return gunzip(input, { maxOutputLength: bound })
+    return gunzip(input, options)
   }
+}
+
+/**
+ * A gzip member ends with its uncompressed size. With a buffer that large, zlib need not join
+ * chunks, which would double the memory. The size is only a hint and is not trusted beyond `bound`.
+ */
+function gzipChunkBytes(input: Buffer, bound: number): number {
+  const declared = input.length < 4 ? 0 : input.readUInt32LE(input.length - 4)
+  return Math.max(SYNC_CONTENT_BYTES_MAX, Math.min(declared, bound) + 1)
 }
 
 async function compressSnappy(input: Buffer, small: boolean): Promise<Uint8Array> {

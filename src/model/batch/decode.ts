@@ -8,7 +8,7 @@
 //     for (let record = reader.next(); record !== undefined; record = reader.next()) use(record)
 //   }
 
-import { fromUtf8 } from '../../base/bytes.ts'
+import { fromUtf8, getI32 } from '../../base/bytes.ts'
 import {
   attributes,
   BATCH_HEADER_BYTES,
@@ -24,8 +24,9 @@ import { decodeFailed, VarintReader } from './varint.ts'
 /** Length, attributes, two deltas, key length, value length and header count, a byte each. */
 const RECORD_BYTES_LEAST = 7
 const HEADER_BYTES_LEAST = 2
+const LAST_OFFSET_DELTA_AT = 23
 /** The broker's log time stands in the batch's max timestamp and is that of every record. */
-const LOG_APPEND_TIME = 0x08
+export const LOG_APPEND_TIME = 0x08
 
 interface RecordHeader {
   readonly key: string
@@ -81,6 +82,11 @@ export class RecordReader {
   left: number
   private readonly input: VarintReader
   private readonly baseOffset: number
+  /**
+   * Set when the header announces one record per offset. Records are then numbered by position, as
+   * the broker acknowledged them, so a wrong offset delta in a compressed batch cannot hide one.
+   */
+  private readonly lastDelta: number | undefined
   private readonly baseTimestamp: number
   /** Set when all records bear the broker's time. */
   private readonly logTime: number | undefined
@@ -101,6 +107,7 @@ export class RecordReader {
       throw decodeFailed(`${count} records in ${bytes} bytes`)
     }
     this.left = count
+    this.lastDelta = getI32(batch, LAST_OFFSET_DELTA_AT) === count - 1 ? count - 1 : undefined
     this.baseOffset = baseOffset(batch)
     this.baseTimestamp = baseTimestamp(batch)
     this.logTime = (attributes(batch) & LOG_APPEND_TIME) === 0 ? undefined : maxTimestamp(batch)
@@ -130,7 +137,8 @@ export class RecordReader {
       throw decodeFailed(`a record ends at byte ${input.at} and says ${recordEnd}`)
     }
     return {
-      offset: this.baseOffset + offsetDelta,
+      offset:
+        this.baseOffset + (this.lastDelta === undefined ? offsetDelta : this.lastDelta - this.left),
       timestamp: this.logTime ?? this.baseTimestamp + timestampDelta,
       key,
       value,
@@ -186,7 +194,7 @@ function readHeaders(
   return headers
 }
 
-function headerKey(bytes: Uint8Array): string {
+export function headerKey(bytes: Uint8Array): string {
   try {
     return fromUtf8(bytes)
   } catch (cause) {

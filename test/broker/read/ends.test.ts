@@ -4,8 +4,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import type { Cursor } from '../../../src/broker/read/cursor.ts'
-import { type FoundOffset, latestOffset, offsetByTime } from '../../../src/broker/read/offsets.ts'
-import { nodeCompute } from '../../../src/io/compute/node-compute.ts'
+import { latestOffset, offsetByTime } from '../../../src/broker/read/offsets.ts'
+import type { FoundOffset } from '../../../src/broker/read/time-search.ts'
 import { A, B, type Node, Rig } from '../replica/rig.ts'
 
 function cursorAt(rig: Rig, { broker }: Node): Cursor {
@@ -55,7 +55,12 @@ test('nor does it say that there is no record so young before it has learned tha
   await using rig = await Rig.make({ minInsyncReplicas: 1 })
   const again = await aloneAndRestarted(rig)
   again.broker.parts.metadata.fresh = () => goOnAtB(rig)
-  const found = offsetByTime(nodeCompute, cursorAt(rig, again), Number.MAX_SAFE_INTEGER, 0)
+  const found = offsetByTime(
+    rig.node(A).broker.timeSearch(),
+    cursorAt(rig, again),
+    Number.MAX_SAFE_INTEGER,
+    0,
+  )
   await assert.rejects(found, (error: EastGuardError) => {
     return error.code === 'NOT_REPLICA' && error.detail['segment'] === 3
   })
