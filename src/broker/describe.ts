@@ -17,6 +17,16 @@ type Known = Pick<
   'nodeId' | 'displayName' | 'host' | 'clientPort' | 'state' | 'hostLabel' | 'rackLabel'
 >
 
+/** A registered broker that no running broker has seen: its name and address are unknown. */
+const UNSEEN: Omit<Known, 'nodeId'> = {
+  state: 'dead',
+  displayName: '',
+  host: '',
+  clientPort: 0,
+  hostLabel: '',
+  rackLabel: '',
+}
+
 export function describeCluster(
   options: BrokerOptions,
   state: MetadataView,
@@ -112,6 +122,12 @@ function describeBrokers(
           }),
       ),
   ]
+  // Gossip is not stored, so after a full restart only the metadata knows an absent broker.
+  const listed = new Set(brokers.map((broker) => broker.nodeId))
+  for (const [absent, { role }] of nodes) {
+    if (listed.has(absent) || role === 'removed') continue
+    brokers.push(whole({ ...UNSEEN, nodeId: absent }))
+  }
   return brokers.sort((a, b) => a.nodeNumber - b.nodeNumber)
 }
 

@@ -59,7 +59,9 @@ export function routeOf(
   }: { readonly brokers: readonly BrokerView[]; readonly issues: readonly RangeIssue[] },
   loadedAtMs: number,
 ): TopicRoute {
-  const replicas = new Map(brokers.map((broker) => [broker.nodeId, replicaOf(broker)]))
+  // A dead broker may be listed without an address.
+  const addressed = brokers.filter(({ host }) => host !== '')
+  const replicas = new Map(addressed.map((broker) => [broker.nodeId, replicaOf(broker)]))
   const partitions: PartitionRoute[] = Array.from({ length: view.policy.partitions }, () => NOWHERE)
   for (const range of view.ranges) {
     if (range.state !== 'active') continue

@@ -146,7 +146,19 @@ export interface SyncRequest extends SyncState {
   readonly cluster: NamedCluster | undefined
 }
 
+/** The answer of a broker that has never belonged to a cluster; see core/swim/bootstrap.ts. */
+export interface EmptySeed {
+  readonly kind: 'sync-refused'
+  readonly reason: 'empty'
+  readonly node: NodeId
+  /** Its seed list, sorted. */
+  readonly seeds: readonly string[]
+  /** The node that it expects to found the cluster; undefined until it has reached that node. */
+  readonly vote: NodeId | undefined
+}
+
 type SyncRefusal =
+  | EmptySeed
   /** Asker and answerer belong to two clusters: `cluster` is the answerer's. */
   | {
       readonly kind: 'sync-refused'

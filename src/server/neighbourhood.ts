@@ -5,14 +5,16 @@ import { toHex } from '../base/bytes.ts'
 import type { EastGuardError } from '../base/errors.ts'
 import { type DataPort, openDataPort } from '../broker/data/data-port.ts'
 import { Members } from '../broker/members/members.ts'
-import { foundedByMistake, refusedAsOld } from '../broker/members/news.ts'
+import { refusedAsOld } from '../broker/members/news.ts'
 import type { Neighbour } from '../broker/options.ts'
 import { ClusterKeys } from '../broker/seal/cluster-keys.ts'
 import type { BrokerSight } from '../broker/shards/keeper.ts'
+import type { MetadataView } from '../core/metadata/types.ts'
 import { clusterId, type NodeId } from '../model/ids.ts'
 import type { Profile, ShardHint } from '../model/swim.ts'
 import type { Address, Streams } from '../ports/streams.ts'
 import type { DataDir } from '../storage/datadir/data-dir.ts'
+import { awaitBrokers, LoneFounderGuard } from './founding.ts'
 import { PeersKept } from './peers-kept.ts'
 import type { MembershipSettings, ServerPorts, ServerSettings } from './types.ts'
 
@@ -36,6 +38,8 @@ export interface Neighbourhood {
   clientPort(port: number): void
   /** `listener`: who leads a shard, as others say. */
   onHint(listener: (hint: ShardHint) => void): void
+  /** Called once during start-up; resolves when the start may continue. See founding.ts. */
+  metadataLoaded(metadata: MetadataView): Promise<void>
   /** Tells the others that this broker stops. */
   leave(): Promise<void>
   stop(): Promise<void>
@@ -88,6 +92,7 @@ async function told({ ports, settings, dataDir }: NeighbourhoodOptions): Promise
     lead: () => {},
     clientPort: () => {},
     onHint: () => {},
+    metadataLoaded: async () => {},
     leave: async () => {},
     stop: async () => data?.close(),
   }
@@ -101,6 +106,7 @@ async function joined(
 ): Promise<Neighbourhood> {
   const { ports, settings, dataDir } = options
   let listener: (hint: ShardHint) => void = () => {}
+  const guard = new LoneFounderGuard(ports.log, membership.seeds, (error) => options.onFatal(error))
   const members: Members = new Members({
     ports,
     nodeId: dataDir.nodeId,
@@ -117,7 +123,7 @@ async function joined(
       onRefused: (boot) => options.onFatal(refusedAsOld(dataDir.nodeId, dataDir.bootCount, boot)),
       onForeign: (other, yields, from) => {
         const own = dataDir.cluster
-        if (yields && own?.founder === true) options.onFatal(foundedByMistake(own, other, from))
+        if (yields && own?.founder === true) guard.met(own, other, from)
       },
       onHint: (hint) => listener(hint),
     },
@@ -155,6 +161,10 @@ async function joined(
       clientPort: (port) => members.setProfile({ client: { host: settings.advertiseHost, port } }),
       onHint: (heard) => {
         listener = heard
+      },
+      metadataLoaded: (metadata) => {
+        guard.metadataLoaded(metadata)
+        return options.unlessEnded(awaitBrokers(clock, metadata, members.expectedBrokers))
       },
       leave: () => members.leave(),
       stop: async () => {

@@ -99,7 +99,8 @@ async function start(options: ServerOptions, opened: Opened): Promise<RunningBro
   opened.add(() => door.stop(0))
   const client = await door.listen({ host: settings.host, port: settings.clientPort })
 
-  notReady = 'the broker looks for its cluster: none of join_seed_nodes has answered yet'
+  notReady =
+    'the broker looks for its cluster: none of join_seed_nodes has answered as a member, and a new cluster needs all of them'
   const neighbourhood = await openNeighbourhood({
     ports,
     settings,
@@ -147,6 +148,7 @@ async function start(options: ServerOptions, opened: Opened): Promise<RunningBro
     shards: metadata.shards,
   })
   await breakdown.unlessEnded(joinMetadata(metadataOptions, metadata))
+  await neighbourhood.metadataLoaded(metadata.state)
   const recovering = (step: string, done: number, of: number): void => {
     notReady = `the broker recovers its records: ${step}, ${done} of ${of}`
   }

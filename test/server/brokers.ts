@@ -8,7 +8,7 @@ import { brokerSettings } from '../../src/sim/storage/machine.ts'
 import type { DiskTiming, World } from '../../src/sim/world.ts'
 
 const MIB = 1024 * 1024
-const SIZES = {
+export const SIZES: Parameters<typeof brokerSettings>[1] = {
   walFileBytes: 4 * MIB,
   walFilesMax: 8,
   blockBytes: 64 * 1024,

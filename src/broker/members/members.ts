@@ -16,6 +16,7 @@ import { assert } from '../../base/assert.ts'
 import { getU32, toHex } from '../../base/bytes.ts'
 import { Truncated } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { Bootstrap } from '../../core/swim/bootstrap.ts'
 import { Swim } from '../../core/swim/swim.ts'
 import {
   type Effects,
@@ -25,7 +26,7 @@ import {
   type View,
 } from '../../core/swim/types.ts'
 import { clusterId, type NodeId } from '../../model/ids.ts'
-import type { ClusterIdentity, Profile, ShardHint } from '../../model/swim.ts'
+import type { ClusterIdentity, Profile, ShardHint, SyncAnswer } from '../../model/swim.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Address, Streams } from '../../ports/streams.ts'
 import { HINT_BYTES, updateBytes } from '../../wire/swim/fields.ts'
@@ -65,6 +66,8 @@ export class Members {
   private timerDue = Number.POSITIVE_INFINITY
   private joining: Joining | undefined
   private seeds: readonly Address[] = []
+  /** Defined for a broker that started without a cluster. */
+  private bootstrap: Bootstrap | undefined
   private departed: (() => void) | undefined
   private leaving: Promise<void> | undefined
   private performing = false
@@ -105,12 +108,10 @@ export class Members {
       streams: () => this.streams,
       timeoutMs: settings.syncTimeoutMs,
       malformed: this.metrics.malformed,
-      answered: (to, answer) => {
-        if (this.awaits(to)) this.seedNews.answered(to, answer)
-        this.step((now) => this.swim.syncAnswered(to, answer, now))
-      },
+      answered: (to, answer) => this.onSyncAnswer(to, answer),
       failed: (to, why) => {
         if (this.awaits(to)) this.seedNews.silent(to, why)
+        this.bootstrap?.record(to, undefined)
         this.step((now) => this.swim.syncFailed(to, now))
       },
     })
@@ -160,6 +161,9 @@ export class Members {
       'a member listens, and joins once',
     )
     this.seeds = seeds
+    if (this.cluster === undefined) {
+      this.bootstrap = new Bootstrap(this.options.nodeId, this.profile.cluster, seeds)
+    }
     return new Promise((resolve, reject) => {
       this.joining = { resolve, reject }
       if (this.stopped) reject(stopped())
@@ -206,6 +210,11 @@ export class Members {
   /** Undefined until this broker has joined one, or founded one. */
   get cluster(): ClusterIdentity | undefined {
     return this.swim.cluster
+  }
+
+  /** How many empty brokers start the cluster together, if this is one of them; otherwise 0. */
+  get expectedBrokers(): number {
+    return this.bootstrap?.expectedBrokers ?? 0
   }
 
   /** Of the dead, too: they may only be out of reach. */
@@ -281,7 +290,21 @@ export class Members {
     if (request === undefined) return undefined
     const answer = this.swim.answerSync(request, this.options.ports.clock.monotonic())
     this.perform()
-    return writeSyncAnswer(answer)
+    const noMember = answer.kind === 'sync-refused' && answer.reason === 'no-member'
+    const empty = noMember && this.cluster === undefined ? this.bootstrap?.answer() : undefined
+    return writeSyncAnswer(empty ?? answer)
+  }
+
+  private onSyncAnswer(to: Address, answer: SyncAnswer): void {
+    // A broker that is storing the cluster it founded must not adopt another one.
+    if (this.writing && this.cluster === undefined) {
+      return this.step((now) => this.swim.syncFailed(to, now))
+    }
+    if (this.awaits(to)) this.seedNews.answered(to, answer, this.bootstrap)
+    this.step((now) => this.swim.syncAnswered(to, answer, now))
+    if (this.cluster !== undefined || this.writing || this.stopped) return
+    this.bootstrap?.record(to, answer)
+    if (this.bootstrap?.elected === true) this.found()
   }
 
   private readable<T>(read: () => T): T | undefined {
@@ -361,7 +384,7 @@ export class Members {
     const id = clusterId(toHex(ports.random.bytes(ID_BYTES)))
     const cluster = { id, foundedMs: ports.clock.wall(), shards }
     this.write(cluster, true, () => {
-      tellFounded(ports.log, cluster, this.seeds.length > 0)
+      tellFounded(ports.log, cluster, this.seeds.length > 0 && this.expectedBrokers === 0)
       this.swim.found(cluster, ports.clock.monotonic())
     })
   }

@@ -3,6 +3,7 @@
 
 import type { Address } from '../../base/address.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import type { Bootstrap } from '../../core/swim/bootstrap.ts'
 import type { SwimEvent } from '../../core/swim/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { ClusterIdentity, Member, MemberState, SyncAnswer } from '../../model/swim.ts'
@@ -73,15 +74,35 @@ export class SeedNews {
 
   silent({ host, port }: Address, why: string): void {
     const seed = `${host}:${port}`
-    if (this.told.has(seed)) return
-    this.told.add(seed)
+    if (!this.isNew(`silent ${seed}`)) return
     this.log.warn('a seed does not answer: all seeds are asked until one does', { seed, why })
   }
 
-  answered(to: Address, answer: SyncAnswer): void {
-    if (answer.kind === 'sync-refused' && answer.reason === 'no-member') {
+  answered(to: Address, answer: SyncAnswer, bootstrap: Bootstrap | undefined): void {
+    if (answer.kind !== 'sync-refused') return
+    if (answer.reason === 'no-member') {
       this.silent(to, 'it belongs to no cluster itself, or is leaving its cluster')
     }
+    if (answer.reason !== 'empty' || bootstrap === undefined) return
+    const seed = `${to.host}:${to.port}`
+    if (bootstrap.sharesSeeds(answer)) {
+      if (!this.isNew(`empty ${seed}`)) return
+      this.log.info('a seed is empty: a cluster forms once all seeds are reachable and empty', {
+        seed,
+      })
+    } else if (this.isNew(`different ${seed}`)) {
+      this.log.warn('a seed is empty and has a different seed list', {
+        seed,
+        seeds: answer.seeds,
+        hint: 'to form a new cluster, give all its brokers the same join_seed_nodes, including their own addresses',
+      })
+    }
+  }
+
+  private isNew(key: string): boolean {
+    if (this.told.has(key)) return false
+    this.told.add(key)
+    return true
   }
 }
 
@@ -110,7 +131,7 @@ export function foundedByMistake(
     `this broker founded cluster ${own.id}, is alone in it, and has met cluster ${other.id}${where}, which is older or has more brokers`,
     {
       detail: { cluster: own.id, other: other.id },
-      hint: 'name brokers of the other cluster in join_seed_nodes, and give this broker an empty data directory',
+      hint: 'to join the other cluster, name its brokers in join_seed_nodes and give this broker an empty data directory; to keep topics that this broker has, start it without seeds',
     },
   )
 }

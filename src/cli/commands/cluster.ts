@@ -107,7 +107,7 @@ async function setRole(context: CommandContext, named: string, role: NodeRole): 
   await client.admin().setBrokerRole(broker.nodeId, role, call)
   const { nodeId, nodeNumber, displayName } = broker
   if (out.json) await out.document({ node_id: nodeId, node_number: nodeNumber, role })
-  else await out.line(`broker ${nodeNumber} (${displayName}) ${DONE[role]}`)
+  else await out.line(`broker ${nodeNumber} (${displayName || nodeId}) ${DONE[role]}`)
 }
 
 /** Names are given by people, so that one may belong to several brokers. */
@@ -116,7 +116,7 @@ function brokerNamed<T extends BrokerView>(named: string, brokers: readonly T[])
     ({ nodeId, nodeNumber }) => nodeId === named || String(nodeNumber) === named,
   )
   if (byId !== undefined) return byId
-  const [first, second] = brokers.filter(({ displayName }) => displayName === named)
+  const [first, second] = brokers.filter(({ displayName }) => named !== '' && displayName === named)
   if (first === undefined) {
     throw new EastGuardError('UNKNOWN_BROKER', `there is no broker '${named}'`)
   }
@@ -226,8 +226,8 @@ async function show({ out }: CommandContext, info: ClusterInfo): Promise<void> {
     ['node', 'name', 'address', 'state', 'shards', 'leads', 'node id'],
     info.brokers.map((broker) => [
       broker.nodeNumber,
-      broker.displayName,
-      `${broker.host}:${broker.clientPort}`,
+      broker.displayName || '-',
+      broker.host === '' ? '-' : `${broker.host}:${broker.clientPort}`,
       howOf(broker),
       broker.shards,
       broker.leads,

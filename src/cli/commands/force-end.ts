@@ -229,5 +229,5 @@ async function rangeOf(
 
 function nameOf(node: NodeId, brokers: readonly BrokerView[]): string {
   const broker = brokers.find(({ nodeId }) => nodeId === node)
-  return broker === undefined ? node : `broker ${broker.nodeNumber} (${broker.displayName})`
+  return broker === undefined ? node : `broker ${broker.nodeNumber} (${broker.displayName || node})`
 }

@@ -400,6 +400,7 @@ export class Swim implements SwimHost {
     const { self } = this.table
     const refusal = { kind: 'sync-refused' } as const
     if (this.isOwn(request)) return { ...refusal, reason: 'itself' }
+    if (cluster === undefined) this.syncing.retrySoon()
     if (this.silent || cluster === undefined || self.state === 'left') {
       return { ...refusal, reason: 'no-member' }
     }

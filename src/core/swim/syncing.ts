@@ -28,6 +28,7 @@ const STRANGER_WAIT_MS = 1000
 const RETURNS_APART_MS = 2000
 const JOIN_RETRY_MIN_MS = 500
 const JOIN_RETRY_MAX_MS = 10_000
+const BOOTSTRAP_RETRY_MS = 250
 
 interface Wanted {
   readonly to: Address
@@ -143,6 +144,12 @@ export class Syncing {
     if (now - this.lastReturn < RETURNS_APART_MS) return
     this.lastReturn = now
     this.want({ to, at: now, unlessKnown: undefined })
+  }
+
+  /** Resets the join back-off: another broker is up, so a cluster may be about to form. */
+  retrySoon(): void {
+    this.roundWaitMs = JOIN_RETRY_MIN_MS
+    this.nextRound = Math.min(this.nextRound, this.host.now + BOOTSTRAP_RETRY_MS)
   }
 
   stranger(to: Address, node: NodeId, boot: number): void {

@@ -3,10 +3,11 @@
 //   request   u8 version │ bool cluster known? cluster │ state
 //   answer    u8 version │ u8 0 │ cluster │ state
 //             u8 version │ u8 1 other cluster │ cluster      u8 2 old life │ u32 boot      u8 3 itself      u8 4 no member
+//             u8 version │ u8 5 empty │ id node │ list text seed │ bool votes? id vote
 //   state     id from │ life │ u32 count, updates │ u32 count, hints
 
 import { unreachable } from '../../base/assert.ts'
-import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
+import { ByteReader, ByteWriter, readList, Truncated, writeList } from '../../base/cursor.ts'
 import { ID_BYTES, readNodeId, writeId } from '../../model/id-bytes.ts'
 import {
   MEMBERS_MAX,
@@ -49,6 +50,7 @@ const OTHER_CLUSTER = 1
 const OLD_LIFE = 2
 const ITSELF = 3
 const NO_MEMBER = 4
+const EMPTY = 5
 
 export function writeSyncRequest(request: SyncRequest): Uint8Array {
   const w = new ByteWriter(1024)
@@ -90,6 +92,12 @@ export function writeSyncAnswer(answer: SyncAnswer): Uint8Array {
     case 'no-member':
       w.u8(NO_MEMBER)
       break
+    case 'empty':
+      writeId(w.u8(EMPTY), answer.node)
+      writeList(w, answer.seeds, (_, seed) => w.text(seed))
+      w.bool(answer.vote !== undefined)
+      if (answer.vote !== undefined) writeId(w, answer.vote)
+      break
     default:
       unreachable(answer)
   }
@@ -117,6 +125,11 @@ function readAnswer(r: ByteReader, code: number): SyncAnswer {
       return { kind, reason: 'itself' }
     case NO_MEMBER:
       return { kind, reason: 'no-member' }
+    case EMPTY: {
+      const node = readNodeId(r)
+      const seeds = readList(r, 2, () => r.text())
+      return { kind, reason: 'empty', node, seeds, vote: r.bool() ? readNodeId(r) : undefined }
+    }
     default:
       throw new Truncated(`a sync is answered with ${code}`)
   }

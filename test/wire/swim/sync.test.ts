@@ -30,6 +30,16 @@ const answer: fc.Arbitrary<SyncAnswer> = fc.oneof(
     kind: refused,
     reason: fc.constantFrom('itself' as const, 'no-member' as const),
   }),
+  fc.record({
+    kind: refused,
+    reason: fc.constant('empty' as const),
+    node: state.map(({ from }) => from),
+    seeds: fc.array(fc.string()),
+    vote: fc.option(
+      state.map(({ from }) => from),
+      { nil: undefined },
+    ),
+  }),
 )
 
 it('a sync is read as it was written, either way', () => {
