@@ -33,6 +33,7 @@ const common = {
 
 await Promise.all([
   build({ ...common, entryPoints: ['build/src/cli/eastguard.js', 'build/src/cli/eg-cli.js'], outdir: 'build/bin' }),
+  build({ ...common, entryPoints: ['build/src/app/test-cluster/broker-main.js'], outfile: 'build/bin/test-broker.js' }),
   // Tests start it dozens of times. It is no part of the package.
   build({ ...common, entryPoints: ['build/test/support/faulty-broker-main.js'], outdir: 'build/test-bin' }),
 ])

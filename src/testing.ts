@@ -1,8 +1,16 @@
-// A real broker inside the caller's process, for tests: free ports, a temporary directory, ready in well under a
-// second, gone without a trace afterwards.
+// Real brokers for tests, on free ports and in temporary directories: one in the caller's process
+// (`startBroker`), or a cluster of child processes (`startCluster`).
 //
-//   await using broker = await startBroker()
-//   await using client = new EastGuard({ seeds: [broker.address] })
+//   await using cluster = await startCluster({ brokers: 3 })
+//   await using client = new EastGuard({ seeds: cluster.seeds })
+
+/// <reference types="node" preserve="true" />
 
 export { startBroker } from './app/embedded.ts'
 export type { TestBroker, TestBrokerOptions } from './app/running.ts'
+export { startCluster } from './app/test-cluster/cluster.ts'
+export type {
+  TestCluster,
+  TestClusterBroker,
+  TestClusterOptions,
+} from './app/test-cluster/types.ts'

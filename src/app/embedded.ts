@@ -10,7 +10,7 @@ import { startLocalServer } from './server.ts'
 import { packageVersion } from './version.ts'
 
 /** Small files and a short drain: a test's broker holds little and stops at once. */
-const TEST_CONFIG: Readonly<Record<string, unknown>> = {
+export const TEST_CONFIG: Readonly<Record<string, unknown>> = {
   host: '127.0.0.1',
   display_name: 'test',
   wal_file_bytes: '4MiB',

@@ -30,6 +30,8 @@ export interface LocalServerOptions {
   readonly hooks: BrokerHooks
   /** See ServerOptions. */
   readonly stopping?: Promise<unknown>
+  /** How long membership must be unchanged before shards move. Test clusters shorten it. */
+  readonly viewStableMs?: number
   /** Stands between the broker and the real disk: for faults in tests. */
   readonly wrapDisk?: (disk: Disk) => Disk
 }
@@ -61,7 +63,11 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
     settings: {
       ...settingsOf(config),
       connectionsMax: clientsMax(config.connectionsMax, log),
-      membership: { ...membershipOf(config), clusterKeys },
+      membership: {
+        ...membershipOf(config),
+        stableMs: options.viewStableMs ?? VIEW_STABLE_MS,
+        clusterKeys,
+      },
     },
     version: options.version,
     hooks: options.hooks,

@@ -1,11 +1,19 @@
 import { existsSync, readFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 
-/** From build/bin/, where this is part of a program, and from build/src/app/. The nearer first: what is above is not ours. */
-const PLACES = ['../../package.json', '../../../package.json']
+/** Relative to a bundle (build/bin, build/cjs) and to build/src/app, the nearer one first. */
+const ROOTS = ['../../', '../../../']
 
-/** The version in package.json, in a clone and when installed. */
+/** The directory that holds package.json, in a clone and when installed. */
+export function packageRoot(): string {
+  const roots = ROOTS.map((path) => fileURLToPath(new URL(path, import.meta.url)))
+  const root = roots.find((path) => existsSync(join(path, 'package.json')))
+  if (root === undefined) throw new Error('cannot find the package.json of eastguard')
+  return root
+}
+
 export function packageVersion(): string {
-  const place = PLACES.map((path) => new URL(path, import.meta.url)).find((url) => existsSync(url))
-  if (place === undefined) throw new Error('package.json is not where the package has it')
-  return (JSON.parse(readFileSync(place, 'utf8')) as { version: string }).version
+  const text = readFileSync(join(packageRoot(), 'package.json'), 'utf8')
+  return (JSON.parse(text) as { version: string }).version
 }
