@@ -15,6 +15,8 @@ export interface KeySpec {
   /** -1, "no limit", is allowed too. */
   readonly unlimited?: true
   readonly choices?: readonly string[]
+  /** Other spellings of the choices, in lower case. */
+  readonly aliases?: Readonly<Record<string, string>>
   /** Never printed and never logged, not even when it is wrong. */
   readonly secret?: true
   readonly section: string

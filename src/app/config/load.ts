@@ -2,10 +2,9 @@
 //
 //   command line  >  EASTGUARD_X  >  X (but never HOST)  >  eastguard.yaml or --config  >  defaults
 //
-// Everything that is wrong is collected and told at once; nothing is guessed and nothing is ignored.
+// All errors are collected and reported together.
 
 import { hostname } from 'node:os'
-import { parse as parseYaml } from 'yaml'
 import { ADDRESS_FORM, parseAddress } from '../../base/address.ts'
 import { utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -15,6 +14,8 @@ import { checkPolicy } from '../../model/policy-check.ts'
 import { isShardCount } from '../../model/shards.ts'
 import { HOST_BYTES_MAX, NAME_BYTES_MAX } from '../../model/swim.ts'
 import { readClusterKeys } from './cluster-key.ts'
+import { type Environment, findVariable, unknownVariableWarnings } from './environment.ts'
+import { type FileInputs, readConfigFile } from './file.ts'
 import {
   CONFIG_KEYS,
   type ConfigKey,
@@ -23,7 +24,6 @@ import {
   flagOf,
   keySpec,
   type ResolvedConfig,
-  variableOf,
 } from './key.ts'
 import { KEYS } from './keys.ts'
 import { parseValue } from './values.ts'
@@ -34,16 +34,12 @@ export interface ConfigSource {
   readonly where: string
 }
 
-export interface ConfigInputs {
+export interface ConfigInputs extends FileInputs {
   /** What a program that embeds a broker gave, by key; stronger than all else. */
   readonly given?: Readonly<Record<string, unknown>>
   /** What the command line gave, by key. */
   readonly flags?: Readonly<Record<string, string>>
-  readonly env?: Readonly<Record<string, string | undefined>>
-  /** Given by -c/--config: the file must exist. Otherwise eastguard.yaml is read if there is one. */
-  readonly configPath?: string
-  /** The text of a file; undefined when there is none. */
-  readonly readFile?: (path: string) => string | undefined
+  readonly env?: Environment
   /** The name of the machine, for derived defaults. */
   readonly machineName?: string
 }
@@ -57,12 +53,6 @@ export interface LoadedConfig {
   readonly warnings: readonly string[]
 }
 
-const CONFIG_FILE = 'eastguard.yaml'
-/** Variables with our prefix that belong to eg-cli. */
-const CLIENT_VARIABLES: ReadonlySet<string> = new Set(['EASTGUARD_SEEDS', 'EASTGUARD_HISTORY'])
-/** Too many shells set it to something else. */
-const NEVER_BARE: ReadonlySet<string> = new Set(['HOST'])
-
 const DEFAULT_SOURCE: ConfigSource = { kind: 'default', where: 'default' }
 
 interface Given {
@@ -73,9 +63,11 @@ interface Given {
 /** Throws INVALID_CONFIG with one line for everything that is wrong. */
 export function loadConfig(inputs: ConfigInputs): LoadedConfig {
   const faults: string[] = []
+  const warnings = unknownVariableWarnings(inputs.env ?? {})
+  const file = readConfigFile(inputs, faults, warnings)
   const layers = [
-    fileLayer(inputs, faults),
-    environmentLayer(inputs.env ?? {}, faults),
+    keyedLayer(file?.values ?? {}, () => ({ kind: 'file', where: file?.path ?? '' }), faults),
+    environmentLayer(inputs.env ?? {}),
     keyedLayer(inputs.flags ?? {}, (key) => ({ kind: 'flag', where: flagOf(key) }), faults),
     keyedLayer(inputs.given ?? {}, () => ({ kind: 'caller', where: 'options' }), faults),
   ]
@@ -101,7 +93,7 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
     config,
     sources: sources as Record<ConfigKey, ConfigSource>,
     clusterKeys,
-    warnings: warningsOf(config, clusterKeys.length > 0),
+    warnings: [...warnings, ...warningsOf(config, clusterKeys.length > 0)],
   }
 }
 
@@ -161,55 +153,12 @@ function keyedLayer(
   return layer
 }
 
-function environmentLayer(
-  env: Readonly<Record<string, string | undefined>>,
-  faults: string[],
-): ReadonlyMap<ConfigKey, Given> {
+function environmentLayer(env: Environment): ReadonlyMap<ConfigKey, Given> {
   const layer = new Map<ConfigKey, Given>()
   for (const key of CONFIG_KEYS) {
-    const bare = key.toUpperCase()
-    for (const name of [variableOf(key), bare]) {
-      const raw = env[name]
-      // An empty variable is how many tools say "not set".
-      if (raw === undefined || raw === '' || NEVER_BARE.has(name)) continue
-      layer.set(key, { raw, source: { kind: 'environment', where: name } })
-      break
-    }
-  }
-  for (const [name, raw] of Object.entries(env)) {
-    if (!name.startsWith('EASTGUARD_') || CLIENT_VARIABLES.has(name)) continue
-    const key = name.slice('EASTGUARD_'.length).toLowerCase()
-    if (!isKey(key)) faults.push(unknownKey(key, raw, { kind: 'environment', where: name }))
-  }
-  return layer
-}
-
-function fileLayer(inputs: ConfigInputs, faults: string[]): ReadonlyMap<ConfigKey, Given> {
-  const layer = new Map<ConfigKey, Given>()
-  const path = inputs.configPath ?? CONFIG_FILE
-  const text = inputs.readFile?.(path)
-  if (text === undefined) {
-    if (inputs.configPath !== undefined) faults.push(`the file ${path} does not exist (--config)`)
-    return layer
-  }
-  let document: unknown
-  try {
-    document = parseYaml(text)
-  } catch (error) {
-    // What follows the first line is a piece of the file, in which there may be secrets.
-    const [why] = (error as Error).message.split('\n')
-    faults.push(`the file ${path} is not valid YAML: ${why}`)
-    return layer
-  }
-  if (document === null || document === undefined) return layer
-  if (typeof document !== 'object' || Array.isArray(document)) {
-    faults.push(`the file ${path} must hold keys and values`)
-    return layer
-  }
-  const source: ConfigSource = { kind: 'file', where: path }
-  for (const [key, raw] of Object.entries(document)) {
-    if (isKey(key)) layer.set(key, { raw, source })
-    else faults.push(unknownKey(key, raw, source))
+    const where = findVariable(env, key)
+    if (where !== undefined)
+      layer.set(key, { raw: env[where], source: { kind: 'environment', where } })
   }
   return layer
 }
@@ -220,13 +169,20 @@ function unknownKey(key: string, raw: unknown, source: ConfigSource): string {
   return `${key} is ${shown(near, raw)} (${describeSource(source)}): there is no such key${hint}`
 }
 
-const WILDCARDS: ReadonlySet<string> = new Set(['0.0.0.0', '::', '[::]', '*'])
+const WILDCARDS: ReadonlySet<string> = new Set(['0.0.0.0', '::'])
+
+/** The spelling that sockets accept. */
+function socketHost(host: string): string {
+  return host === '*' ? '0.0.0.0' : host.replace(/^\[(.+)\]$/, '$1')
+}
 
 function derive(values: Record<string, ConfigValue>, machineName: string): ResolvedConfig {
-  const host = values['host'] as string
+  const host = socketHost(values['host'] as string)
+  const advertiseHost = values['advertiseHost'] as string | undefined
   return {
     ...values,
-    advertiseHost: values['advertiseHost'] ?? (WILDCARDS.has(host) ? machineName : host),
+    host,
+    advertiseHost: socketHost(advertiseHost ?? (WILDCARDS.has(host) ? machineName : host)),
     // A machine's name may be a long one, with its domains; its beginning tells it apart.
     displayName: values['displayName'] ?? machineName.slice(0, NAME_BYTES_MAX),
     hostLabel: values['hostLabel'] ?? machineName.slice(0, NAME_BYTES_MAX),
@@ -334,7 +290,7 @@ export function defaultPolicy(config: ResolvedConfig, replicationFactor: number)
   }
 }
 
-const LOOPBACK = /^(127\.\d+\.\d+\.\d+|::1|\[::1\]|localhost)$/
+const LOOPBACK = /^(127\.\d+\.\d+\.\d+|::1|localhost)$/
 
 function warningsOf(config: ResolvedConfig, hasClusterKey: boolean): string[] {
   if (LOOPBACK.test(config.host)) return []

@@ -10,12 +10,16 @@ A value is looked for in this order, and the first place that has it wins:
 
 1. the command line: \`--client-port 3000\`
 2. the environment: \`EASTGUARD_CLIENT_PORT=3000\`, then bare \`CLIENT_PORT=3000\` (bare \`HOST\` is not read: too many shells set it)
-3. \`eastguard.yaml\` in the working directory, or the file given by \`-c\`/\`--config\`: \`client_port: 3000\`
+3. \`eastguard.yaml\` (or else \`eastguard.yml\`) in the working directory, or the file given by \`-c\`/\`--config\`: \`client_port: 3000\`
 4. the default
 
 Sizes are bytes and take \`KiB MiB GiB TiB\` (and \`kB MB GB TB\`); durations are milliseconds and take \`ms s min h d\`. Lists are
-comma-separated on the command line and in the environment. An empty variable counts as not set. An unknown key, an unknown
-\`EASTGUARD_*\` variable or a bad value stops the start with a message that names key, value and source.
+comma-separated on the command line and in the environment. An empty variable counts as not set. Choices ignore case.
+The file is UTF-8, or UTF-16 with a byte order mark, with any line endings.
+
+An unknown key or a bad value stops the start with a message that names key, value and source. An unknown \`EASTGUARD_*\`
+variable gives a warning. The variables that Kubernetes sets for a Service (\`EASTGUARD_SERVICE_HOST\`,
+\`EASTGUARD_CLIENT_PORT=tcp://...\`) are ignored.
 
 \`eastguard config show\` prints every key with its value and where it came from (\`--json\` for programs); \`eastguard config check\`
 says whether a broker would start with it.
@@ -47,6 +51,10 @@ export function configReference(): string {
     text += `\n### \`${key}\`\n\n${spec.what}\n\n`
     text += `- default: ${defaultText(spec)}\n- type: ${typeText(spec)}\n`
     text += `- flag \`${flagOf(key)}\`, variable \`${variableOf(key)}\`\n`
+    const aliases = Object.entries(spec.aliases ?? {}).map(
+      ([from, to]) => `\`${from}\` for \`${to}\``,
+    )
+    if (aliases.length > 0) text += `- also accepted: ${aliases.join(', ')}\n`
     if (spec.raising !== undefined) text += `- raising it: ${spec.raising}\n`
     if (spec.lowering !== undefined) text += `- lowering it: ${spec.lowering}\n`
   }

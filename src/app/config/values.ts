@@ -72,10 +72,16 @@ function listOf(raw: unknown): unknown {
     .filter((item) => item !== '')
 }
 
+function choiceOf(spec: KeySpec, raw: unknown): unknown {
+  if (typeof raw !== 'string' && typeof raw !== 'number') return raw
+  const text = String(raw).trim().toLowerCase()
+  return spec.choices?.find((choice) => choice.toLowerCase() === text) ?? spec.aliases?.[text]
+}
+
 function schemaOf(spec: KeySpec): z.ZodType {
   switch (spec.kind) {
     case 'text':
-      return z.string('a text').min(1, 'a text that is not empty')
+      return z.string('a text (in YAML, put a number in quotes)').min(1, 'a text that is not empty')
     case 'integer':
       return numberSchema(spec, { '': 1 }, 'a whole number')
     case 'port':
@@ -96,7 +102,7 @@ function schemaOf(spec: KeySpec): z.ZodType {
     case 'choice': {
       const choices = spec.choices ?? []
       return z.preprocess(
-        (raw) => (typeof raw === 'number' ? String(raw) : raw),
+        (raw) => choiceOf(spec, raw),
         z.enum(choices as [string, ...string[]], `one of ${choices.join(', ')}`),
       )
     }

@@ -1,7 +1,7 @@
 // A flag for every configuration key, from the one table, and the way from parsed flags to a loaded configuration.
 
-import { readFileSync } from 'node:fs'
 import { type Command, Option } from 'commander'
+import { readTextFile } from '../../app/config/file.ts'
 import { CONFIG_KEYS, camelKey, flagOf, keySpec } from '../../app/config/key.ts'
 import { type LoadedConfig, loadConfig } from '../../app/config/load.ts'
 
@@ -32,16 +32,7 @@ export function configFromFlags(
   return loadConfig({
     flags,
     env,
-    readFile: readIfThere,
+    readFile: readTextFile,
     ...(typeof path === 'string' ? { configPath: path } : {}),
   })
-}
-
-function readIfThere(path: string): string | undefined {
-  try {
-    return readFileSync(path, 'utf8')
-  } catch (error) {
-    if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined
-    throw error
-  }
 }

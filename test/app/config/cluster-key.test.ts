@@ -42,7 +42,7 @@ test('what is wrong with a key is said without it', () => {
     faultOf({ flags: { cluster_key: SHORT } }),
     faultOf({ flags: FILE, ...holding(`${KEY}\n${SHORT}`) }),
     faultOf({ flags: { ...FILE, cluster_key: KEY }, ...holding(NEXT) }),
-    faultOf({ env: { EASTGUARD_CLUSTERKEY: KEY } }),
+    loadConfig({ env: { EASTGUARD_CLUSTERKEY: KEY } }).warnings.join(),
     faultOf({ given: { cluster_key: [KEY] } }),
     faultOf(holding(`cluster_ky: ${KEY}`, 'eastguard.yaml')),
     faultOf(holding(`cluster_key: [${KEY}`, 'eastguard.yaml')),

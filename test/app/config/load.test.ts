@@ -95,10 +95,6 @@ test('an unknown key names key, value and source, and what was perhaps meant', (
     faultOf({ readFile: yaml('clientport: 3000') }),
     /clientport is 3000 \(file eastguard.yaml\).*did you mean client_port/,
   )
-  assert.match(
-    faultOf({ env: { EASTGUARD_CLIENT_PROT: '3000' } }),
-    /client_prot is "3000" \(environment, EASTGUARD_CLIENT_PROT\)/,
-  )
   assert.match(faultOf({ flags: { nonsense: 'x' } }), /--nonsense/)
 })
 

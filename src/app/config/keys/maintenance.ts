@@ -36,6 +36,7 @@ export const MAINTENANCE_KEYS = {
     kind: 'choice',
     default: 'info',
     choices: ['debug', 'info', 'warn', 'error'],
+    aliases: { trace: 'debug', warning: 'warn', fatal: 'error', critical: 'error' },
     section: 'Upkeep',
     what: 'The least level of log lines that are written to standard error.',
   },

@@ -35,6 +35,7 @@ export const TOPIC_DEFAULT_KEYS = {
     kind: 'choice',
     default: 'all',
     choices: ['0', '1', 'all'],
+    aliases: { '-1': 'all' },
     section: 'Defaults of new topics',
     what: 'What a producer that does not say waits for: nothing (0), the leader (1) or every replica (all).',
   },
