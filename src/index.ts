@@ -3,7 +3,6 @@
 /// <reference types="node" preserve="true" />
 
 export { EastGuard } from './app/connect.ts'
-export { xxh32 } from './base/checksum.ts'
 export type { Codec } from './base/codec.ts'
 export { EastGuardError, ERRORS, type ErrorCode } from './base/errors.ts'
 export type {
@@ -32,6 +31,8 @@ export type {
   RecordHeader,
   RecordPlace,
   SendOptions,
+  SendResult,
 } from './client/api.ts'
+export { keyHash as xxh32 } from './client/key-hash.ts'
 export type { BrokerView, NodeRole, RangeView, SegmentView, TopicView } from './model/metadata.ts'
 export type { Acks, Tier, TopicPolicy } from './model/policy.ts'

@@ -2,6 +2,7 @@
 
 import { hostname } from 'node:os'
 import type { ClientOptions } from '../client/api.ts'
+import { optionalObject } from '../client/arguments.ts'
 import { EastGuardClient } from '../client/client.ts'
 import { systemClock } from '../io/clock/system-clock.ts'
 import { nodeCompute } from '../io/compute/node-compute.ts'
@@ -14,7 +15,7 @@ import type { Log } from '../ports/log.ts'
 export class EastGuard extends EastGuardClient {
   constructor(options: ClientOptions = {}) {
     super(
-      { hostLabel: hostname(), ...options },
+      { hostLabel: hostname(), ...optionalObject('the options argument of a client', options) },
       {
         streams: nodeStreams,
         clock: systemClock({ keepAlive: true }),

@@ -4,7 +4,6 @@ import { toHex } from '../base/bytes.ts'
 import { EastGuardError } from '../base/errors.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { NodeRole, TopicView } from '../model/metadata.ts'
-import { POLICY_PROPERTIES } from '../model/policy-keys.ts'
 import { checkTopicName } from '../model/topic-name.ts'
 import { addPartitions } from '../wire/native/add-partitions.ts'
 import { alterTopic } from '../wire/native/alter-topic.ts'
@@ -15,6 +14,14 @@ import { DESCRIBE_TOPICS_MAX, describeTopics } from '../wire/native/describe-top
 import { forceEnd, ONLY_TOLD } from '../wire/native/force-end.ts'
 import { LIST_TOPICS_MAX, listTopics } from '../wire/native/list-topics.ts'
 import { setBrokerRole } from '../wire/native/set-broker-role.ts'
+import {
+  checkRole,
+  checkTopicView,
+  flagArgument,
+  nodeIdArgument,
+  offsetAtArgument,
+  policyArgument,
+} from './admin-arguments.ts'
 import type {
   Admin,
   CallOptions,
@@ -26,6 +33,16 @@ import type {
   PartitionOffset,
   PolicyChanges,
 } from './api.ts'
+import {
+  type Fields,
+  objectArgument,
+  optionalList,
+  optionalObject,
+  partitionsArgument,
+  topicArgument,
+  wholeArgument,
+} from './arguments.ts'
+import { signalOption, timeoutOption } from './call-options.ts'
 import type { Cluster } from './cluster.ts'
 import { askHolders } from './holders.ts'
 import { checkNames } from './names.ts'
@@ -33,6 +50,7 @@ import { offsetsAt } from './offsets.ts'
 import { type Deadline, deadlineIn } from './timing.ts'
 
 const TOKEN_BYTES = 16
+const CALL_OPTIONS: readonly (keyof CallOptions)[] = ['timeoutMs', 'signal']
 const CREATE_OPTIONS: readonly (keyof CreateTopicOptions)[] = [
   'policy',
   'ifNotExists',
@@ -48,15 +66,17 @@ export class ClusterAdmin implements Admin {
   }
 
   async createTopic(name: string, options: CreateTopicOptions = {}): Promise<CreatedTopic> {
-    checkTopicName(name)
-    checkNames('createTopic', options, CREATE_OPTIONS)
-    checkNames('a policy', options.policy ?? {}, POLICY_PROPERTIES)
-    const deadline = this.deadline(options)
+    checkTopicName(topicArgument(name))
+    const given = optionalObject('the options argument of createTopic', options)
+    checkNames('createTopic', given, CREATE_OPTIONS)
+    const policy = policyArgument(optionalObject('the policy', given['policy']))
+    const ifNotExists = flagArgument('ifNotExists', given['ifNotExists'])
+    const deadline = this.deadlineOf(given)
     // One token for all attempts: a second one after a lost answer is told what the first came to.
     const token = toHex(this.cluster.ports.random.bytes(TOKEN_BYTES))
-    const { policy = {}, ifNotExists = false } = options
     const request = { name, token, ifNotExists, policy }
     const what = `creating topic '${name}'`
+    await this.cluster.checkSeeds(what, deadline)
     const { created, topicId } = await this.cluster.call(what, createTopic, request, deadline)
     this.cluster.forgetTopic(name)
     const view = await this.describe(name, deadline)
@@ -72,8 +92,9 @@ export class ClusterAdmin implements Admin {
     const onRetry = (): void => {
       retried = true
     }
-    const deadline = this.deadline(options)
-    const what = `deleting topic '${name}'`
+    const deadline = this.deadline('deleteTopic', options)
+    const what = `deleting topic '${topicArgument(name)}'`
+    await this.cluster.checkSeeds(what, deadline)
     try {
       await this.cluster.call(what, deleteTopic, { name }, deadline, undefined, onRetry)
     } catch (error) {
@@ -89,9 +110,11 @@ export class ClusterAdmin implements Admin {
     changes: PolicyChanges,
     options: CallOptions = {},
   ): Promise<TopicView> {
-    checkNames('a policy', changes, POLICY_PROPERTIES)
-    const deadline = this.deadline(options)
-    await this.cluster.call(`altering topic '${name}'`, alterTopic, { name, changes }, deadline)
+    const request = { name: topicArgument(name), changes: policyArgument(changes) }
+    const deadline = this.deadline('alterTopic', options)
+    const what = `altering topic '${name}'`
+    await this.cluster.checkSeeds(what, deadline)
+    await this.cluster.call(what, alterTopic, request, deadline)
     return this.describe(name, deadline)
   }
 
@@ -100,30 +123,37 @@ export class ClusterAdmin implements Admin {
     partitions: number,
     options: CallOptions = {},
   ): Promise<TopicView> {
-    const deadline = this.deadline(options)
+    const deadline = this.deadline('addPartitions', options)
+    const request = {
+      name: topicArgument(name),
+      partitions: wholeArgument('partitions', partitions),
+    }
     const what = `adding partitions to '${name}'`
-    await this.cluster.call(what, addPartitions, { name, partitions }, deadline)
+    await this.cluster.checkSeeds(what, deadline)
+    await this.cluster.call(what, addPartitions, request, deadline)
     this.cluster.forgetTopic(name)
     return this.describe(name, deadline)
   }
 
-  describeTopic(name: string, options: CallOptions = {}): Promise<TopicView> {
-    return this.describe(name, this.deadline(options))
+  async describeTopic(name: string, options: CallOptions = {}): Promise<TopicView> {
+    return this.describe(topicArgument(name), this.deadline('describeTopic', options))
   }
 
-  describeReplicas(
+  async describeReplicas(
     topic: TopicView,
     options: CallOptions = {},
   ): Promise<ReadonlyMap<NodeId, TopicView>> {
-    return askHolders(this.cluster, topic, this.deadline(options))
+    checkTopicView(topic)
+    return askHolders(this.cluster, topic, this.deadline('describeReplicas', options))
   }
 
   async describeTopics(
     names?: readonly string[],
     options: CallOptions = {},
   ): Promise<readonly TopicView[]> {
-    const deadline = this.deadline(options)
-    const all = names ?? (await this.names(deadline))
+    const deadline = this.deadline('describeTopics', options)
+    const named = optionalList(names, topicArgument)
+    const all = named ?? (await this.names(deadline))
     const views: TopicView[] = []
     for (let at = 0; at < all.length; at += DESCRIBE_TOPICS_MAX) {
       const request = { names: all.slice(at, at + DESCRIBE_TOPICS_MAX), brief: false }
@@ -131,19 +161,19 @@ export class ClusterAdmin implements Admin {
       for (const item of answer.topics) {
         if (!('error' in item)) views.push(item.topic)
         // A topic that was listed and is gone by now is not an error of the caller's.
-        else if (names !== undefined) throw new EastGuardError(item.error, item.message)
+        else if (named !== undefined) throw new EastGuardError(item.error, item.message)
       }
     }
     return views
   }
 
-  listTopics(options: CallOptions = {}): Promise<readonly string[]> {
-    return this.names(this.deadline(options))
+  async listTopics(options: CallOptions = {}): Promise<readonly string[]> {
+    return this.names(this.deadline('listTopics', options))
   }
 
   async describeCluster(options: CallOptions = {}): Promise<ClusterInfo> {
     const { cluster } = this
-    const deadline = this.deadline(options)
+    const deadline = this.deadline('describeCluster', options)
     const answer = await cluster.call('describing the cluster', describeCluster, {}, deadline)
     const welcome = cluster.at(undefined).welcome
     return {
@@ -154,19 +184,23 @@ export class ClusterAdmin implements Admin {
   }
 
   async setBrokerRole(nodeId: NodeId, role: NodeRole, options: CallOptions = {}): Promise<void> {
-    const deadline = this.deadline(options)
+    const deadline = this.deadline('setBrokerRole', options)
+    const request = { nodeId: nodeIdArgument(nodeId), role }
+    checkRole(role)
     const what = `making broker ${nodeId} ${role}`
-    await this.cluster.call(what, setBrokerRole, { nodeId, role }, deadline)
+    await this.cluster.checkSeeds(what, deadline)
+    await this.cluster.call(what, setBrokerRole, request, deadline)
   }
 
-  describeForcedEnd(
+  async describeForcedEnd(
     topic: string,
     range: number,
     options: CallOptions = {},
   ): Promise<ForceableEnd> {
+    const target = { topic: topicArgument(topic), range: wholeArgument('range', range) }
     const what = `asking for the end of range ${range} of '${topic}'`
-    const request = { topic, range, segment: ONLY_TOLD, end: ONLY_TOLD }
-    return this.cluster.call(what, forceEnd, request, this.deadline(options))
+    const request = { ...target, segment: ONLY_TOLD, end: ONLY_TOLD }
+    return this.cluster.call(what, forceEnd, request, this.deadline('describeForcedEnd', options))
   }
 
   async forceEnd(
@@ -175,13 +209,14 @@ export class ClusterAdmin implements Admin {
     at: { readonly segment: number; readonly end: number },
     options: CallOptions = {},
   ): Promise<ForceableEnd> {
-    const { segment, end } = at
-    if (!Number.isSafeInteger(end) || end < 0) {
-      throw new EastGuardError('INVALID_ARGUMENT', `a segment cannot end at ${end} entries`)
-    }
+    const target = { topic: topicArgument(topic), range: wholeArgument('range', range) }
+    const given = objectArgument('{ segment, end }', at)
+    const segment = wholeArgument('segment', given['segment'], Number.MAX_SAFE_INTEGER)
+    const end = wholeArgument('end', given['end'], Number.MAX_SAFE_INTEGER)
+    const deadline = this.deadline('forceEnd', options)
     const what = `ending segment ${segment} of range ${range} of '${topic}'`
-    const request = { topic, range, segment, end }
-    return this.cluster.call(what, forceEnd, request, this.deadline(options))
+    await this.cluster.checkSeeds(what, deadline)
+    return this.cluster.call(what, forceEnd, { ...target, segment, end }, deadline)
   }
 
   async listOffsets(
@@ -189,16 +224,30 @@ export class ClusterAdmin implements Admin {
     at: OffsetAt,
     options: CallOptions & { readonly partitions?: readonly number[] } = {},
   ): Promise<readonly PartitionOffset[]> {
-    const deadline = this.deadline(options)
-    const route = await this.cluster.freshRoute(topic, deadline)
+    const given = this.cluster.callOptions.read('listOffsets', options, [
+      ...CALL_OPTIONS,
+      'partitions',
+    ])
+    const chosen = partitionsArgument(given['partitions'])
+    const position = offsetAtArgument(at)
+    const deadline = this.deadlineOf(given)
+    const route = await this.cluster.freshRoute(topicArgument(topic), deadline)
     const count = route.view.policy.partitions
-    const partitions = options.partitions ?? Array.from({ length: count }, (_, i) => i)
-    return offsetsAt(this.cluster, route, partitions, at, deadline)
+    const partitions = chosen ?? Array.from({ length: count }, (_, i) => i)
+    return offsetsAt(this.cluster, route, partitions, position, deadline)
   }
 
-  private deadline(options: CallOptions): Deadline {
+  private deadline(call: keyof Admin, options: unknown): Deadline {
+    return this.deadlineOf(this.cluster.callOptions.read(call, options, CALL_OPTIONS))
+  }
+
+  private deadlineOf(options: Fields): Deadline {
     const { ports, settings } = this.cluster
-    return deadlineIn(ports.clock, options.timeoutMs ?? settings.requestTimeoutMs, options.signal)
+    return deadlineIn(
+      ports.clock,
+      timeoutOption(options) ?? settings.requestTimeoutMs,
+      signalOption(options),
+    )
   }
 
   private async describe(name: string, deadline: Deadline): Promise<TopicView> {

@@ -3,6 +3,7 @@
 // is an EastGuardError with a stable `code`, or a bug.
 
 import type { Codec } from '../base/codec.ts'
+import type { EastGuardError } from '../base/errors.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { BrokerView, NodeRole, RangeIssue, TopicView } from '../model/metadata.ts'
 import type { Acks, TopicPolicy } from '../model/policy.ts'
@@ -46,6 +47,7 @@ export type Data = string | Uint8Array
 
 type HeadersToSend =
   | Readonly<Record<string, Data | null>>
+  | ReadonlyMap<string, Data | null>
   | readonly { readonly key: string; readonly value: Data | null }[]
 
 export interface ProducerRecord {
@@ -69,6 +71,12 @@ export interface RecordPlace {
   /** The record's own, as its readers see it. */
   readonly timestamp: number
 }
+
+/** The outcome of one record, in `detail.results` of the error of a failed `sendBatch`. */
+export type SendResult =
+  | ({ readonly status: 'stored' } & RecordPlace)
+  /** 'failed': not stored, and safe to send again. 'unknown': it may have been stored. */
+  | { readonly status: 'failed' | 'unknown'; readonly error: EastGuardError }
 
 export interface ProducerOptions {
   /** '0': do not wait; '1': the leader is durable; 'all': every replica is. Default: the topic's `acksDefault`. */
@@ -222,12 +230,16 @@ export interface Producer extends AsyncDisposable {
   /**
    * Resolves when the record is stored as `acks` asks. Waits while the buffer is full. Any number of callers may send
    * at once; records of one partition are stored in the order of the calls.
+   * The record is captured by the call, so its buffers may be reused at once.
    *
    * Rejects with RECORD_TOO_LARGE, UNKNOWN_TOPIC, UNKNOWN_PARTITION, INVALID_ARGUMENT, TIMEOUT, ABORTED, CLOSED, or what the broker
    * answered. `detail.maybeStored` is true when the record may have been stored all the same.
    */
   send(record: ProducerRecord, options?: SendOptions): Promise<RecordPlace>
-  /** As `send` for each, with one promise for all; rejects with the first failure once every record has settled. */
+  /**
+   * As `send` for each, with one promise for all. Not atomic: rejects with the first failure once
+   * every record has settled, and `detail.results` holds a `SendResult` for each record.
+   */
   sendBatch(
     records: readonly ProducerRecord[],
     options?: SendOptions,

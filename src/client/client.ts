@@ -16,6 +16,7 @@ import type {
   Producer,
   ProducerOptions,
 } from './api.ts'
+import { TEXT_LENGTH_MAX } from './arguments.ts'
 import { Cluster } from './cluster.ts'
 import { LogConsumer } from './consumer/consumer.ts'
 import { consumerSettings } from './consumer/settings.ts'
@@ -31,7 +32,12 @@ const LOG_METHODS = ['debug', 'info', 'warn', 'error'] as const
 
 const OPTIONS = z.object({
   seeds: z.array(text(), SEEDS).min(1, SEEDS).default([SEED_DEFAULT]),
-  clientName: text().default('eastguard-sdk'),
+  clientName: text()
+    .refine(
+      (name) => name.length <= TEXT_LENGTH_MAX,
+      `at most ${TEXT_LENGTH_MAX} characters are allowed`,
+    )
+    .default('eastguard-sdk'),
   connectTimeoutMs: milliseconds(1).default(5000),
   requestTimeoutMs: milliseconds(1).default(30_000),
   backoffMs: milliseconds(1).default(50),

@@ -11,10 +11,12 @@ import type { Address } from '../ports/streams.ts'
 import { describeCluster } from '../wire/native/describe-cluster.ts'
 import { describeTopics } from '../wire/native/describe-topics.ts'
 import type { Message } from '../wire/native/message.ts'
+import { CallOptionsReader } from './call-options.ts'
 import { BrokerConnection, type ClusterIdentity, type ConnectionSettings } from './connection.ts'
 import { mostTelling, outOfTime } from './failures.ts'
 import type { ClientPorts } from './ports.ts'
 import { addressName, routeOf, type TopicRoute } from './route.ts'
+import { type Membership, SeedCheck } from './seed-check.ts'
 import { aborted, type Deadline, pause, within } from './timing.ts'
 
 export interface ClusterSettings extends ConnectionSettings {
@@ -55,6 +57,7 @@ const ROUTE_AGE_MS_MAX = 60_000
 
 /** It cannot be reached, or cannot reach the others: another one may. */
 const ASK_ANOTHER: ReadonlySet<ErrorCode> = new Set([
+  'CLUSTER_MISMATCH',
   'CONNECTION_FAILED',
   'TIMEOUT',
   'METADATA_UNAVAILABLE',
@@ -64,6 +67,10 @@ const ASK_ANOTHER: ReadonlySet<ErrorCode> = new Set([
 export class Cluster {
   readonly ports: ClientPorts
   readonly settings: ClusterSettings
+  readonly callOptions: CallOptionsReader
+  private readonly seedCheck: SeedCheck
+  /** From the latest topic lookup. */
+  private membership: Membership | undefined
   private readonly identity: ClusterIdentity = { clusterId: undefined }
   private readonly connections = new Map<string, BrokerConnection>()
   private readonly routes = new Map<string, KnownRoute>()
@@ -76,6 +83,8 @@ export class Cluster {
   constructor(ports: ClientPorts, settings: ClusterSettings) {
     this.ports = ports
     this.settings = settings
+    this.callOptions = new CallOptionsReader(ports.log)
+    this.seedCheck = new SeedCheck(settings.seeds, ports, settings)
   }
 
   get near(): Nearness {
@@ -108,6 +117,7 @@ export class Cluster {
     const backoff = new Backoff(random, this.settings.backoffMs, this.settings.backoffMaxMs)
     let to = address
     let last: EastGuardError | undefined
+    let mismatches = 0
     for (;;) {
       if (deadline.signal?.aborted === true) throw aborted(deadline.signal, what)
       const leftMs = deadline.atMs - clock.monotonic()
@@ -116,7 +126,11 @@ export class Cluster {
         const { answerMs, helloMs } = this.patienceWith(to, Math.max(1, leftMs))
         return await this.at(to).request(message, request, answerMs, deadline.signal, helloMs)
       } catch (error) {
-        if (!(error instanceof EastGuardError) || !error.retriable) throw error
+        if (!(error instanceof EastGuardError)) throw error
+        // One broker may have been wiped while the others still form this client's cluster.
+        const brokers = this.settings.seeds.length + this.found.length
+        const skip = error.code === 'CLUSTER_MISMATCH' && ++mismatches < brokers
+        if (!error.retriable && !skip) throw error
         if (error.code === 'NOT_LEADER') to = redirectIn(error).brokers[0]?.address ?? to
         if (ASK_ANOTHER.has(error.code)) {
           if (to === undefined) this.nextSeed(asked)
@@ -144,6 +158,23 @@ export class Cluster {
       const { last } = lookup.trouble
       throw late && last !== undefined ? outOfTime(what, last) : error
     }
+  }
+
+  /** As `route`, and rejects with CLUSTER_MISMATCH when the seeds show that writing is unsafe. */
+  async routeForWriting(topic: string, deadline: Deadline): Promise<TopicRoute> {
+    try {
+      return await this.route(topic, deadline)
+    } finally {
+      // Also after a failure: the wrong cluster explains an unknown topic.
+      if (this.membership !== undefined) await this.checkSeeds(`writing to '${topic}'`, deadline)
+    }
+  }
+
+  /** Must precede every write. Rejects with CLUSTER_MISMATCH: see seed-check.ts. */
+  async checkSeeds(what: string, deadline: Deadline): Promise<void> {
+    if (!this.seedCheck.due || this.closed) return
+    const membership = this.membership ?? (await this.call(what, describeCluster, {}, deadline))
+    await within(this.ports.clock, deadline, what, this.seedCheck.run(membership))
   }
 
   /** What has kept a look-up of the topic that is under way from an answer. */
@@ -195,6 +226,7 @@ export class Cluster {
 
   close(): void {
     this.closed = true
+    this.seedCheck.close()
     for (const connection of this.connections.values()) connection.close()
   }
 
@@ -270,6 +302,7 @@ export class Cluster {
       ),
       this.call(what, describeCluster, {}, deadline, undefined, onRetry),
     ])
+    this.membership = cluster
     const description = topics.topics[0]
     if (description === undefined || 'error' in description) {
       this.routes.delete(topic)

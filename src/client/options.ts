@@ -1,9 +1,8 @@
 // Options as a caller gives them, checked before anything is done with them: what is wrong is told by its name, with its
 // value and what is allowed.
 
-import { inspect } from 'node:util'
 import * as z from 'zod'
-import { EastGuardError } from '../base/errors.ts'
+import { invalidArgument, optionalObject } from './arguments.ts'
 import { checkNames } from './names.ts'
 import { TIMER_MS_MOST } from './timing.ts'
 
@@ -11,8 +10,9 @@ import { TIMER_MS_MOST } from './timing.ts'
 export function checkOptions<Shape extends z.ZodRawShape>(
   whose: string,
   schema: z.ZodObject<Shape>,
-  options: object,
+  given: unknown,
 ): z.output<z.ZodObject<Shape>> {
+  const options = optionalObject(`the options argument of ${whose}`, given)
   checkNames(whose, options, Object.keys(schema.shape))
   const result = schema.safeParse(options)
   if (result.success) return result.data
@@ -21,15 +21,7 @@ export function checkOptions<Shape extends z.ZodRawShape>(
     (at, key) => (at as Record<PropertyKey, unknown>)[key],
     options,
   )
-  const shown = inspect(value, { depth: 1, maxStringLength: 100, breakLength: Infinity })
-  throw new EastGuardError('INVALID_ARGUMENT', `${path.join('.')} is ${shown}; ${message}`)
-}
-
-/** For one argument that is no option. Throws INVALID_ARGUMENT unless it is a whole number from `least` to `most`. */
-export function checkWhole(name: string, value: number, least: number, most: number): void {
-  if (isWhole(value, least, most)) return
-  const message = `${name} is ${String(value)}; ${wholeRule(least, most)}`
-  throw new EastGuardError('INVALID_ARGUMENT', message)
+  throw invalidArgument(path.join('.'), value, message)
 }
 
 function isWhole(value: unknown, least: number, most: number): boolean {

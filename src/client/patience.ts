@@ -6,7 +6,7 @@ import type { EastGuardError } from '../base/errors.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { ClientLog } from './api.ts'
 
-const LASTING_MS = 5000
+export const LASTING_MS = 5000
 const GATHER_MS = 1000
 
 export class Patience {

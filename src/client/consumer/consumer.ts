@@ -2,8 +2,8 @@
 // here costs no wait; `position` moves as records are handed out, not as they come.
 
 import type { Consumer, ConsumerBatch, ConsumerRecord } from '../api.ts'
+import { partitionsArgument, wholeArgument } from '../arguments.ts'
 import type { Cluster } from '../cluster.ts'
-import { checkWhole } from '../options.ts'
 import { Feed, type FeedPartition, type Taken } from './feed.ts'
 import type { ConsumerSettings } from './settings.ts'
 import { type Unpacking, unpack } from './unpack.ts'
@@ -60,21 +60,22 @@ export class LogConsumer implements Consumer {
   }
 
   pause(partitions?: readonly number[]): void {
-    this.feed.setPaused(partitions, true)
+    this.feed.setPaused(partitionsArgument(partitions), true)
   }
 
   resume(partitions?: readonly number[]): void {
-    this.feed.setPaused(partitions, false)
+    this.feed.setPaused(partitionsArgument(partitions), false)
   }
 
   seek(partition: number, offset: number): void {
-    checkWhole('partition', partition, 0, 0xffff_ffff)
-    checkWhole('offset', offset, 0, Number.MAX_SAFE_INTEGER)
-    this.feed.seek(partition, offset)
+    this.feed.seek(
+      wholeArgument('partition', partition),
+      wholeArgument('offset', offset, Number.MAX_SAFE_INTEGER),
+    )
   }
 
   position(partition: number): number | undefined {
-    return this.feed.partitions.get(partition)?.position
+    return this.feed.partitions.get(wholeArgument('partition', partition))?.position
   }
 
   partitions(): readonly number[] {

@@ -40,7 +40,10 @@ const OPTIONS = z.object({
         end,
         z.strictObject({ timestampMs: offset }),
         z.strictObject({ offset }),
-        z.strictObject({ offsets: z.record(z.string(), offset), otherwise: end.exactOptional() }),
+        z.strictObject({
+          offsets: z.record(z.string().regex(/^\d+$/), offset),
+          otherwise: end.exactOptional(),
+        }),
       ],
       "'earliest', 'latest', { timestampMs }, { offset } or { offsets, otherwise } is allowed, with whole numbers from 0",
     )

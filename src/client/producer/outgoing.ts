@@ -6,7 +6,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { RecordHeaderBytes } from '../../model/batch/encode.ts'
 import { type Abortable, unwatchAbort, watchAbort } from '../aborts.ts'
-import type { RecordPlace } from '../api.ts'
+import type { RecordPlace, SendResult } from '../api.ts'
 import type { Completion } from './batch.ts'
 import type { Generation } from './generations.ts'
 
@@ -18,6 +18,8 @@ export interface RecordBytes {
   readonly timestamp: number
   /** As the caller chose it; undefined: by key, or any. */
   readonly partition: number | undefined
+  /** Some of the bytes may be the caller's, which can change once `send` has returned. */
+  readonly shared: boolean
 }
 
 /** A record that cannot go into a batch yet. */
@@ -85,6 +87,7 @@ export class Outgoing implements Completion, Abortable {
 /** One promise for many records: resolves with all their places, or rejects with the first failure once all have settled. */
 export class Group {
   private readonly places: RecordPlace[]
+  private readonly errors: (EastGuardError | undefined)[] = []
   private left: number
   private failure: EastGuardError | undefined
   private readonly resolve: (places: readonly RecordPlace[]) => void
@@ -106,7 +109,8 @@ export class Group {
     this.countDown()
   }
 
-  failed(error: EastGuardError): void {
+  failed(slot: number, error: EastGuardError): void {
+    this.errors[slot] = error
     this.failure ??= error
     this.countDown()
   }
@@ -115,6 +119,20 @@ export class Group {
     this.left--
     if (this.left > 0) return
     if (this.failure === undefined) this.resolve(this.places)
-    else this.reject(this.failure)
+    else this.reject(this.withResults(this.failure))
+  }
+
+  /** Builds a new error, because other calls with records in the same batch share `first`. */
+  private withResults(first: EastGuardError): EastGuardError {
+    const results = this.places.map((place, slot): SendResult => {
+      const error = this.errors[slot]
+      if (error === undefined) return { status: 'stored', ...place }
+      return { status: error.detail['maybeStored'] === true ? 'unknown' : 'failed', error }
+    })
+    const storedCount = results.filter(({ status }) => status === 'stored').length
+    const maybeStored = results.some(({ status }) => status === 'unknown')
+    const { code, message, hint, retriable, cause } = first
+    const detail = { ...first.detail, maybeStored, storedCount, results }
+    return new EastGuardError(code, message, { hint, retriable, cause, detail })
   }
 }

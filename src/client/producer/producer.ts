@@ -15,23 +15,19 @@ import { BatchBuilder } from '../../model/batch/encode.ts'
 import { partitionOf } from '../../model/partitioner.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Producer, ProducerRecord, RecordPlace, SendOptions } from '../api.ts'
+import { signalOption } from '../call-options.ts'
 import type { Cluster } from '../cluster.ts'
-import { mostTelling } from '../failures.ts'
-import { outOfReach } from '../out-of-reach.ts'
-import { addressName, type TopicRoute } from '../route.ts'
+import type { TopicRoute } from '../route.ts'
 import { aborted, deadlineIn } from '../timing.ts'
 import { ProducerBatch } from './batch.ts'
+import { deliveryTimeout, tooLarge } from './errors.ts'
 import { Generations } from './generations.ts'
 import { Linger } from './linger.ts'
+import { LookupWarning } from './lookup-warning.ts'
 import { Group, Outgoing, type RecordBytes, type Waiting } from './outgoing.ts'
+import { capture, encodeRecord, recordSize, recordsArgument } from './record.ts'
 import { type Lane, Sender } from './sender.ts'
-import {
-  BATCH_OVERHEAD_BYTES,
-  encodeRecord,
-  type ProducerSettings,
-  recordSize,
-} from './settings.ts'
-import { targetOf } from './target.ts'
+import { BATCH_OVERHEAD_BYTES, type ProducerSettings } from './settings.ts'
 import { laneOf, type Topic, topicOf } from './topic.ts'
 
 /** Records that wait for room in the buffer. */
@@ -43,9 +39,13 @@ const SWEEP_MS_MOST = 1000
 /** A producer that writes to more topics than this asks now and then whether they are still there. */
 const TOPICS_UNASKED = 256
 
+const SEND_OPTIONS: readonly (keyof SendOptions)[] = ['signal']
+const SEND_ADVICE = ' (acks, codec and deliveryTimeoutMs are options of producer())'
+
 /** A topic that is being looked up, and the records that wait for it. */
 interface Lookup {
   readonly waiting: Waiting[]
+  readonly startedMs: number
 }
 
 export class BatchingProducer implements Producer {
@@ -61,6 +61,7 @@ export class BatchingProducer implements Producer {
   private ordering = false
   private readonly generations = new Generations()
   private readonly linger: Linger
+  private readonly lookupWarning: LookupWarning
   private sweepTimer: Timer | undefined
   private reservedBytes = 0
   private unsettled = 0
@@ -72,6 +73,7 @@ export class BatchingProducer implements Producer {
     this.onClosed = onClosed
     const { clock } = cluster.ports
     this.linger = new Linger(clock, (lane, batch) => this.makeDue(lane, batch))
+    this.lookupWarning = new LookupWarning(cluster)
     this.sender = new Sender(cluster, {
       seal: (lane) => this.seal(lane),
       topicGone: (topic, error) => this.topicGone(topic as Topic, error),
@@ -80,7 +82,7 @@ export class BatchingProducer implements Producer {
 
   send(record: ProducerRecord, options?: SendOptions): Promise<RecordPlace> {
     return new Promise((resolve, reject) => {
-      this.accept(record, options?.signal, resolve, reject)
+      this.accept(record, this.signalOf('send', options), resolve, reject)
     })
   }
 
@@ -88,12 +90,14 @@ export class BatchingProducer implements Producer {
     records: readonly ProducerRecord[],
     options?: SendOptions,
   ): Promise<readonly RecordPlace[]> {
-    if (records.length === 0) return Promise.resolve([])
     return new Promise((resolve, reject) => {
-      const group = new Group(records.length, resolve, reject)
-      const failed = (error: EastGuardError): void => group.failed(error)
-      for (const [slot, record] of records.entries()) {
-        this.accept(record, options?.signal, (place) => group.stored(slot, place), failed)
+      const list = recordsArgument(records)
+      const signal = this.signalOf('sendBatch', options)
+      if (list.length === 0) resolve([])
+      const group = new Group(list.length, resolve, reject)
+      for (const [slot, record] of list.entries()) {
+        const failed = (error: EastGuardError): void => group.failed(slot, error)
+        this.accept(record, signal, (place) => group.stored(slot, place), failed)
       }
     })
   }
@@ -117,8 +121,13 @@ export class BatchingProducer implements Producer {
     return this.close()
   }
 
+  private signalOf(call: string, options: unknown): AbortSignal | undefined {
+    if (options === undefined) return undefined
+    return signalOption(this.cluster.callOptions.read(call, options, SEND_OPTIONS, SEND_ADVICE))
+  }
+
   private accept(
-    record: ProducerRecord,
+    record: unknown,
     signal: AbortSignal | undefined,
     resolve: (place: RecordPlace) => void,
     reject: (error: EastGuardError) => void,
@@ -146,7 +155,7 @@ export class BatchingProducer implements Producer {
       return
     }
     const deadlineMs = this.cluster.ports.clock.monotonic() + this.settings.deliveryTimeoutMs
-    if (!this.waiting.push({ record: bytes, outgoing, sizeBytes, deadlineMs })) {
+    if (!this.waiting.push({ record: capture(bytes), outgoing, sizeBytes, deadlineMs })) {
       const message = `${WAITING_MAX} records wait for the producer's buffer`
       outgoing.failed(new EastGuardError('BUFFER_FULL', message))
       return
@@ -174,13 +183,14 @@ export class BatchingProducer implements Producer {
   private lookUp(name: string): Lookup {
     const running = this.lookups.get(name)
     if (running !== undefined) return running
-    const lookup: Lookup = { waiting: [] }
+    const lookup: Lookup = { waiting: [], startedMs: this.cluster.ports.clock.monotonic() }
     this.lookups.set(name, lookup)
     const attempt = (): void => {
       const deadline = deadlineIn(this.cluster.ports.clock, this.settings.deliveryTimeoutMs)
-      this.cluster.route(name, deadline).then(
+      this.cluster.routeForWriting(name, deadline).then(
         (route) => {
           this.lookups.delete(name)
+          this.lookupWarning.found(name)
           const topic = this.begin(route)
           this.ordering = true
           for (const waiting of lookup.waiting) this.bring(topic, waiting)
@@ -261,7 +271,7 @@ export class BatchingProducer implements Producer {
     const { key, partition: chosen } = record
     if (chosen !== undefined && chosen >= policy.partitions) {
       if (!upToDate) {
-        void this.askForPartition(topic, record, sizeBytes, outgoing)
+        void this.askForPartition(topic, capture(record), sizeBytes, outgoing)
         return
       }
       const message = `topic '${name}' has no partition ${chosen}, only ${policy.partitions}`
@@ -420,11 +430,13 @@ export class BatchingProducer implements Producer {
         if (lane === undefined) continue
         const { name } = topic.route.view
         const trouble = this.sender.troubleOf(lane)
+        if (trouble !== undefined) topic.patience.failed(lane.queue.partition, trouble)
         lane.queue.expire(nowMs, (batch) => this.late(name, batch.trouble ?? trouble, lane))
         this.sender.ready(lane)
       }
     }
-    for (const [name, { waiting }] of this.lookups) {
+    for (const [name, { waiting, startedMs }] of this.lookups) {
+      if (waiting.length > 0) this.lookupWarning.waiting(name, nowMs - startedMs)
       while (waiting.length > 0 && (waiting[0] as Waiting).deadlineMs <= nowMs) {
         const { outgoing, sizeBytes } = waiting.shift() as Waiting
         this.fail(outgoing, sizeBytes, this.late(name))
@@ -440,21 +452,7 @@ export class BatchingProducer implements Producer {
   }
 
   private late(topic: string, trouble?: EastGuardError, lane?: Lane): EastGuardError {
-    const within = `within deliveryTimeoutMs (${this.settings.deliveryTimeoutMs} ms)`
-    const detail = { maybeStored: false }
-    const asking = this.cluster.troubleWith(topic)
-    const last = trouble === undefined ? asking : mostTelling(asking, trouble)
-    if (last === undefined) {
-      const address = lane === undefined ? undefined : targetOf(lane).address
-      const from = address === undefined ? '' : ` from ${addressName(address)}`
-      const message = `a record for '${topic}' got no answer${from} ${within}`
-      return new EastGuardError('TIMEOUT', message, { detail })
-    }
-    const told =
-      lane === undefined ? last : outOfReach(lane.topic.route, lane.queue.partition, last)
-    const how = told === last ? `the last attempt ended with ${last.code}: ` : ''
-    const message = `a record for '${topic}' was not stored ${within}; ${how}${told.message}`
-    return new EastGuardError('TIMEOUT', message, { cause: last, hint: told.hint, detail })
+    return deliveryTimeout(this.cluster, this.settings.deliveryTimeoutMs, topic, trouble, lane)
   }
 }
 
@@ -469,12 +467,6 @@ function* take<T>(from: Iterable<T>, count: number): Generator<T> {
 function put(batch: ProducerBatch, record: RecordBytes, sizeMax: number): boolean {
   const { key, value, headers, timestamp } = record
   return batch.builder.append(key, value, headers, timestamp, sizeMax)
-}
-
-function tooLarge(size: number, most: number, who: string): EastGuardError {
-  return new EastGuardError('RECORD_TOO_LARGE', `a record of ${size} bytes; ${who} ${most}`, {
-    detail: { sizeBytes: size, mostBytes: most, maybeStored: false },
-  })
 }
 
 function invalid(message: string): EastGuardError {

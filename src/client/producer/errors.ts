@@ -1,0 +1,38 @@
+// Errors for records that are too large or have run out of time.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { Cluster } from '../cluster.ts'
+import { mostTelling } from '../failures.ts'
+import { outOfReach } from '../out-of-reach.ts'
+import { addressName } from '../route.ts'
+import type { Lane } from './sender.ts'
+import { targetOf } from './target.ts'
+
+export function deliveryTimeout(
+  cluster: Cluster,
+  deliveryTimeoutMs: number,
+  topic: string,
+  trouble?: EastGuardError,
+  lane?: Lane,
+): EastGuardError {
+  const within = `within deliveryTimeoutMs (${deliveryTimeoutMs} ms)`
+  const detail = { maybeStored: false }
+  const asking = cluster.troubleWith(topic)
+  const last = trouble === undefined ? asking : mostTelling(asking, trouble)
+  if (last === undefined) {
+    const address = lane === undefined ? undefined : targetOf(lane).address
+    const from = address === undefined ? '' : ` from ${addressName(address)}`
+    const message = `a record for '${topic}' got no answer${from} ${within}`
+    return new EastGuardError('TIMEOUT', message, { detail })
+  }
+  const told = lane === undefined ? last : outOfReach(lane.topic.route, lane.queue.partition, last)
+  const how = told === last ? `the last attempt ended with ${last.code}: ` : ''
+  const message = `a record for '${topic}' was not stored ${within}; ${how}${told.message}`
+  return new EastGuardError('TIMEOUT', message, { cause: last, hint: told.hint, detail })
+}
+
+export function tooLarge(size: number, most: number, who: string): EastGuardError {
+  return new EastGuardError('RECORD_TOO_LARGE', `a record of ${size} bytes; ${who} ${most}`, {
+    detail: { sizeBytes: size, mostBytes: most, maybeStored: false },
+  })
+}

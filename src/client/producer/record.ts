@@ -1,0 +1,116 @@
+// Checks a caller's record and turns it into bytes.
+
+import { types } from 'node:util'
+import { utf8 } from '../../base/bytes.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import { type RecordHeaderBytes, recordBytesMost, TIMESTAMP_MAX } from '../../model/batch/encode.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { ProducerRecord } from '../api.ts'
+import {
+  type Fields,
+  hasFields,
+  invalidType,
+  isIterable,
+  isOmitted,
+  timeArgument,
+  topicArgument,
+  wholeArgument,
+} from '../arguments.ts'
+import { unknownName } from '../names.ts'
+import type { RecordBytes } from './outgoing.ts'
+
+const FIELDS: readonly (keyof ProducerRecord)[] = [
+  'topic',
+  'key',
+  'value',
+  'headers',
+  'timestamp',
+  'partition',
+]
+const NO_HEADERS: readonly RecordHeaderBytes[] = []
+
+/** The result may share memory with the caller: see `capture`. Throws INVALID_ARGUMENT. */
+export function encodeRecord(record: unknown, clock: Clock): RecordBytes {
+  if (!hasFields(record)) throw invalidType('a record', record, '{ topic, value } is needed')
+  checkFields(record)
+  const { topic = '', key = null, value, timestamp = null, partition = null, headers } = record
+  if (topic === '') throw new EastGuardError('INVALID_ARGUMENT', 'a record names no topic')
+  return {
+    topic: topicArgument(topic),
+    key: dataBytes('key', key),
+    value: dataBytes('value', value),
+    headers: isOmitted(headers) ? NO_HEADERS : headerBytes(headers),
+    timestamp:
+      timestamp === null ? clock.wall() : timeArgument('timestamp', timestamp, TIMESTAMP_MAX),
+    partition:
+      partition === null
+        ? undefined
+        : wholeArgument('partition', partition, Number.MAX_SAFE_INTEGER),
+    shared:
+      typeof value !== 'string' || (key !== null && typeof key !== 'string') || !isOmitted(headers),
+  }
+}
+
+/** Copies the caller's bytes. Needed for every record that is not in a batch when `send` returns. */
+export function capture(record: RecordBytes): RecordBytes {
+  if (!record.shared) return record
+  return {
+    ...record,
+    key: copy(record.key),
+    value: copy(record.value),
+    headers: record.headers.map(({ key, value }) => ({ key, value: copy(value) })),
+    shared: false,
+  }
+}
+
+/** Upper bound of the record's size in a batch; the buffer and the limits count this. */
+export function recordSize(record: RecordBytes): number {
+  return recordBytesMost(record.key, record.value, record.headers)
+}
+
+/** Generators are refused: one that refills a buffer would overwrite its earlier records. */
+export function recordsArgument(records: unknown): readonly unknown[] {
+  if (Array.isArray(records)) return records
+  if (types.isSet(records)) return [...records]
+  throw invalidType('records', records, 'sendBatch needs an array of { topic, value }')
+}
+
+function copy(bytes: Uint8Array | null): Uint8Array | null {
+  return bytes === null ? null : Buffer.from(bytes)
+}
+
+/** Runs per record, so it allocates nothing. `offset` passes so that consumed records can be sent. */
+function checkFields(record: Fields): void {
+  for (const name in record) {
+    if (name === 'topic' || name === 'value' || name === 'key' || name === 'partition') continue
+    if (name === 'headers' || name === 'timestamp' || name === 'offset') continue
+    if (Object.hasOwn(record, name)) throw unknownName('a record', name, FIELDS)
+  }
+}
+
+function headerBytes(headers: unknown): RecordHeaderBytes[] {
+  if (isIterable(headers)) return Array.from(headers, headerEntry)
+  if (hasFields(headers)) return Object.entries(headers).map(headerEntry)
+  throw invalidType('headers', headers, 'an object, a Map or a list of { key, value } is needed')
+}
+
+function headerEntry(entry: unknown): RecordHeaderBytes {
+  if (Array.isArray(entry) && entry.length === 2) return header(entry[0], entry[1])
+  if (hasFields(entry)) return header(entry['key'], entry['value'])
+  throw invalidType('a header', entry, '{ key, value } or [key, value] is needed')
+}
+
+function header(given: unknown, value: unknown): RecordHeaderBytes {
+  const key = Buffer.isBuffer(given) ? given.toString() : given
+  if (typeof key !== 'string') throw invalidType('a header key', key, 'a string is needed')
+  return { key: utf8(key), value: dataBytes(`header '${key}'`, value) }
+}
+
+export function dataBytes(name: string, data: unknown): Uint8Array | null {
+  if (typeof data === 'string') return Buffer.from(data)
+  // `instanceof` would miss the arrays of another realm, such as a Jest test.
+  if (data === null || types.isUint8Array(data)) return data
+  if (types.isAnyArrayBuffer(data)) return new Uint8Array(data)
+  if (types.isDataView(data)) return new Uint8Array(data.buffer, data.byteOffset, data.byteLength)
+  throw invalidType(name, data, 'text, bytes or null are allowed')
+}
