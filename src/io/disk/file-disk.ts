@@ -44,14 +44,18 @@ export function fileDisk(root: string, missed: NoDescriptor = () => {}): Disk {
 
   return {
     async open(path: string, options: OpenOptions): Promise<DiskFile> {
-      const flags = FLAGS[options.mode] | (options.durable === true ? O_DSYNC : 0)
+      const durable = options.durable === true
+      // On macOS O_DSYNC leaves data in the drive's cache, while Node's fdatasync flushes it
+      // (F_FULLFSYNC). The flag is trusted only on Linux.
+      const syncWrites = durable && process.platform !== 'linux'
+      const flags = FLAGS[options.mode] | (durable && !syncWrites ? O_DSYNC : 0)
       const at = inside(path)
       const fd = await attempt(
         'open',
         path,
         withDescriptor(path, () => openDescriptor(at, flags), missed),
       )
-      return new OpenFile(path, fd)
+      return new OpenFile(path, fd, syncWrites)
     },
 
     async makeDir(path: string): Promise<void> {
@@ -96,7 +100,11 @@ export function fileDisk(root: string, missed: NoDescriptor = () => {}): Disk {
 
     async space(): Promise<DiskSpace> {
       const stats = await attempt('measure', '.', fs.statfs(base))
-      return { totalBytes: stats.blocks * stats.bsize, freeBytes: stats.bavail * stats.bsize }
+      // Blocks are counted in units of frsize. Older versions of Node report only bsize, the
+      // preferred transfer size, which is larger on some shared file systems.
+      const { frsize = 0 } = stats as { readonly frsize?: number }
+      const unit = frsize > 0 ? frsize : stats.bsize
+      return { totalBytes: stats.blocks * unit, freeBytes: stats.bavail * unit }
     },
 
     async lock(path: string) {

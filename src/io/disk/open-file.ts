@@ -30,11 +30,14 @@ export function openDescriptor(at: string, flags: number): Promise<number> {
 export class OpenFile implements DiskFile {
   readonly path: string
   private readonly fd: number
+  /** Every write is followed by a sync. */
+  private readonly syncWrites: boolean
   private closed = false
 
-  constructor(path: string, fd: number) {
+  constructor(path: string, fd: number, syncWrites: boolean) {
     this.path = path
     this.fd = fd
+    this.syncWrites = syncWrites
   }
 
   read(into: Uint8Array, position: number): Promise<number> {
@@ -59,9 +62,10 @@ export class OpenFile implements DiskFile {
 
   write(buffers: readonly Uint8Array[], position: number): Promise<void> {
     this.check()
-    return new Promise((resolve, reject) =>
+    const written = new Promise<void>((resolve, reject) =>
       this.writeOn(gather(buffers), position, resolve, reject),
     )
+    return this.syncWrites ? written.then(() => this.sync()) : written
   }
 
   private writeOn(
