@@ -1,41 +1,67 @@
-// A segment's file as a handle that opens itself when it is used and is closed again when too many are open: a broker
-// with 10,000 idle segments holds few file descriptors. A file with unsynced writes stays open, so that the sync that
-// follows sees every error of the writes before it; not so a derived one, which nobody syncs and anybody can make again.
+// A segment's file, opened on use and evicted when another file needs its descriptor. A file with
+// unsynced writes is synced before eviction, because a later descriptor might not see their errors.
+// Derived files are exempt: they can be rebuilt.
 
 import { assert } from '../../base/assert.ts'
 import { getU32 } from '../../base/bytes.ts'
-import type { Disk, DiskFile } from '../../ports/disk.ts'
+import type { Disk, DiskFile, OpenOptions } from '../../ports/disk.ts'
 import { BLOCK_FIXED_BYTES, type BlockHeader, blockHeaderBytes, getBlockHeader } from './format.ts'
 
 const OPEN_FILES_MAX = 1024
 /** Enough for the header of a block with 100-odd pieces; longer ones take a second read. */
 const HEADER_GUESS_BYTES = 8192
 
-/** The files that are open, least recently used first. */
+/** Keeps the number of open files within a limit by evicting the least recently used idle one. */
 export class OpenFiles {
   readonly disk: Disk
-  private readonly open: Set<LogFile> = new Set()
-  private readonly limit: number
+  /** Open and not in use, least recently used first. */
+  private readonly idle: Set<LogFile> = new Set()
+  /** At most one per file. */
+  private readonly waiting: (() => void)[] = []
+  private freeSlots: number
+  private evictions = 0
 
   constructor(disk: Disk, limit: number = OPEN_FILES_MAX) {
     this.disk = disk
-    this.limit = limit
+    this.freeSlots = Math.min(limit, OPEN_FILES_MAX)
   }
 
-  used(file: LogFile): void {
-    this.open.delete(file)
-    this.open.add(file)
-    if (this.open.size <= this.limit) return
-    for (const other of this.open) {
-      if (other !== file && other.closeIfIdle()) {
-        this.open.delete(other)
-        if (this.open.size <= this.limit) return
-      }
+  /** Takes a slot, waiting for one if necessary. The slot stays taken even if the open fails. */
+  open(path: string, options: OpenOptions): Promise<DiskFile> {
+    if (this.freeSlots > 0) {
+      this.freeSlots--
+      return this.disk.open(path, options)
     }
+    const slot = new Promise<void>((resolve) => void this.waiting.push(resolve))
+    this.evict()
+    return slot.then(() => this.disk.open(path, options))
   }
 
-  closed(file: LogFile): void {
-    this.open.delete(file)
+  releaseSlot(): void {
+    const next = this.waiting.shift()
+    if (next === undefined) this.freeSlots++
+    else next()
+  }
+
+  pin(file: LogFile): void {
+    this.idle.delete(file)
+  }
+
+  unpin(file: LogFile): void {
+    this.idle.add(file)
+    this.evict()
+  }
+
+  private evict(): void {
+    for (const file of this.idle) {
+      if (this.evictions >= this.waiting.length) return
+      this.idle.delete(file)
+      this.evictions++
+      void file.evict().finally(() => {
+        this.evictions--
+        this.releaseSlot()
+      })
+    }
   }
 }
 
@@ -49,6 +75,9 @@ export class LogFile {
   private handle: Promise<DiskFile> | undefined
   private users = 0
   private unsynced = false
+  private eviction: Promise<void> | undefined
+  /** From the sync before an eviction. Every later sync fails with it. */
+  private syncFailure: Error | undefined
   private idle: (() => void) | undefined
 
   constructor(files: OpenFiles, path: string, mode: FileMode = 'write') {
@@ -67,36 +96,50 @@ export class LogFile {
     run: (file: DiskFile) => Promise<T>,
   ): Promise<T> {
     this.users++
+    this.files.pin(this)
     try {
-      this.handle ??= this.files.disk.open(this.path, { mode })
+      if (this.eviction !== undefined) await this.eviction
+      const handle = (this.handle ??= this.files.open(this.path, { mode }))
       let file: DiskFile
       try {
-        file = await this.handle
+        file = await handle
       } catch (error) {
-        this.handle = undefined
+        if (this.handle === handle) {
+          this.handle = undefined
+          this.files.releaseSlot()
+        }
         throw error
       }
-      this.files.used(this)
       return await run(file)
     } finally {
       this.users--
-      if (this.users === 0) this.idle?.()
+      if (this.users === 0) {
+        if (this.handle !== undefined) this.files.unpin(this)
+        this.idle?.()
+      }
     }
   }
 
   write(buffers: readonly Uint8Array[], position: number): Promise<void> {
-    this.unsynced = this.mode !== 'derived'
-    return this.with('create', (file) => file.write(buffers, position))
+    return this.with('create', (file) => {
+      this.unsynced = this.mode !== 'derived'
+      return file.write(buffers, position)
+    })
   }
 
   async sync(): Promise<void> {
-    await this.with('write', (file) => file.sync())
-    this.unsynced = false
+    await this.with('write', (file) => {
+      if (this.syncFailure !== undefined) throw this.syncFailure
+      this.unsynced = false
+      return file.sync()
+    })
   }
 
   async truncate(length: number): Promise<void> {
-    this.unsynced = this.mode !== 'derived'
-    await this.with('write', (file) => file.truncate(length))
+    await this.with('write', (file) => {
+      this.unsynced = this.mode !== 'derived'
+      return file.truncate(length)
+    })
   }
 
   size(): Promise<number> {
@@ -128,10 +171,25 @@ export class LogFile {
     return block?.position === position ? block : undefined
   }
 
-  closeIfIdle(): boolean {
-    if (this.users > 0 || this.unsynced) return false
-    this.release()
-    return true
+  /** Closes an idle file until its next use. Never rejects. */
+  evict(): Promise<void> {
+    const { handle } = this
+    assert(handle !== undefined && this.users === 0, 'only an open, idle file is evicted')
+    this.handle = undefined
+    this.eviction = this.syncAndClose(handle)
+    return this.eviction
+  }
+
+  private async syncAndClose(handle: Promise<DiskFile>): Promise<void> {
+    const file = await handle
+    try {
+      if (this.unsynced) await file.sync()
+    } catch (error) {
+      this.syncFailure ??= error as Error
+    }
+    this.unsynced = false
+    await file.close().catch(() => undefined)
+    this.eviction = undefined
   }
 
   /** Waits for those who use it, then closes it, synced or not. */
@@ -142,16 +200,10 @@ export class LogFile {
         this.idle = resolve
       })
     }
-    this.files.closed(this)
+    this.files.pin(this)
     const { handle } = this
     this.handle = undefined
-    await handle?.then((file) => file.close()).catch(() => undefined)
-  }
-
-  private release(): void {
-    const { handle } = this
-    this.handle = undefined
-    // Nothing is lost when closing fails: all was synced.
-    void handle?.then((file) => file.close()).catch(() => undefined)
+    await (handle?.then((file) => file.close()).catch(() => undefined) ?? this.eviction)
+    if (handle !== undefined) this.files.releaseSlot()
   }
 }
