@@ -5,7 +5,7 @@ import { Seldom } from '../base/seldom.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Log } from '../ports/log.ts'
 
-/** For files (storage keeps about a thousand open), links to other brokers and HTTP: half of the limit, and no more than this. */
+/** For files (storage keeps up to 1,024 open), links to other brokers and HTTP: half of the limit, and no more than this. */
 const RESERVE_MAX = 4096
 const TOLD_EVERY_MS = 60_000
 const HOW_TO_RAISE =
@@ -34,12 +34,13 @@ export function clientsWithin(limit: number | undefined, wanted: number): number
   return Math.max(1, Math.min(wanted, limit - reserve))
 }
 
+/** Segment and index files get half of what clients leave; the rest is for the WAL and sockets. */
+export function segmentFilesWithin(limit: number | undefined): number | undefined {
+  return limit === undefined ? undefined : Math.ceil(limit / 4)
+}
+
 /** `wanted`, or what the limit of this process leaves of it, which is told with what to do. */
-export function clientsMax(
-  wanted: number,
-  log: Log,
-  limit: number | undefined = openFilesMax(),
-): number {
+export function clientsMax(wanted: number, log: Log, limit: number | undefined): number {
   const within = clientsWithin(limit, wanted)
   if (within < wanted) {
     const enough = wanted + Math.min(RESERVE_MAX, wanted)

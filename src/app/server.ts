@@ -4,11 +4,12 @@ import { parseAddress } from '../base/address.ts'
 import { systemClock } from '../io/clock/system-clock.ts'
 import { nodeCompute } from '../io/compute/node-compute.ts'
 import { fileDisk } from '../io/disk/file-disk.ts'
+import { HostCache } from '../io/dns/host-cache.ts'
 import { nodeHttp } from '../io/http/node-http.ts'
 import { promMetrics } from '../io/metrics/prom-metrics.ts'
 import { systemRandom } from '../io/random/system-random.ts'
 import { nodeSecrets } from '../io/secrets/node-secrets.ts'
-import { nodeStreams } from '../io/tcp/node-streams.ts'
+import { nodeStreamsWith } from '../io/tcp/node-streams.ts'
 import { nodeDatagrams } from '../io/udp/node-datagrams.ts'
 import type { Disk } from '../ports/disk.ts'
 import type { Log } from '../ports/log.ts'
@@ -17,7 +18,7 @@ import { startServer } from '../server/server.ts'
 import type { BrokerHooks, RunningBroker, ServerSettings } from '../server/types.ts'
 import type { ResolvedConfig } from './config/key.ts'
 import { CLUSTER_PORT_DEFAULT, defaultPolicy } from './config/load.ts'
-import { clientsMax, toldOfMissed } from './open-files.ts'
+import { clientsMax, openFilesMax, toldOfMissed } from './open-files.ts'
 
 export interface LocalServerOptions {
   readonly config: ResolvedConfig
@@ -47,6 +48,8 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
   const { config, clusterKeys = [], log } = options
   const clock = systemClock({ keepAlive: false })
   const disk = fileDisk(config.dataDir, toldOfMissed(clock, log))
+  const hosts = new HostCache(clock, log)
+  const fileLimit = openFilesMax()
   return startServer({
     ports: {
       clock,
@@ -54,15 +57,15 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
       compute: nodeCompute,
       secrets: nodeSecrets,
       disk: options.wrapDisk?.(disk) ?? disk,
-      streams: nodeStreams,
-      datagrams: nodeDatagrams,
+      streams: nodeStreamsWith(hosts.lookup),
+      datagrams: nodeDatagrams(clock, log, hosts),
       http: nodeHttp,
       log,
       metrics: promMetrics(options.processMetrics),
     },
     settings: {
       ...settingsOf(config),
-      connectionsMax: clientsMax(config.connectionsMax, log),
+      connectionsMax: clientsMax(config.connectionsMax, log, fileLimit),
       membership: {
         ...membershipOf(config),
         stableMs: options.viewStableMs ?? VIEW_STABLE_MS,

@@ -4,6 +4,7 @@ import { nodeDatagrams } from '../../src/io/udp/node-datagrams.ts'
 import type { Datagrams } from '../../src/ports/datagrams.ts'
 import type { Address } from '../../src/ports/streams.ts'
 import { SimClock } from '../../src/sim/ports/clock.ts'
+import { simLog } from '../../src/sim/ports/log.ts'
 import { simNetwork } from '../../src/sim/ports/network.ts'
 import { driven } from './support.ts'
 
@@ -33,7 +34,9 @@ function datagramsSuite(
   test(`${name} datagrams: sending to nobody is no error; a port is taken once`, () =>
     run(async (datagrams, host) => {
       const socket = await datagrams.bind({ host, port: 0 }, () => undefined)
-      socket.send(Uint8Array.of(1), { host, port: 1 })
+      const gone = await datagrams.bind({ host, port: 0 }, () => undefined)
+      await gone.close()
+      socket.send(Uint8Array.of(1), gone.address)
       await assert.rejects(
         datagrams.bind(socket.address, () => undefined),
         /in use/,
@@ -43,7 +46,7 @@ function datagramsSuite(
     }))
 }
 
-datagramsSuite('UDP', (body) => body(nodeDatagrams, '127.0.0.1'))
+datagramsSuite('UDP', (body) => body(nodeDatagrams(new SimClock(), simLog()), '127.0.0.1'))
 datagramsSuite('simulated', (body) => {
   const clock = new SimClock()
   return driven(clock, () => body(simNetwork({ clock, seed: 1 }).datagrams('a'), 'a'))

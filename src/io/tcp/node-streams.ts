@@ -24,6 +24,11 @@ const KEEP_ALIVE = { keepAlive: true, keepAliveInitialDelay: 10_000 } as const
 
 export const nodeStreams: Streams = { listen, connect }
 
+/** Like `nodeStreams`, but outgoing connections resolve host names with `lookup`. */
+export function nodeStreamsWith(lookup: net.LookupFunction): Streams {
+  return { listen, connect: (address, options) => connect(address, options, lookup) }
+}
+
 /** The connections that were written to in this turn. */
 let dirty: TcpConnection[] = []
 
@@ -77,7 +82,11 @@ function listen(
   })
 }
 
-function connect(address: Address, options: ConnectOptions): Promise<Connection> {
+function connect(
+  address: Address,
+  options: ConnectOptions,
+  lookup?: net.LookupFunction,
+): Promise<Connection> {
   return new Promise((resolve, reject) => {
     const doing = `cannot connect to ${showAddress(address)}`
     const { signal, timeoutMs } = options
@@ -92,6 +101,7 @@ function connect(address: Address, options: ConnectOptions): Promise<Connection>
       port: address.port,
       allowHalfOpen: true,
       noDelay: true,
+      lookup,
       onread: readingFor(lender),
     })
     socket.pause()

@@ -1,43 +1,100 @@
 // The datagrams port over node:dgram.
 
-import { createSocket } from 'node:dgram'
-import { isIPv6 } from 'node:net'
+import { createSocket, type Socket } from 'node:dgram'
+import { isIP, isIPv4, isIPv6 } from 'node:net'
+import { Seldom } from '../../base/seldom.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { DatagramSocket, Datagrams } from '../../ports/datagrams.ts'
+import type { Log } from '../../ports/log.ts'
 import type { Address } from '../../ports/streams.ts'
+import { HostCache } from '../dns/host-cache.ts'
 import { networkError, showAddress } from '../tcp/errors.ts'
 
-export const nodeDatagrams: Datagrams = {
-  bind(
-    address: Address,
-    onPacket: (packet: Uint8Array, from: Address) => void,
-  ): Promise<DatagramSocket> {
-    return new Promise((resolve, reject) => {
-      const socket = createSocket(isIPv6(address.host) ? 'udp6' : 'udp4')
-      let closed = false
-      const refuse = (cause: Error): void => {
-        reject(networkError(`cannot listen on ${showAddress(address)} (UDP)`, cause))
-      }
-      socket.once('error', refuse)
-      socket.on('message', (packet, from) => {
-        onPacket(packet, { host: from.address, port: from.port })
-      })
-      socket.bind(address.port, address.host, () => {
-        socket.removeListener('error', refuse)
-        // A packet that cannot be sent is a packet that was lost.
-        socket.on('error', () => undefined)
-        resolve({
-          address: { host: address.host, port: socket.address().port },
-          send: (packet, to) => {
-            if (!closed) socket.send(packet, to.port, to.host, () => undefined)
-          },
-          close: () =>
-            new Promise((done) => {
-              if (closed) return done()
-              closed = true
-              socket.close(() => done())
-            }),
-        })
-      })
+/** An IPv6 socket addresses IPv4 peers with this prefix (RFC 4291, 2.5.5.2). */
+const IPV4_MAPPED = '::ffff:'
+const WARN_INTERVAL_MS = 60_000
+
+type SendFailed = (to: Address, error: Error) => void
+
+export function nodeDatagrams(
+  clock: Pick<Clock, 'monotonic'>,
+  log: Log,
+  hosts: HostCache = new HostCache(clock, log),
+): Datagrams {
+  const warnings = new Seldom(WARN_INTERVAL_MS, 64)
+  const failed: SendFailed = (to, error) => {
+    if (warnings.next(to.host, clock.monotonic()) === undefined) return
+    log.warn(networkError(`cannot send to ${showAddress(to)} (UDP)`, error).message, {
+      hint: "check the network, and that the peer's advertise_host is reachable from this broker's host",
     })
-  },
+  }
+  return {
+    bind: (address, onPacket) =>
+      new Promise((resolve, reject) => {
+        const socket = createSocket(isIPv6(address.host) ? 'udp6' : 'udp4')
+        const refuse = (cause: Error): void => {
+          socket.close()
+          reject(networkError(`cannot listen on ${showAddress(address)} (UDP)`, cause))
+        }
+        socket.once('error', refuse)
+        socket.on('message', (packet, from) => {
+          onPacket(packet, { host: unmapped(from.address), port: from.port })
+        })
+        socket.bind(address.port, address.host, () => {
+          socket.removeListener('error', refuse)
+          // A receive error counts as a lost packet.
+          socket.on('error', () => undefined)
+          resolve(boundSocket(socket, address.host, hosts, failed))
+        })
+      }),
+  }
+}
+
+function unmapped(ip: string): string {
+  const rest = ip.slice(IPV4_MAPPED.length)
+  return ip.startsWith(IPV4_MAPPED) && isIPv4(rest) ? rest : ip
+}
+
+/** The first of `ips` that a socket of this family can send to. */
+function destination(ips: readonly string[], ipv6: boolean): string | undefined {
+  const v4 = ips.map(unmapped).find(isIPv4)
+  if (!ipv6) return v4
+  return ips.find(isIPv6) ?? (v4 === undefined ? undefined : IPV4_MAPPED + v4)
+}
+
+function boundSocket(
+  socket: Socket,
+  host: string,
+  hosts: HostCache,
+  failed: SendFailed,
+): DatagramSocket {
+  const ipv6 = isIPv6(host)
+  let closed = false
+  const sendTo = (packet: Uint8Array, to: Address, ips: readonly string[]): void => {
+    // Node throws for port 0, which a received packet can have as its source.
+    if (closed || to.port === 0) return
+    const ip = destination(ips, ipv6)
+    if (ip === undefined) return failed(to, new Error("it has no IPv4 address; set host to '::'"))
+    socket.send(packet, to.port, ip, (error) => {
+      if (error && !closed) failed(to, error)
+    })
+  }
+  return {
+    address: { host, port: socket.address().port },
+    send: (packet, to) => {
+      if (isIP(to.host) !== 0) return sendTo(packet, to, [to.host])
+      hosts.resolve(to.host, (result) => {
+        // The cache logs failed lookups.
+        if (result instanceof Error) return
+        const ips = result.map(({ address }) => address)
+        sendTo(packet, to, ips)
+      })
+    },
+    close: () =>
+      new Promise((done) => {
+        if (closed) return done()
+        closed = true
+        socket.close(() => done())
+      }),
+  }
 }

@@ -24,7 +24,7 @@ async function start(name: string): Promise<Started> {
   const members = new Members({
     ports: {
       streams: nodeStreams,
-      datagrams: nodeDatagrams,
+      datagrams: nodeDatagrams(systemClock({ keepAlive: false }), simLog()),
       clock: systemClock({ keepAlive: true }),
       random: systemRandom(),
       log: simLog(),
