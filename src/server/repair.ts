@@ -21,6 +21,7 @@ import { readNodeFile } from '../storage/datadir/node-file.ts'
 import { JOURNAL_DIR, openJournal, readJournal } from '../storage/journal/journal.ts'
 import { openLogStore, WAL_DIR } from '../storage/log-store.ts'
 import { forgetDamage, renewDamage, unreadableDamage } from '../storage/recovery/damage-file.ts'
+import { acceptLosses } from '../storage/repair/accept-losses.ts'
 import { rebuildSegment } from '../storage/repair/rebuild.ts'
 import { type DirSurvey, surveyDir } from '../storage/repair/survey.ts'
 import type { Catalog, LogStoreOptions } from '../storage/types.ts'
@@ -112,6 +113,7 @@ async function repair(options: RepairOptions, dataDir: DataDir): Promise<void> {
       const firstOffset = firstOffsets[0] ?? 0
       await rebuildSegment(disk, { key, base, firstPartition, firstOffset, entries, gaps })
     }
+    await acceptLosses(disk, findings)
     await forgetDamage(disk, catalog)
   } finally {
     await journal.close()

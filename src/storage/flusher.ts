@@ -162,7 +162,7 @@ class Flusher implements SegmentEngine, FlushRequests {
       if (lsn !== undefined && lsn < least) least = lsn
     }
     const { wal } = this.context
-    wal.releaseBelow(Math.min(least, wal.nextLsn))
+    this.env.releaseBelow(Math.min(least, wal.nextLsn))
   }
 
   async hold(segment: Segment): Promise<void> {

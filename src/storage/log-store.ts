@@ -16,9 +16,13 @@ import { keyText, type SegmentKey } from '../model/segment-key.ts'
 import type { Clock, Timer } from '../ports/clock.ts'
 import { type Disk, DiskError, type DiskFault } from '../ports/disk.ts'
 import type { Log } from '../ports/log.ts'
+import type { Metrics } from '../ports/metrics.ts'
 import type { Random } from '../ports/random.ts'
 import { DurableDirs } from './durable-dirs.ts'
 import { openSegmentEngine } from './flusher.ts'
+import { checkAgainstInventory, loadInventory } from './inventory/check.ts'
+import { InventoryWriter } from './inventory/writer.ts'
+import { discardsCommitted, Quarantine } from './quarantine.ts'
 import { forgetSegmentDamage, rememberDamage } from './recovery/damage-file.ts'
 import { DATA_EXTENSIONS, listOrNothing, listTopics } from './recovery/on-disk.ts'
 import { recoverSegments } from './recovery/recover-segments.ts'
@@ -66,6 +70,7 @@ export interface LogStoreEnv {
   readonly clock: Clock
   readonly random: Random
   readonly log: Log
+  readonly metrics?: Metrics
   readonly identity: LogIdentity
   readonly catalog: Catalog
   readonly options: LogStoreOptions
@@ -90,6 +95,8 @@ class Store implements LogStore {
   /** Of changes of the list of damaged segments, the last. */
   private forgetting: Promise<void> = Promise.resolve()
   private readonly trash: Trash
+  private readonly inventory: InventoryWriter
+  private readonly quarantined: Quarantine
   private readonly segments = new SegmentMap()
   /** Segments whose files are being removed. */
   private readonly leaving = new Map<string, Promise<unknown>>()
@@ -109,6 +116,12 @@ class Store implements LogStore {
     this.states = new States(this.stagedFiles)
     this.tails = new Tails(this.stagedFiles)
     this.trash = new Trash(env.disk)
+    this.quarantined = new Quarantine(env)
+    this.inventory = new InventoryWriter({
+      disk: env.disk,
+      wal: () => this.openWal,
+      failed: (error) => this.fail(error),
+    })
     this.engine = openSegmentEngine({
       disk: env.disk,
       clock: env.clock,
@@ -118,6 +131,8 @@ class Store implements LogStore {
       durableDirs: this.durableDirs,
       unreadableIsDamage: env.unreadableIsDamage ?? false,
       wal: () => this.openWal,
+      releaseBelow: (lsn) => this.inventory.releaseBelow(lsn),
+      quarantine: (segment, end) => this.quarantined.add(segment, end),
       recordEnd: (kind, key, end) => this.recordEnd(kind, key, end),
       synced: () => this.openWal.sync(),
       failed: (error) => this.fail(error),
@@ -133,15 +148,19 @@ class Store implements LogStore {
   async open(): Promise<void> {
     const { disk, log, catalog } = this.env
     await this.trash.empty()
+    await this.quarantined.load()
     await disk.makeDir(TOPICS_DIR)
     await disk.syncDir('.')
     const turn = (): Promise<void> => new Promise((resolve) => this.env.clock.nextTurn(resolve))
     const found = await recoverLog(disk, WAL_DIR, turn)
     const { recovering } = this.env.listener
     const recovery = { disk, log, catalog, engine: this.engine, recovering }
+    const expected = await loadInventory(disk, found)
     const recovered = await recoverSegments(recovery, found)
+    const unsealed = checkAgainstInventory(recovery, recovered, expected)
     // Before the old WAL may go: the next start must not take what is missing for what never was.
     await rememberDamage(recovery, recovered)
+    await this.inventory.begin(unsealed, expected.segments, found.endLsn)
     for (const segment of recovered.values()) this.segments.set(segment)
     this.wal = await beginDataWal(found, {
       disk,
@@ -216,6 +235,8 @@ class Store implements LogStore {
       this.env.log.warn('the free space of the disk cannot be read', { err: error })
     }
     if (this.closed) return
+    void this.inventory.checkpoint()
+    void this.quarantined.refresh()
     this.tellSpace()
     this.roomAgain()
     this.timer = this.env.clock.after(SPACE_POLL_MS, () => void this.pollSpace())
@@ -228,6 +249,7 @@ class Store implements LogStore {
   create(key: SegmentKey, listener: SegmentListener): SegmentLog {
     const segment = this.engine.create(key, listener, this.leaving.get(keyText(key)))
     this.segments.set(segment)
+    this.inventory.track(segment)
     return segment
   }
 
@@ -246,8 +268,16 @@ class Store implements LogStore {
     return ids
   }
 
-  flush(): Promise<void> {
-    return this.engine.flush()
+  async flush(): Promise<void> {
+    await this.engine.flush()
+    await this.inventory.checkpoint()
+  }
+
+  async quarantine(key: SegmentKey, end: number): Promise<void> {
+    const segment = this.segments.get(key)
+    if (segment === undefined || !discardsCommitted(segment, end)) return
+    await this.engine.flush()
+    await this.changing(this.quarantined.add(segment, end))
   }
 
   private recordEnd(kind: number, key: SegmentKey, end: number): Promise<void> {
@@ -403,6 +433,7 @@ class Store implements LogStore {
   private fail(error: Error): void {
     if (this.failed) return
     this.failed = true
+    void this.inventory.stop()
     this.env.listener.failed(error)
   }
 
@@ -425,6 +456,8 @@ class Store implements LogStore {
       this.env.log.warn('not everything was flushed at the end', { err: error })
     }
     await this.engine.close()
+    await this.inventory.checkpoint()
+    await this.inventory.stop()
     await this.wal?.close().catch((error: unknown) => {
       this.env.log.warn('the write-ahead log did not close cleanly', { err: error })
     })

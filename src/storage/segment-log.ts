@@ -19,6 +19,7 @@ import { placeOfKey, type SegmentKey } from '../model/segment-key.ts'
 import { Queue } from './cache/queue.ts'
 import { Tail } from './cache/tail.ts'
 import { IndexSlot } from './index/index-file.ts'
+import { discardsCommitted } from './quarantine.ts'
 import type { SegmentContext } from './segment/context.ts'
 import { checkCopies } from './segment/copies.ts'
 import { EntryDigest } from './segment/digest.ts'
@@ -99,6 +100,10 @@ export class Segment implements StoredSegment {
     this.tail = new Tail(context.budget, 0)
     this.writer = new SegmentWriter(this)
     this.reads = new SegmentReads(this, context.ahead)
+  }
+
+  get flushedEnd(): number {
+    return this.writer.syncedEnd
   }
 
   get knownHighWatermark(): number {
@@ -198,6 +203,7 @@ export class Segment implements StoredSegment {
     try {
       // Entries that the seal drops may be on their way to the file.
       if (this.unresolved) await flusher.hold(this)
+      if (discardsCommitted(this, end)) await this.context.env.quarantine(this, end)
       await this.sealHeld(end)
     } catch (error) {
       this.sealed = false
@@ -344,6 +350,10 @@ export class Segment implements StoredSegment {
 
   recoverFence(end: number): void {
     this.fencedAt = end
+  }
+
+  restoreHighWatermark(highWatermark: number): void {
+    this.heardHighWatermark = Math.max(this.heardHighWatermark, highWatermark)
   }
 
   async recoverHighWatermark(): Promise<void> {

@@ -153,6 +153,11 @@ export interface LogStore {
   /** For how long the oldest write and sync of the WAL has been under way; 0: none is. */
   oldestSyncAgeMs(): number
 
+  /**
+   * Call before removing a copy of a segment that was sealed at `end`. If it has committed entries
+   * beyond that, its file is saved in `quarantine/`. `SegmentLog.seal` does this by itself.
+   */
+  quarantine(key: SegmentKey, end: number): Promise<void>
   /** Removes segments (retention) and their files. A crash in the middle is finished by the caller's next call. */
   dropSegments(keys: readonly SegmentKey[]): Promise<void>
   /**

@@ -48,8 +48,8 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   {
     name: 'reuse a WAL file before its entries are synced elsewhere',
     file: 'src/storage/flusher.js',
-    find: 'wal.releaseBelow(Math.min(least, wal.nextLsn));',
-    replace: 'wal.releaseBelow(wal.nextLsn);',
+    find: 'this.env.releaseBelow(Math.min(least, wal.nextLsn));',
+    replace: 'this.env.releaseBelow(wal.nextLsn);',
   },
   {
     name: 'step over damage',

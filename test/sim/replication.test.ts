@@ -32,13 +32,14 @@ const KINDS = [
   'full',
   'flip',
   'flip-log',
+  'lose-files',
   'drain',
   'aimed',
   'topics deleted',
 ]
 
-function isFlip(step: { readonly kind: string }): step is { kind: 'flip'; broker: number } {
-  return step.kind === 'flip' || step.kind === 'flip-log'
+function damagesFiles(step: { readonly kind: string }): step is { kind: 'flip'; broker: number } {
+  return step.kind === 'flip' || step.kind === 'flip-log' || step.kind === 'lose-files'
 }
 
 test('a disk is lost only where every topic has three replicas, and of one broker only', () => {
@@ -48,8 +49,8 @@ test('a disk is lost only where every topic has three replicas, and of one broke
     // Which broker that is shows when it strikes.
     let aimed = 0
     for (const step of steps) {
-      if (step.kind === 'aimed') aimed += step.steps.filter(isFlip).length
-      else if (step.kind === 'wipe' || step.kind === 'restore' || isFlip(step)) {
+      if (step.kind === 'aimed') aimed += step.steps.filter(damagesFiles).length
+      else if (step.kind === 'wipe' || step.kind === 'restore' || damagesFiles(step)) {
         losers.add(step.broker)
       }
     }

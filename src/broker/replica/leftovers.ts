@@ -9,6 +9,7 @@ import { openOf, rangeByNumber, segmentByNumber } from '../../core/metadata/look
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { keyText, type SegmentKey } from '../../model/segment-key.ts'
+import { DiskError } from '../../ports/disk.ts'
 import type { RangeContext } from '../range/context.ts'
 import { changedSegments } from '../topics/changed.ts'
 
@@ -141,21 +142,22 @@ export class Leftovers {
     const text = keyText(key)
     if (this.giving.has(text)) return
     this.giving.add(text)
-    void this.giveUpFresh(key).finally(() => this.giving.delete(text))
+    void this.giveUpFresh(key, segment.endEntry ?? 0).finally(() => this.giving.delete(text))
   }
 
   private isElsewhere({ state, digest, replicas }: Segment): boolean {
     return state === 'sealed' && digest !== '' && !replicas.includes(this.context.nodeId)
   }
 
-  private async giveUpFresh(key: SegmentKey): Promise<void> {
+  private async giveUpFresh(key: SegmentKey, end: number): Promise<void> {
     const { metadata, store, log } = this.context
     const { topicId } = key
     try {
+      await store.quarantine(key, end)
       await metadata.fresh({ topicId })
     } catch (error) {
       // Looked at again with the next change of the topic, or at the next start.
-      if (!(error instanceof EastGuardError)) throw error
+      if (!(error instanceof EastGuardError || error instanceof DiskError)) throw error
       this.again.add(topicId)
       return
     }

@@ -221,6 +221,7 @@ export class Repairs {
         ...this.about(key),
         damage: found.damage ?? 'it goes beyond the end',
       })
+      await store.quarantine(key, end)
       await store.replaceSegment(key)
       return undefined
     }

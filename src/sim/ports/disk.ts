@@ -18,7 +18,7 @@ import { type Prng, prng } from '../../base/prng.ts'
 import { type Disk, DiskError, type DiskSpace } from '../../ports/disk.ts'
 import { type FaultPlan, type FaultRates, Faults, type Operation } from './disk-faults.ts'
 import { type DiskWork, MountedDisk } from './disk-mount.ts'
-import type { Luck, SimFile } from './sim-file.ts'
+import { type Luck, SimFile } from './sim-file.ts'
 import { SimTree } from './sim-tree.ts'
 
 export interface SimDiskOptions {
@@ -82,6 +82,8 @@ export interface SimDisk {
   /** Files below some directories as they would be if the power failed now and nothing was kept but what is certain. */
   durable(prefixes: readonly string[]): Iterable<readonly [path: string, bytes: Uint8Array]>
   flipBit(path: string, byte: number, bit: number): void
+  /** Durably overwrites a file from outside the process. Undefined removes a file or directory. */
+  replace(path: string, bytes: Uint8Array | undefined): void
 }
 
 export function simDisk(options: SimDiskOptions = {}): SimDisk {
@@ -259,6 +261,18 @@ export class Platter implements SimDisk {
 
   flipBit(path: string, byte: number, bit: number): void {
     this.file(path).flipBit(byte, bit)
+  }
+
+  replace(path: string, bytes: Uint8Array | undefined): void {
+    const place = this.tree.place(path)
+    let node: SimFile | undefined
+    if (bytes !== undefined) {
+      node = new SimFile()
+      node.write(bytes, 0)
+      node.endSync(node.beginSync())
+    }
+    this.tree.take([{ changes: [{ ...place, node }] }])
+    this.tree.syncDir(place.dir)
   }
 
   private file(path: string): SimFile {

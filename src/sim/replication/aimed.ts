@@ -9,6 +9,7 @@
 //   unheard    only followers hear the leader, and late: they may not take from it what comes behind a fence
 //   lost       all replicas lose their power, and come back one after another
 //   unsure     likewise, and the first to come back has damage in its log
+//   missing    likewise, and the first to come back has lost segment files
 //   unfenced   the leader stands still, and the coordinator is not heard by those whom it asks
 
 import type { Prng } from '../../base/prng.ts'
@@ -17,9 +18,18 @@ import { shardOfTopic } from '../../model/shards.ts'
 import { brokerHost } from '../cluster/step.ts'
 import type { Machine } from '../machine.ts'
 import { newestSegment } from './ends.ts'
+import { FILE_LOSSES, type FileLoss } from './lost-files.ts'
 import type { AimedStep, StruckStep } from './step.ts'
 
-export const AIMS = ['stuck', 'deserted', 'unheard', 'lost', 'unsure', 'unfenced'] as const
+export const AIMS = [
+  'stuck',
+  'deserted',
+  'unheard',
+  'lost',
+  'unsure',
+  'missing',
+  'unfenced',
+] as const
 export type Aim = (typeof AIMS)[number]
 
 const LEADER = 0
@@ -75,6 +85,14 @@ export function aimedSteps(chance: Prng, aim: Aim, brokers: number): AimedStep['
       }
       return [...steps, { kind: 'power-cut', brokers: REPLICAS, keep: 'some', downMs, afterMs }]
     }
+    case 'missing': {
+      const downMs = [10 + chance.below(300), ...FOLLOWERS.map(() => 5000 + chance.below(4000))]
+      const loss = FILE_LOSSES[chance.below(FILE_LOSSES.length)] as FileLoss
+      return [
+        { kind: 'power-cut', brokers: REPLICAS, keep: 'some', downMs, afterMs: 0 },
+        { kind: 'lose-files', broker: LEADER, loss, afterMs: 1 },
+      ]
+    }
     case 'unfenced':
       return [
         { kind: 'pause', broker: LEADER, forMs, timersFirst: chance.below(2) === 0, afterMs: 0 },
@@ -123,6 +141,7 @@ export function placed(step: StruckStep, brokers: readonly number[]): StruckStep
       return { ...step, brokers: step.brokers.map(of) }
     case 'slow-disk':
     case 'pause':
+    case 'lose-files':
     case 'flip-log':
       return { ...step, broker: of(step.broker) }
   }

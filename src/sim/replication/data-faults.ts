@@ -4,6 +4,7 @@ import type { Machine, Watcher } from '../machine.ts'
 import type { Operator } from '../membership/operator.ts'
 import type { World } from '../world.ts'
 import { segmentOf } from './files.ts'
+import { loseFiles } from './lost-files.ts'
 import type { DataStep } from './step.ts'
 
 /** What a disk without room has left: most of what brokers keep for what must be written (storage/machine.ts). */
@@ -14,6 +15,7 @@ export interface DataFaultsOptions {
   readonly machines: readonly Machine[]
   readonly operator: Operator
   readonly watcher: Watcher
+  readonly onFilesLost: (broker: number) => void
   readonly onFlipped: (broker: number) => void
 }
 
@@ -41,6 +43,10 @@ export class DataFaults {
         this.options.onFlipped(step.broker)
         machine.rot('wal/', 0, step.byte, step.bit)
         return true
+      case 'lose-files':
+        this.options.onFilesLost(step.broker)
+        this.options.watcher.say(`disk of ${machine.host}: loses segment files (${step.loss})`)
+        return loseFiles(machine.disk, step.loss)
       case 'drain':
         return this.drain(machine, step.forMs)
     }

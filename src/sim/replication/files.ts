@@ -6,7 +6,7 @@
 
 import type { SimDisk } from '../ports/disk.ts'
 
-const HEADER_PAGE_BYTES = 4096
+export const HEADER_PAGE_BYTES = 4096
 const BLOCK_MAGIC = 0x45475342
 const ENVELOPE_BYTES = 88
 /** Replicas hear of the high watermark at different times, and the envelope's checksum covers it. */

@@ -99,8 +99,8 @@ const KINDS: readonly Kind[] = [
 ]
 
 /** What a disk may lose. */
-type Loss = 'wipe' | 'restore' | 'flip' | 'log'
-const LOSSES: readonly Loss[] = ['wipe', 'restore', 'flip', 'log']
+type Loss = 'wipe' | 'restore' | 'flip' | 'log' | 'files'
+const LOSSES: readonly Loss[] = ['wipe', 'restore', 'flip', 'log', 'files']
 /** Beside a disk that may have forgotten what it promised. */
 const HARMLESS: readonly Kind[] = ['wall', 'reset', 'slow-link']
 
@@ -207,17 +207,18 @@ function steps(
   return made.sort((a, b) => a.atMs - b.atMs)
 }
 
-/** `unsure` is the one that loses something. */
+/** Only `unsure` and `missing` lose data. */
 function aimed(
   chance: Prng,
   hosts: Hosts,
   untilMs: number,
   loss: Loss | undefined,
 ): readonly TimedStep[] {
-  const harmless = AIMS.filter((aim) => aim !== 'unsure')
+  const harmless = AIMS.filter((aim) => aim !== 'unsure' && aim !== 'missing')
   const some = chance.below(2) === 0 ? 1 + chance.below(3) : 0
   const aims = Array.from({ length: some }, () => harmless[chance.below(harmless.length)] as Aim)
   if (loss === 'log') aims.push('unsure')
+  if (loss === 'files') aims.push('missing')
   return aims.map((aim) => {
     const steps = aimedSteps(chance, aim, hosts.brokers)
     return { kind: 'aimed', range: chance.float(), steps, atMs: chance.below(untilMs) }

@@ -51,6 +51,7 @@ const DATA_STEPS: ReadonlySet<string> = new Set<DataStep['kind']>([
   'full',
   'flip',
   'flip-log',
+  'lose-files',
   'drain',
 ])
 
@@ -100,6 +101,7 @@ class Run extends Stage {
       machines,
       operator: this.operator,
       watcher: this,
+      onFilesLost: (broker) => this.brokers.noteLoss(broker),
       onFlipped: (broker) => {
         this.brokers.noteLoss(broker)
         this.flipped.add(broker)

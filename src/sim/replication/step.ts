@@ -1,6 +1,7 @@
 // What happens to the brokers of a run and to their disks, beside what can go wrong in any cluster (../cluster/step.ts).
 
 import type { Step } from '../cluster/step.ts'
+import type { FileLoss } from './lost-files.ts'
 
 export type DataStep =
   /** Its disk has no more room for a while but what is kept for what must always be written. */
@@ -13,6 +14,8 @@ export type DataStep =
       readonly byte: number
       readonly bit: number
     }
+  /** Its newest segment files are deleted or shortened while it is down. */
+  | { readonly kind: 'lose-files'; readonly broker: number; readonly loss: FileLoss }
   /** It shall hold nothing for a while. */
   | { readonly kind: 'drain'; readonly broker: number; readonly forMs: number }
   /** A bit of its write-ahead log flips, likewise. */
@@ -26,7 +29,7 @@ export type DataStep =
 /** What may be aimed (aimed.ts), `afterMs` after the aim was taken. */
 export type StruckStep = Extract<
   Step | DataStep,
-  { kind: 'cut' | 'slow-link' | 'power-cut' | 'slow-disk' | 'pause' | 'flip-log' }
+  { kind: 'cut' | 'slow-link' | 'power-cut' | 'slow-disk' | 'pause' | 'flip-log' | 'lose-files' }
 > & { readonly afterMs: number }
 
 /** Which range of the first topic is a share of those that it has; brokers are named by what they are to it. */

@@ -209,6 +209,7 @@ function newRecord({ random, displayName }: DataDirOptions): NodeRecord {
     cluster: undefined,
     journalBoots: 0,
     walBoots: 0,
+    hasInventory: false,
     starting: 0,
     starts: [],
     met: new Map(),
@@ -301,7 +302,11 @@ function opened(
       return writer.change({ peers: kept })
     },
     confirm: (part) =>
-      writer.change({ [part === 'journal' ? 'journalBoots' : 'walBoots']: bootCount }),
+      writer.change(
+        part === 'journal'
+          ? { journalBoots: bootCount }
+          : { walBoots: bootCount, hasInventory: true },
+      ),
     met: (node) => met.get(node),
     remember: (node, start) =>
       keep(met, node, start) ? writer.change({ met: new Map(met) }) : writer.flush(),

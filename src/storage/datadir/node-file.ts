@@ -1,7 +1,7 @@
 // node.json: who this data directory is. Text, so that people can read it; a checksum, so that nobody's slip of the pen
 // becomes an identity.
 //
-//   { "format": 4, "nodeId": "...", "displayName": "...",
+//   { "format": 5, "nodeId": "...", "displayName": "...",
 //     "cluster": { "id": "...", "foundedMs": 1767225600000, "shards": 256, "founder": true },
 //     "peers": ["b:2922", ...],
 //     "journalBoots": 6, "walBoots": 6, "starting": 7, "starts": ["1:5be0...", ..., "7:03af..."],
@@ -23,7 +23,9 @@ import type { Disk } from '../../ports/disk.ts'
 import { readIfThere, replaceFile } from '../checked-file.ts'
 
 export const NODE_FILE = 'node.json'
-const FORMAT = 4
+const FORMAT = 5
+/** Format 4 has no `hasInventory`. */
+const OLDEST_FORMAT = 4
 
 /** The cluster that a node belongs to, for ever. */
 export interface NodeCluster extends ClusterIdentity {
@@ -38,6 +40,8 @@ export interface NodeRecord {
   readonly cluster: NodeCluster | undefined
   readonly journalBoots: number
   readonly walBoots: number
+  /** An `inventory` file has been written, so its absence is damage. */
+  readonly hasInventory: boolean
   readonly starting: number
   /** Empty before the first. */
   readonly starts: Starts | readonly []
@@ -91,13 +95,13 @@ function decode(bytes: Uint8Array): NodeRecord {
     const message = `${NODE_FILE} has format ${content['format']}, this version knows ${FORMAT}`
     throw new EastGuardError('DATA_DIR_NEWER', message)
   }
-  if (typeof content['format'] === 'number' && content['format'] < FORMAT) {
-    const message = `${NODE_FILE} has format ${content['format']}, this version reads ${FORMAT} only`
+  if (typeof content['format'] === 'number' && content['format'] < OLDEST_FORMAT) {
+    const message = `${NODE_FILE} has format ${content['format']}, this version reads ${OLDEST_FORMAT} to ${FORMAT}`
     throw new EastGuardError('DATA_DIR_UNUSABLE', message, {
       hint: 'begin with an empty directory',
     })
   }
-  if (content['format'] !== FORMAT || checksum !== checksumOf(content)) {
+  if (typeof content['format'] !== 'number' || checksum !== checksumOf(content)) {
     throw unusable('its checksum does not match')
   }
   // The checksum says that we wrote it, so its fields have the types that we gave them.
@@ -111,6 +115,7 @@ function decode(bytes: Uint8Array): NodeRecord {
         : { ...record.cluster, id: clusterId(record.cluster.id) },
     journalBoots: record.journalBoots,
     walBoots: record.walBoots,
+    hasInventory: content['hasInventory'] === true,
     starting: record.starting,
     starts: record.starts.map(startOf) as unknown as Starts,
     met: new Map(record.met.map(metOf)),

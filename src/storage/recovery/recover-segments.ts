@@ -35,10 +35,11 @@ import { entryOf, type WalSegment, walContents } from './wal-contents.ts'
 const SETTLE_EVERY_BYTES = 32 * 1024 * 1024
 
 const TOUCHED = 'entries of it may be among the lost records of the write-ahead log'
+export const END_UNKNOWN = 'the length of the segment cannot be verified'
 
 /** Whether a segment that was marked for this reason may miss more than shows. */
 export function mayMissMore(reason: string): boolean {
-  return reason.includes(TOUCHED)
+  return reason.includes(TOUCHED) || reason.includes(END_UNKNOWN)
 }
 
 export interface RecoveryEnv {
@@ -103,14 +104,16 @@ function isRepairable(segment: CatalogSegment | undefined): boolean {
   return segment?.endEntry !== undefined && segment.elsewhere === true
 }
 
-/** Of open segments: of the others the end is known, and with no other replica all is below it. */
+/** For replicated segments that are open or about to be truncated. */
 async function recoverHighWatermarks(
   catalog: ReadonlyMap<string, CatalogSegment>,
   segments: ReadonlyMap<string, StoredSegment>,
 ): Promise<void> {
   for (const [text, segment] of segments) {
     const known = catalog.get(text)
-    if (known?.elsewhere !== true || known.endEntry !== undefined) continue
+    if (known !== undefined && (known.elsewhere !== true || segment.end <= (known.endEntry ?? 0))) {
+      continue
+    }
     await marked(segment, segment.recoverHighWatermark())
   }
 }

@@ -1,6 +1,7 @@
 // One segment judged by what is left of it: whole, or which entries and offsets are lost and what is to be rebuilt.
 
 import type { Disk } from '../../ports/disk.ts'
+import { describeShortfall } from '../inventory/check.ts'
 import { mayMissMore } from '../recovery/recover-segments.ts'
 import { segmentBase } from '../segment/paths.ts'
 import { type Bounds, type Gap, gapsOf, type Placed } from './losses.ts'
@@ -12,6 +13,8 @@ export interface Evidence {
   readonly walFirst: number | undefined
   /** Its entries in the WAL from the sound end of the file on. */
   readonly inWal: readonly LeftEntry[]
+  /** Of an open segment: the entries that the inventory expects in its file. */
+  readonly flushedEnd: number
   /** Why an earlier start marked it. */
   readonly mark: string | undefined
   /** What lost records of the WAL held of it; their places count, their bytes do not. */
@@ -51,7 +54,8 @@ export async function judgeSegment(
   const told = evidence.lost.some(
     ({ entryNumber }) => entryNumber >= end && entryNumber < (facts.endEntry ?? Infinity),
   )
-  const whole = dense && !told && !damaged && !look.salvaged && end >= (facts.endEntry ?? 0)
+  const whole =
+    dense && !told && !damaged && !look.salvaged && end >= (facts.endEntry ?? evidence.flushedEnd)
   if (whole) {
     const why = open ? (doubt ?? (mayBeShort(mark) ? mark : undefined)) : undefined
     // With all of it in the WAL the next start begins the file anew.
@@ -92,7 +96,10 @@ function judgeDamaged(
   const doubt = evidence.untold ? evidence.lostInWal : undefined
   if (facts.endEntry === undefined) {
     const torn = damaged && survey.openEnded ? survey.faults.at(-1)?.what : undefined
-    const why = doubt ?? (mayBeShort(mark) ? mark : torn)
+    const { flushedEnd } = evidence
+    const short =
+      bounds.endEntry < flushedEnd ? describeShortfall(flushedEnd, entries.length) : undefined
+    const why = doubt ?? (mayBeShort(mark) ? mark : (torn ?? short))
     if (why !== undefined) losses.push(moreLost(facts, base, bounds.endEntry, why))
   }
   return { facts, base, entries, gaps, losses, rebuild: true }

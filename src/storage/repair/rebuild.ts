@@ -37,6 +37,7 @@ export async function rebuildSegment(disk: Disk, what: Rebuild): Promise<void> {
   const { base } = what
   const dir = directoryOf(base)
   const rebuilt = `${base}.rebuilt`
+  await disk.makeDir(dir)
   await disk.remove(rebuilt)
   const whole = what.entries.length > 0 || what.gaps.length > 0
   if (whole) await writeRebuilt(disk, rebuilt, what)
@@ -51,7 +52,6 @@ export async function rebuildSegment(disk: Disk, what: Rebuild): Promise<void> {
 
 async function writeRebuilt(disk: Disk, path: string, what: Rebuild): Promise<void> {
   let dir = directoryOf(path)
-  await disk.makeDir(dir)
   const into = await disk.open(path, { mode: 'create-new' })
   try {
     const place = placeOfKey(what.key)

@@ -156,7 +156,11 @@ class Surveyor {
   async readLog(): Promise<void> {
     const { bytes } = this
     if (bytes.cutFault !== undefined) this.fault(undefined, bytes.cutFault)
-    if (bytes.size === 0) return
+    if (bytes.size === 0) {
+      // The index of a missing file still says which offsets were used.
+      for (const header of this.index.headers.values()) this.witness(header)
+      return
+    }
     await this.readHeaderPage()
     for (let position = HEADER_PAGE_BYTES; position < bytes.size; ) {
       const header = await bytes.blockAt(position, this.seed)

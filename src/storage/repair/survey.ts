@@ -12,6 +12,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { keyText } from '../../model/segment-key.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { readChecked } from '../checked-file.ts'
+import { loadInventory } from '../inventory/check.ts'
 import { readDamage } from '../recovery/damage-file.ts'
 import { listOrNothing } from '../recovery/on-disk.ts'
 import { placedEntries, walContents } from '../recovery/wal-contents.ts'
@@ -46,6 +47,7 @@ export async function surveyDir(
   const marks = await marksOf(disk, losses)
   const wal = await recoverLog(disk, walDir)
   const { segments: inWal, untold } = await walContents(catalog, wal)
+  const inventory = await loadInventory(disk, wal)
   const reasons = wal.lost.map(({ reason }) => reason).join('; ')
   const lostInWal =
     reasons === '' ? undefined : `records of the write-ahead log are lost: ${reasons}`
@@ -61,11 +63,14 @@ export async function surveyDir(
     const text = keyText(facts.key)
     const look = looks.get(text)
     if (look === undefined) continue
+    const open = facts.endEntry === undefined
+    const listed = open ? inventory.segments[text] : undefined
     const finding = await judgeSegment(disk, facts, look, {
       walFirst: inWal.get(text)?.first,
       inWal: unfiled.get(text) ?? [],
       lost: inWal.get(text)?.lost ?? [],
-      mark: marks.get(text),
+      mark: (open ? inventory.fault : undefined) ?? marks.get(text) ?? listed?.damage,
+      flushedEnd: listed?.flushedEnd ?? 0,
       lostInWal,
       untold,
     })

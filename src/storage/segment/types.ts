@@ -29,6 +29,10 @@ export interface SegmentEnv {
   readonly unreadableIsDamage: boolean
   /** Asked at each use: at recovery segments are opened before the new WAL begins. */
   wal(): Wal
+  /** All entries below `lsn` are synced in segment files, so the WAL no longer needs them. */
+  releaseBelow(lsn: number): void
+  /** Saves the segment's file before a seal at `end` truncates committed entries. */
+  quarantine(segment: SegmentLog, end: number): Promise<void>
   /** Writes a seal or a fence into the WAL, in the turn of the call; resolves when it is synced. */
   recordEnd(kind: number, key: SegmentKey, end: number): Promise<void>
   /** Resolves when everything that was appended is synced in the WAL. */
@@ -54,6 +58,11 @@ export interface OpenSegment {
 
 /** A segment with the doors that only the log store uses. */
 export interface StoredSegment extends SegmentLog, WalTarget {
+  /** Entries below it are synced in the segment file. */
+  readonly flushedEnd: number
+  readonly retired: boolean
+  /** Recovery: raises `knownHighWatermark` to the value in the inventory. */
+  restoreHighWatermark(highWatermark: number): void
   /**
    * Recovery: takes an accepted entry of the WAL. False: it is in the segment file already, nothing was done. An entry
    * beyond `end` (a gap) is not taken; it marks the segment damaged unless that is repairable.

@@ -13,6 +13,8 @@ type Target = WalTarget | undefined
 type Item = Entry | Uint8Array
 
 export interface DataWal extends Wal {
+  /** Records below it are synced. */
+  readonly syncedLsn: number
   /** True while the disk gives no space for the next file. */
   readonly blocked: boolean
   /** Resolves when everything appended so far is synced; rejects when the log has failed. */
@@ -72,6 +74,9 @@ class GroupedWal implements DataWal {
   }
   get nextLsn(): number {
     return this.log.nextLsn
+  }
+  get syncedLsn(): number {
+    return this.log.syncedLsn
   }
   get filesInUse(): number {
     return this.log.filesInUse

@@ -102,6 +102,9 @@ export class GroupLog<Target, Item> {
   get nextLsn(): number {
     return this.next
   }
+  get syncedLsn(): number {
+    return this.syncedEnd
+  }
   get filesInUse(): number {
     return this.files.inUse
   }

@@ -258,6 +258,8 @@ export class MemoryStore implements LogStore {
     return true
   }
 
+  async quarantine(): Promise<void> {}
+
   async replaceSegment(key: SegmentKey): Promise<void> {
     this.logs.delete(keyText(key))
   }

@@ -165,9 +165,9 @@ test('a newer format and a damaged node.json are told apart', async () => {
     await file.write([utf8(content)], 0)
     await file.close()
   }
-  await write(text.replace('"format": 4', '"format": 5'))
-  await refuses(open(disk), 'DATA_DIR_NEWER', /format 5/)
-  await write(text.replace('"format": 4', '"format": 3'))
+  await write(text.replace('"format": 5', '"format": 6'))
+  await refuses(open(disk), 'DATA_DIR_NEWER', /format 6/)
+  await write(text.replace('"format": 5', '"format": 3'))
   await refuses(open(disk), 'DATA_DIR_UNUSABLE', /format 3/)
   await write(text.replace('east-1', 'east-2'))
   await refuses(open(disk), 'DATA_DIR_UNUSABLE', /checksum/)

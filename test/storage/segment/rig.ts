@@ -99,6 +99,8 @@ export function rig(
     durableDirs: new DurableDirs(disk),
     unreadableIsDamage: false,
     wal: () => wal,
+    releaseBelow: (lsn) => wal.releaseBelow(lsn),
+    quarantine: async () => {},
     recordEnd,
     synced: async () => wal.sync(),
     failed: (error) => void failures.push(error),
