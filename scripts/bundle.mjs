@@ -2,33 +2,14 @@
 // their five hundred modules as to do all else that a start needs.
 
 import { build } from 'esbuild'
-
-/** What is not JavaScript stays in node_modules. */
-const NATIVE = /^(@node-rs\/.*|@toondepauw\/node-zstd|lz4-napi|snappy)$/
-
-/** With `require`: for an `import` Node first searches their text for what they export, which takes longer than to load them. */
-const requireNative = {
-  name: 'require-native',
-  setup(bundler) {
-    bundler.onResolve({ filter: NATIVE }, ({ path, namespace }) =>
-      namespace === 'native' ? { path, external: true } : { path, namespace: 'native' },
-    )
-    bundler.onLoad({ filter: /./, namespace: 'native' }, ({ path }) => ({
-      contents: `module.exports = require('${path}')`,
-    }))
-  },
-}
+import { bundleOptions } from './bundle-options.mjs'
 
 const common = {
-  bundle: true,
-  platform: 'node',
+  ...bundleOptions,
   format: 'esm',
-  target: 'node20',
   sourcemap: true,
-  plugins: [requireNative],
   // CommonJS packages call it.
   banner: { js: "import { createRequire } from 'node:module'\nconst require = createRequire(import.meta.url)" },
-  logLevel: 'warning',
 }
 
 await Promise.all([

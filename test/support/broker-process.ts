@@ -3,8 +3,8 @@
 
 import { type ChildProcess, spawn } from 'node:child_process'
 import { get } from 'node:http'
-import { createServer, type Server } from 'node:net'
 import { fileURLToPath } from 'node:url'
+import { PortPool } from '../../src/app/test-cluster/port-pool.ts'
 import { pause } from './time.ts'
 
 const PROGRAM = fileURLToPath(new URL('../../bin/eastguard.js', import.meta.url))
@@ -45,45 +45,11 @@ export interface BrokerProcess {
   ready(withinMs?: number): Promise<void>
 }
 
-// Below the ports that systems give to who connects somewhere: one of those would be taken while its broker is away for a
-// moment. So that no other process of these tests takes it either, ports come in blocks, and a process has a block for as
-// long as it listens on the block's first port.
-const FIRST_PORT = 16_384
-const BLOCKS = 256
-const PORTS_EACH = 64
-let block: { readonly first: number; given: number } | undefined
+const pool = new PortPool()
 
-/** Never one that was given already, here or to another process that lives. */
-export async function freePort(): Promise<number> {
-  for (;;) {
-    if (block === undefined || block.given === PORTS_EACH) block = await takeBlock()
-    const port = block.first + block.given++
-    const probe = await listen(port)
-    if (probe === undefined) continue
-    await new Promise((resolve) => probe.close(resolve))
-    return port
-  }
-}
-
-/** The first of its ports stays taken until the process ends. */
-async function takeBlock(): Promise<{ readonly first: number; given: number }> {
-  for (let tried = 0; tried < BLOCKS; tried++) {
-    const first = FIRST_PORT + ((process.pid + tried) % BLOCKS) * PORTS_EACH
-    const guard = await listen(first)
-    if (guard === undefined) continue
-    guard.unref()
-    return { first, given: 1 }
-  }
-  const last = FIRST_PORT + BLOCKS * PORTS_EACH - 1
-  throw new Error(`no block of the ports ${FIRST_PORT} to ${last} is free`)
-}
-
-async function listen(port: number): Promise<Server | undefined> {
-  const server = createServer()
-  const free = new Promise<boolean>((resolve) => {
-    server.once('error', () => resolve(false)).listen(port, '127.0.0.1', () => resolve(true))
-  })
-  return (await free) ? server : undefined
+/** A port that no running test process has been given. */
+export function freePort(): Promise<number> {
+  return pool.take()
 }
 
 /** Undefined when nobody answers. For polling, at which `fetch` costs several times as much. */

@@ -75,7 +75,9 @@ export class Keeper {
 
   private arm(): void {
     const { clock } = this.options
-    this.timer = clock.after(untilBeat(clock, TICK_MS), () => {
+    // A stability window shorter than a tick (test clusters) shortens the tick too.
+    const tickMs = Math.min(TICK_MS, this.options.stableMs || TICK_MS)
+    this.timer = clock.after(untilBeat(clock, tickMs), () => {
       if (this.stopped) return
       this.arm()
       this.tick()

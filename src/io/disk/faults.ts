@@ -1,5 +1,6 @@
 // What the operating system says, in the words of ports/disk.ts.
 
+import { types } from 'node:util'
 import { DiskError, type DiskFault } from '../../ports/disk.ts'
 
 const FAULTS: Readonly<Record<string, DiskFault>> = {
@@ -45,5 +46,6 @@ export function syncError(doing: string, path: string, cause: unknown): DiskErro
 
 /** The system's code for an error (`ENOENT`), when it has one. */
 export function errorCode(error: unknown): string | undefined {
-  return error instanceof Error ? (error as NodeJS.ErrnoException).code : undefined
+  // Not `instanceof`: under Jest, Node's own errors come from another realm.
+  return types.isNativeError(error) ? (error as NodeJS.ErrnoException).code : undefined
 }
