@@ -13,6 +13,8 @@ export interface CommandContext {
   readonly signal: AbortSignal
   /** Standard input for `produce`; undefined where it holds the commands themselves (REPL, script). */
   readonly stdin: Readable | undefined
+  /** True when the command was typed at the interactive prompt. */
+  readonly atPrompt: boolean
   /** Asks a person yes or no, and rejects with ABORTED when the signal fires; undefined where nobody can be asked. */
   readonly confirm: ((question: string, signal: AbortSignal) => Promise<boolean>) | undefined
 }

@@ -2,6 +2,7 @@
 
 import { CommanderError } from 'commander'
 import { EastGuardError, messageOf } from '../base/errors.ts'
+import { printableJson } from '../base/printable.ts'
 import type { Output } from './output.ts'
 
 export const EXIT_OK = 0
@@ -47,15 +48,27 @@ export function printFailure(out: Output, error: unknown, where: string = ''): v
   if (isPipeClosed(error)) return
   const { code, message: what, hint, retriable, detail } = explain(error)
   // Whoever pressed Ctrl-C need not be told what was under way.
-  const message = code === 'ABORTED' ? 'interrupted' : what
+  const message = code === 'ABORTED' ? 'interrupted' : shortened(what)
   if (out.json) {
     out.error(
-      JSON.stringify({ error: { code, message: `${where}${message}`, hint, retriable, detail } }),
+      printableJson({ error: { code, message: `${where}${message}`, hint, retriable, detail } }),
     )
     return
   }
-  out.error(code === 'ABORTED' ? `${where}${message}` : `${out.red(`${code}:`)} ${where}${message}`)
+  // In any other message a line break comes from user-supplied text, and is escaped.
+  const multiline = code === 'INVALID_CONFIG' || error instanceof CommanderError
+  const [first = '', ...rest] = multiline ? message.split('\n') : [message]
+  out.error(`${where}${first}`, code === 'ABORTED' ? undefined : code)
+  for (const line of rest) out.error(line)
   if (hint !== '') out.error(`  ${hint}`)
+}
+
+const MESSAGE_LENGTH_MAX = 8000
+
+/** Messages quote their input, which can be megabytes long. */
+function shortened(message: string): string {
+  if (message.length <= MESSAGE_LENGTH_MAX) return message
+  return `${message.slice(0, MESSAGE_LENGTH_MAX / 2)} [...] ${message.slice(-200)}`
 }
 
 interface Explained {

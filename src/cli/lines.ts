@@ -40,6 +40,12 @@ export async function* linesOf(
   if (pendingBytes > 0) yield [take()]
 }
 
+/** The UTF-16 encoding that a byte order mark at the start of `bytes` declares, if any. */
+export function utf16Encoding(bytes: Uint8Array): 'utf-16le' | 'utf-16be' | undefined {
+  if (bytes[0] === 0xff && bytes[1] === 0xfe) return 'utf-16le'
+  return bytes[0] === 0xfe && bytes[1] === 0xff ? 'utf-16be' : undefined
+}
+
 const CHUNK_BYTES: number = 256 * 1024
 
 /**

@@ -1,12 +1,14 @@
 // Where commands write. Results go to standard output, everything else (progress, notes, errors) to standard error,
 // so that a pipe carries results only. With --json results are JSON with the fields that docs/reference/cli.md lists;
 // for people they are tables and lines. Colours and progress only where a person looks: on a terminal.
+// Lines, tables, notes and errors are escaped here, so commands may pass any text.
 
 import { once } from 'node:events'
 import type { Writable } from 'node:stream'
 import { Presets, SingleBar } from 'cli-progress'
 import Table from 'cli-table3'
 import { fromUtf8 } from '../base/bytes.ts'
+import { printable, printableJson } from '../base/printable.ts'
 
 export type Json =
   | string
@@ -31,11 +33,20 @@ export interface Progress {
   stop(): void
 }
 
+/** An array is a cell of several lines. */
+export type Cell = string | number | readonly string[]
+
+function showCell(cell: Cell): string {
+  return typeof cell === 'object' ? cell.map(printable).join('\n') : printable(String(cell))
+}
+
+const CLEAR_LINE = '\r\u001b[K'
 const SILENT: Progress = { update: () => {}, stop: () => {} }
 
 export class Output {
   readonly json: boolean
   private readonly options: OutputOptions
+  private progressShown = false
 
   constructor(options: OutputOptions) {
     this.options = options
@@ -68,17 +79,14 @@ export class Output {
   }
 
   async line(text: string): Promise<void> {
-    await this.write(`${text}\n`)
+    await this.write(`${printable(text)}\n`)
   }
 
   async document(value: Json): Promise<void> {
-    await this.line(JSON.stringify(value))
+    await this.write(`${printableJson(value)}\n`)
   }
 
-  async table(
-    head: readonly string[],
-    rows: readonly (readonly (string | number)[])[],
-  ): Promise<void> {
+  async table(head: readonly string[], rows: readonly (readonly Cell[])[]): Promise<void> {
     const style = this.options.stdoutIsTerminal ? { head: ['cyan'] } : { head: [], border: [] }
     const table = new Table({
       head: [...head],
@@ -89,20 +97,27 @@ export class Output {
         rows.length > 0 && rows.every((row) => typeof row[i] === 'number') ? 'right' : 'left',
       ),
     })
-    for (const row of rows) table.push([...row])
-    await this.line(table.toString())
+    for (const row of rows) table.push(row.map(showCell))
+    await this.write(`${table.toString()}\n`)
   }
 
   /** A sentence for a person, on standard error; not with --json. */
   note(text: string): void {
-    if (!this.json) this.options.stderr.write(`${text}\n`)
+    if (!this.json) this.error(text)
   }
 
-  error(text: string): void {
-    this.options.stderr.write(`${text}\n`)
+  /** A note with a highlighted label. */
+  warn(text: string, label: string = 'warning'): void {
+    if (!this.json) this.error(text, label)
   }
 
-  red(text: string): string {
+  error(text: string, label?: string): void {
+    const clear = this.progressShown ? CLEAR_LINE : ''
+    const prefix = label === undefined ? '' : `${this.red(`${printable(label)}:`)} `
+    this.options.stderr.write(`${clear}${prefix}${printable(text)}\n`)
+  }
+
+  private red(text: string): string {
     return this.options.stderrIsTerminal ? `\u001b[31m${text}\u001b[39m` : text
   }
 
@@ -119,9 +134,13 @@ export class Output {
       Presets.shades_classic,
     )
     bar.start(total, 0, { note: '' })
+    this.progressShown = true
     return {
-      update: (done, note) => bar.update(done, { note }),
-      stop: () => bar.stop(),
+      update: (done, note) => bar.update(done, { note: printable(note) }),
+      stop: () => {
+        bar.stop()
+        this.progressShown = false
+      },
     }
   }
 }
@@ -153,14 +172,7 @@ export function jsonBytes(
 export function showBytes(bytes: Uint8Array | null): string {
   if (bytes === null) return '-'
   const text = textOf(bytes)
-  return text === undefined ? `base64:${base64(bytes)}` : visible(text)
-}
-
-function visible(text: string): string {
-  // oxlint-disable-next-line no-control-regex -- they are what is looked for
-  return text.replace(/[\u0000-\u001f\u007f-\u009f]/g, (c) =>
-    c === '\n' ? '\\n' : c === '\t' ? '\\t' : `\\x${c.charCodeAt(0).toString(16).padStart(2, '0')}`,
-  )
+  return text === undefined ? `base64:${base64(bytes)}` : printable(text)
 }
 
 /** `1 topic`, `2 topics`. */

@@ -81,8 +81,8 @@ test('who writes a value or an option in another form is shown the right one', a
     return err
   }
   assert.match(
-    await told('create-topic', 'x', '--config', 'retention_ms=7days'),
-    /'7days' is not a value of retention_ms; write a duration such as 7d/,
+    await told('create-topic', 'x', '--config', 'retention_ms=7dys'),
+    /'7dys' is not a value of retention_ms; write a duration such as 7d/,
   )
   assert.match(
     await told('create-topic', 'x', '--replication-factor', '3'),

@@ -4,6 +4,7 @@ import { Readable, Writable } from 'node:stream'
 import { Output } from '../../src/cli/output.ts'
 import { Clients, runCommand, type Session } from '../../src/cli/shell/run.ts'
 import { runScript } from '../../src/cli/shell/script.ts'
+import { splitPromptWords } from '../../src/cli/shell/words.ts'
 import { FakeClient } from './fake-client.ts'
 
 interface Ran {
@@ -22,9 +23,16 @@ export class Rig {
     )
   }
 
-  async script(text: string): Promise<Ran> {
+  async prompt(line: string): Promise<Ran> {
+    const options = { signal: new AbortController().signal, stdin: undefined, atPrompt: true }
     return this.with(false, (session, clients) =>
-      runScript(session, clients, Readable.from([text]), new AbortController().signal),
+      runCommand(session, clients, splitPromptWords(line), options),
+    )
+  }
+
+  async script(text: string | Iterable<Uint8Array>): Promise<Ran> {
+    return this.with(false, (session, clients) =>
+      runScript(session, clients, Readable.from(text), new AbortController().signal),
     )
   }
 

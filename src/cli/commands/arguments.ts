@@ -1,11 +1,12 @@
 // Readers for arguments that commands share. Each throws a UsageError that names the argument and the value.
 
 import { InvalidArgumentError } from 'commander'
-import { parseDuration, parseSize } from '../../app/config/values.ts'
+import { durationAmbiguity, parseDuration, parseSize } from '../../app/config/units.ts'
 import type { PolicyChanges } from '../../client/api.ts'
 import { ACKS, TIERS, type TopicPolicy } from '../../model/policy.ts'
 import { policyKeyName } from '../../model/policy-keys.ts'
 import { UsageError } from '../failure.ts'
+import { showBytesCount, showDuration } from '../output.ts'
 
 export function wholeNumber(least: number): (text: string) => number {
   return (text) => {
@@ -20,7 +21,9 @@ export function wholeNumber(least: number): (text: string) => number {
 export function duration(text: string): number {
   const value = parseDuration(text)
   if (value === undefined || value < 0) {
-    throw new InvalidArgumentError('a duration such as 500, 30s or 1h is expected.')
+    throw new InvalidArgumentError(
+      durationAmbiguity(text) ?? 'a duration such as 500, 30s or 1h is expected.',
+    )
   }
   return value
 }
@@ -68,7 +71,7 @@ const POLICY_READERS: Readonly<Record<keyof PolicyChanges, Reader>> = {
 
 function oneOf(choices: readonly string[]): Reader {
   return {
-    read: (text) => (choices.includes(text) ? text : undefined),
+    read: (text) => choices.find((choice) => choice === text.toLowerCase()),
     form: `one of ${choices.join(', ')}`,
   }
 }
@@ -88,15 +91,28 @@ const OWN_OPTIONS: ReadonlyMap<string, string> = new Map([
   ['range_mode', 'create-topic --mode'],
 ])
 
+/** Makes retention_ms, Kafka's retention.ms, retention-ms and retentionMs compare equal. */
+function foldName(name: string): string {
+  return name.trim().toLowerCase().replace(/[._-]/g, '')
+}
+
+/** A policy value with its unit; `key` is the camelCase name. */
+export function showPolicyValue(key: string, value: unknown): string {
+  if (value === -1) return 'no limit'
+  if (key.endsWith('Ms')) return showDuration(Number(value))
+  if (key.endsWith('Bytes')) return showBytesCount(Number(value))
+  return String(value)
+}
+
 /** `--config retention_ms=7d --config tier=low`; the broker judges whether the values fit together. */
 export function policyOf(settings: readonly string[]): PolicyChanges {
   const policy: Record<string, unknown> = {}
   for (const setting of settings) {
     const at = setting.indexOf('=')
     const name = at < 0 ? setting : setting.slice(0, at)
-    const entry = Object.entries(POLICY_READERS).find(([key]) => nameOf(key) === name)
+    const entry = Object.entries(POLICY_READERS).find(([key]) => foldName(key) === foldName(name))
     if (at < 0) throw new UsageError(`--config ${setting}: name=value is expected`)
-    const option = OWN_OPTIONS.get(name)
+    const option = [...OWN_OPTIONS].find(([key]) => foldName(key) === foldName(name))?.[1]
     if (option !== undefined) {
       throw new UsageError(
         `--config ${setting}: this is set with ${option} ${setting.slice(at + 1)}`,
@@ -108,10 +124,12 @@ export function policyOf(settings: readonly string[]): PolicyChanges {
       )
     }
     const [key, { read, form }] = entry
-    const value = read(setting.slice(at + 1))
+    const text = setting.slice(at + 1).trim()
+    const value = read(text)
     if (value === undefined) {
+      const ambiguity = read === parseDuration ? durationAmbiguity(text) : undefined
       throw new UsageError(
-        `--config ${setting}: '${setting.slice(at + 1)}' is not a value of ${name}; write ${form}`,
+        `--config ${setting}: '${text}' is not a value of ${name}; ${ambiguity ?? `write ${form}`}`,
       )
     }
     policy[key] = value

@@ -47,7 +47,7 @@ export function addClusterCommands(program: Command, context: () => CommandConte
         throw new UsageError(`remove-broker ${broker}: nobody can be asked here; add --yes`)
       }
       for (const loss of await lossesOf(context(), broker)) {
-        out.note(`${out.red('warning:')} ${loss}`)
+        out.warn(loss)
       }
       if (yes !== true && !(await confirm?.(`remove broker ${broker} for good?`, signal))) {
         throw new Error(`broker ${broker} was not removed`)
@@ -236,13 +236,13 @@ async function show({ out }: CommandContext, info: ClusterInfo): Promise<void> {
   )
   if (info.shardsLed < info.shards) {
     const which = leaderless(info.shards - info.shardsLed, info.shards)
-    out.note(
-      `${out.red('warning:')} ${which}: requests for their topics fail with METADATA_UNAVAILABLE until most brokers that keep them run`,
+    out.warn(
+      `${which}: requests for their topics fail with METADATA_UNAVAILABLE until most brokers that keep them run`,
     )
   }
   for (const { topic, range, segment, kind, why } of info.issues) {
     const what = kind === 'unavailable' ? 'is unavailable' : 'has too few replicas'
-    out.note(`${out.red('warning:')} ${topic}, range ${range} ${what}: segment ${segment}: ${why}`)
+    out.warn(`${topic}, range ${range} ${what}: segment ${segment}: ${why}`)
   }
   const more = info.unavailable + info.underReplicated - info.issues.length
   if (more > 0) out.note(`and ${plural(more, 'range')} more`)

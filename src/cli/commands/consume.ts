@@ -3,6 +3,7 @@
 
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
+import { printableJson } from '../../base/printable.ts'
 import type { ConsumeFrom, ConsumerOptions, ConsumerRecord } from '../../client/api.ts'
 import { MIB } from '../../model/policy.ts'
 import type { CommandContext } from '../context.ts'
@@ -10,6 +11,8 @@ import { UsageError } from '../failure.ts'
 import { RawLines } from '../lines.ts'
 import { type Json, jsonBytes, type Output, showBytes } from '../output.ts'
 import { duration, wholeNumber } from './arguments.ts'
+import { parseTimestamp } from './timestamp.ts'
+import { WaitNotice } from './wait-notice.ts'
 
 interface ConsumeOptions {
   readonly partition?: number
@@ -24,7 +27,11 @@ export function addConsumeCommand(program: Command, context: () => CommandContex
     .command('consume')
     .description('read records')
     .argument('<topic>')
-    .argument('[from]', 'earliest, latest or @TIMESTAMP (ms since 1970, or a date)', 'earliest')
+    .argument(
+      '[from]',
+      'earliest, latest or @TIMESTAMP (a date, @-1h, or ms since 1970)',
+      'earliest',
+    )
     .argument('[count]', 'end after so many records, waiting for them', wholeNumber(1))
     .option('--partition <P>', 'read this partition only', wholeNumber(0))
     .option('--offset <N>', 'begin at this offset (with --partition)', wholeNumber(0))
@@ -35,7 +42,8 @@ export function addConsumeCommand(program: Command, context: () => CommandContex
       'after',
       `
 Without a count and without --follow it ends at the end as it was when it began. With a count it waits for that many
-records; when --timeout-ms ends the wait early, the command fails. It fails too when a partition could not be read to its end.`,
+records; when --timeout-ms ends the wait early, the command fails. It fails too when a partition could not be read to its end.
+At the interactive prompt a count does not wait, unless latest, --follow or --timeout-ms is given.`,
     )
     .action(
       async (topic: string, from: string, count: number | undefined, options: ConsumeOptions) => {
@@ -57,14 +65,15 @@ async function consume(
   options: ConsumeOptions,
 ): Promise<void> {
   const { out, client, signal, call } = context
-  const start = startOf(from, options)
+  const start = startOf(out, from, options)
   // Tells at once when there is no broker or no such topic; a consumer would go on trying.
   const { timeoutMs = Infinity } = options
   await client.admin().describeTopic(topic, {
     ...call,
     timeoutMs: Math.min(call.timeoutMs ?? Infinity, timeoutMs),
   })
-  const endless = options.follow === true || count !== undefined
+  const countWaits = !context.atPrompt || start === 'latest' || options.timeoutMs !== undefined
+  const endless = options.follow === true || (count !== undefined && countWaits)
   const consumer = client.consumer({
     ...({
       topic,
@@ -82,36 +91,43 @@ async function consume(
   const raw = options.raw === true ? new RawLines(out) : undefined
   let left = count ?? Number.POSITIVE_INFINITY
   let done = 0
+  const notice = new WaitNotice(out, endless && options.follow !== true ? count : undefined)
+  notice.schedule(done)
   try {
     for await (const batch of consumer.batches()) {
+      notice.cancel()
       const records = batch.records.length > left ? batch.records.slice(0, left) : batch.records
       await writeRecords(out, records, raw)
       left -= records.length
       done += records.length
       progress?.update(done, '')
       if (left === 0) break
+      notice.schedule(done)
     }
   } finally {
+    notice.cancel()
     progress?.stop()
   }
-  if (count !== undefined && left > 0) {
+  if (count === undefined || left === 0) return
+  if (endless) {
     throw new EastGuardError(
       'TIMEOUT',
       `${done} of ${count} records came from ${topic} before ${options.timeoutMs} ms passed without one`,
     )
   }
+  out.note(`reached the end after ${done} of ${count} records; --follow waits for more`)
 }
 
-function startOf(from: string, options: ConsumeOptions): ConsumeFrom {
+function startOf(out: Output, from: string, options: ConsumeOptions): ConsumeFrom {
   if (options.offset !== undefined) {
     if (options.partition === undefined) throw new UsageError('--offset needs --partition')
     return { offset: options.offset }
   }
   if (from === 'earliest' || from === 'latest') return from
   if (from.startsWith('@')) {
-    const text = from.slice(1)
-    const timestampMs = /^\d+$/.test(text) ? Number(text) : Date.parse(text)
-    if (Number.isSafeInteger(timestampMs)) return { timestampMs }
+    const { timestampMs, warning } = parseTimestamp(from.slice(1), Date.now())
+    if (warning !== undefined) out.warn(warning)
+    return { timestampMs }
   }
   throw new UsageError(`'${from}' is none of earliest, latest and @TIMESTAMP`)
 }
@@ -131,7 +147,7 @@ async function writeRecords(
   }
   let text = ''
   for (const record of records) {
-    text += out.json ? `${JSON.stringify(recordJson(record))}\n` : `${recordLine(record)}\n`
+    text += out.json ? `${printableJson(recordJson(record))}\n` : `${recordLine(record)}\n`
   }
   await out.write(text)
 }

@@ -7,8 +7,8 @@ import type { ClusterInfo } from '../../client/api.ts'
 import type { SegmentView, TopicView } from '../../model/metadata.ts'
 import type { TopicPolicy } from '../../model/policy.ts'
 import type { CommandContext } from '../context.ts'
-import { plural, showBytesCount, showDuration } from '../output.ts'
-import { nameOf, policyJson } from './arguments.ts'
+import { plural, showBytesCount } from '../output.ts'
+import { nameOf, policyJson, showPolicyValue } from './arguments.ts'
 import {
   type ComparedRange,
   type ComparedSegment,
@@ -144,12 +144,7 @@ function outOfReach(name: string, cause: unknown): EastGuardError {
 }
 
 function policyRows(policy: TopicPolicy): [string, string | number][] {
-  return Object.entries(policy).map(([key, value]) => {
-    if (value === -1) return [nameOf(key), 'no limit']
-    if (key.endsWith('Ms')) return [nameOf(key), showDuration(value)]
-    if (key.endsWith('Bytes')) return [nameOf(key), showBytesCount(value)]
-    return [nameOf(key), String(value)]
-  })
+  return Object.entries(policy).map(([key, value]) => [nameOf(key), showPolicyValue(key, value)])
 }
 
 interface SegmentJson {

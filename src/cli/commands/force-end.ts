@@ -76,7 +76,7 @@ async function forceEnd(
     await out.line(`${what}: partitions ${firstPartition} to ${endPartition - 1}`)
     await out.table(['broker', 'entries', 'sure'], answersOf(known, brokers))
   }
-  for (const loss of losses) out.note(`${out.red('lost:')} ${loss}`)
+  for (const loss of losses) out.warn(loss, 'lost')
   out.note(`kept: ${keptOf(range, end)}`)
   if (yes !== true && confirm === undefined) {
     throw new UsageError(`force-end ${topic} ${number}: nobody can be asked here; add --yes`)

@@ -10,11 +10,13 @@ import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { ACKS, type Acks, MIB } from '../../model/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { throwIfInterrupted, UsageError } from '../failure.ts'
-import { linesOf } from '../lines.ts'
-import { plural } from '../output.ts'
+import { linesOf, utf16Encoding } from '../lines.ts'
+import { type Output, plural } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
+import { KeyField } from './key-field.ts'
 
 const CHUNKS_WAITING_MAX = 8
+const FORMAT_SAMPLE_BYTES = 65_536
 const LINE_BYTES_MAX: number = 64 * MIB
 
 interface ProduceOptions {
@@ -54,8 +56,9 @@ async function produce(
   options: ProduceOptions,
 ): Promise<void> {
   const { out, client, signal, call } = context
+  const { keyField, delimiter, partition } = options
+  const keys = keyField === undefined ? undefined : new KeyField(keyField, delimiter, out)
   const input = inputOf(context, options.file)
-  const makeRecord = recordMaker(topic, options)
   // Tells at once when there is no broker or no such topic; a producer would go on trying.
   await client.admin().describeTopic(topic, call)
   const producer = client.producer({
@@ -75,7 +78,8 @@ async function produce(
     for await (const lines of linesOf(input, LINE_BYTES_MAX)) {
       const records: ProducerRecord[] = []
       for (const line of lines) {
-        records.push(makeRecord(line, ++lineNumber))
+        if (++lineNumber === 1) warnAboutFormat(out, line)
+        records.push({ topic, key: keys?.keyOf(line, lineNumber) ?? null, value: line, partition })
         bytes += line.length + 1
       }
       await feeder.send(records)
@@ -96,6 +100,7 @@ async function produce(
     input.destroy()
     await producer.close()
   }
+  keys?.finish()
   const seconds = (performance.now() - started) / 1000
   if (out.json) await out.document({ topic, records: feeder.stored, bytes, seconds })
   else out.note(`${plural(feeder.stored, 'record')} stored in ${seconds.toFixed(1)} s`)
@@ -117,42 +122,18 @@ function inputBytes(file: string | undefined): number {
   return stat.isFile() ? stat.size : 0
 }
 
-function recordMaker(
-  topic: string,
-  options: ProduceOptions,
-): (line: Uint8Array, number: number) => ProducerRecord {
-  const { keyField, partition } = options
-  if (keyField === undefined) {
-    return (line) => ({ topic, value: line, partition })
+/** Any bytes are valid input, so text that will not split as intended only gets a warning. */
+function warnAboutFormat(out: Output, firstLine: Uint8Array): void {
+  const start = Buffer.from(firstLine.subarray(0, FORMAT_SAMPLE_BYTES)).toString('latin1')
+  if (utf16Encoding(firstLine) !== undefined) {
+    out.warn(
+      'the input looks like UTF-16 but is split as bytes; convert it with iconv -f UTF-16 -t UTF-8',
+    )
+  } else if (/\r[^\r]/.test(start)) {
+    out.warn(
+      "line 1 contains CR, which does not end a record; convert CR line ends with tr '\\r' '\\n'",
+    )
   }
-  const delimiter = Buffer.from(unescaped(options.delimiter))
-  if (delimiter.length === 0) throw new UsageError('--delimiter is empty')
-  return (line, number) => ({
-    topic,
-    key: fieldOf(line, keyField, delimiter, number),
-    value: line,
-    partition,
-  })
-}
-
-/** `\t` typed in a shell is two characters. */
-function unescaped(text: string): string {
-  return text === '\\t' ? '\t' : text
-}
-
-function fieldOf(line: Uint8Array, field: number, delimiter: Buffer, number: number): Uint8Array {
-  const view = Buffer.from(line.buffer, line.byteOffset, line.length)
-  let from = 0
-  for (let i = 1; i < field; i++) {
-    const at = view.indexOf(delimiter, from)
-    if (at < 0)
-      throw new Error(
-        `line ${number} has ${plural(i, 'field')}: there is no field ${field} for the key`,
-      )
-    from = at + delimiter.length
-  }
-  const end = view.indexOf(delimiter, from)
-  return view.subarray(from, end < 0 ? view.length : end)
 }
 
 /** Sends chunks with a bounded number of them unanswered; the first failure comes out of the next call. */

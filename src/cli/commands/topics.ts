@@ -7,7 +7,15 @@ import type { TopicPolicy } from '../../model/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { plural } from '../output.ts'
-import { collect, POLICY_NAMES, policyOf, wholeNumber } from './arguments.ts'
+import {
+  collect,
+  nameOf,
+  POLICY_NAMES,
+  policyJson,
+  policyOf,
+  showPolicyValue,
+  wholeNumber,
+} from './arguments.ts'
 import { describeTopic, topicJson } from './describe-topic.ts'
 
 const CONFIG_HELP = `set a policy value (repeatable): ${POLICY_NAMES.join(', ')}`
@@ -158,6 +166,7 @@ function addAlter(program: Command, context: () => CommandContext): void {
           `alter-topic ${name}: nothing to change; give --config or --partitions`,
         )
       }
+      const { policy: previous } = await client.admin().describeTopic(name, call)
       let topic: TopicView | undefined
       if (Object.keys(changes).length > 0) {
         topic = await client.admin().alterTopic(name, changes, call)
@@ -167,9 +176,27 @@ function addAlter(program: Command, context: () => CommandContext): void {
         out.note('some keys go to other partitions from now on')
       }
       if (topic === undefined) return
-      if (out.json) await out.document(topicJson(topic))
-      else await out.line(`altered ${name}`)
+      if (out.json) {
+        await out.document({ ...topicJson(topic), previous_policy: policyJson(previous) })
+        return
+      }
+      await out.line(`altered ${name}`)
+      for (const line of changeLines(previous, topic.policy, Object.keys(changes)))
+        await out.line(line)
     })
+}
+
+/** One line for each value that changed or was requested. */
+function changeLines(
+  before: TopicPolicy,
+  after: TopicPolicy,
+  requested: readonly string[],
+): string[] {
+  return (Object.keys(after) as (keyof TopicPolicy)[]).flatMap((key) => {
+    const old = `  ${nameOf(key)}: ${showPolicyValue(key, before[key])}`
+    if (before[key] !== after[key]) return `${old} -> ${showPolicyValue(key, after[key])}`
+    return requested.includes(key) ? `${old} (unchanged)` : []
+  })
 }
 
 async function listTopics({ out, client, call }: CommandContext): Promise<void> {

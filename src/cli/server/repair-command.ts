@@ -3,7 +3,7 @@
 import type { Command } from 'commander'
 import { type RepairReport, type ReportedLoss, repairLocal } from '../../app/repair.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import type { Json, Output } from '../output.ts'
+import type { Cell, Json, Output } from '../output.ts'
 import { configFromFlags } from './config-flags.ts'
 
 type Env = Readonly<Record<string, string | undefined>>
@@ -95,7 +95,7 @@ async function show(out: Output, dataDir: string, report: RepairReport): Promise
   }
 }
 
-function rowOf(loss: ReportedLoss): readonly (string | number)[] {
+function rowOf(loss: ReportedLoss): readonly Cell[] {
   const { topic, range, segment, position, entries, offsets, records } = loss
   const some = offsets.slice(0, PARTITIONS_SHOWN).map(({ partition, first, last }) => {
     return `${partition}: ${first === last ? first : `${first}-${last}`}`
@@ -107,7 +107,7 @@ function rowOf(loss: ReportedLoss): readonly (string | number)[] {
     segment ?? '?',
     position ?? '-',
     entries === undefined ? '?' : `${entries.first}-${entries.last}`,
-    some.length === 0 ? '?' : some.join('\n'),
+    some.length === 0 ? '?' : some,
     entries === undefined ? '?' : records,
   ]
 }

@@ -2,6 +2,7 @@
 
 import type { Interface } from 'node:readline'
 import { EastGuardError } from '../../base/errors.ts'
+import { printable } from '../../base/printable.ts'
 
 /** Rejects with ABORTED when the signal fires. */
 export function ask(terminal: Interface, question: string, signal: AbortSignal): Promise<boolean> {
@@ -18,7 +19,7 @@ export function ask(terminal: Interface, question: string, signal: AbortSignal):
     }
     terminal.once('close', onClose)
     signal.addEventListener('abort', onAbort, { once: true })
-    terminal.question(`${question} [y/N] `, { signal }, (answer) => {
+    terminal.question(`${printable(question)} [y/N] `, { signal }, (answer) => {
       settle(/^y(es)?$/i.test(answer.trim()))
     })
     if (signal.aborted) onAbort()

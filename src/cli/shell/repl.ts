@@ -8,7 +8,7 @@ import { EXIT_OK, printFailure, UsageError } from '../failure.ts'
 import { ask } from './ask.ts'
 import { buildProgram, completions, DEFAULT_SEEDS } from './program.ts'
 import { type Clients, runCommand, type Session } from './run.ts'
-import { quoteWord, splitWords } from './words.ts'
+import { quoteWord, splitPromptWords } from './words.ts'
 
 const HISTORY_LINES = 1000
 const PROMPT = 'eastguard> '
@@ -63,7 +63,11 @@ async function promptLoop(session: Session, clients: Clients, repl: Interface): 
     if (words !== undefined && words.length > 0) {
       running = new AbortController()
       const { signal } = running
-      const code = await runCommand(asking, clients, words, { signal, stdin: undefined })
+      const code = await runCommand(asking, clients, words, {
+        signal,
+        stdin: undefined,
+        atPrompt: true,
+      })
       exitCode ||= code
       running = undefined
     }
@@ -74,7 +78,7 @@ async function promptLoop(session: Session, clients: Clients, repl: Interface): 
 
 function wordsOf(session: Session, line: string): string[] | undefined {
   try {
-    return splitWords(line)
+    return splitPromptWords(line)
   } catch (error) {
     printFailure(session.out, new UsageError((error as Error).message))
     return undefined

@@ -62,6 +62,7 @@ export interface RunOptions {
   readonly stdin: Readable | undefined
   /** Stands before a failure's message: the line of a script. */
   readonly where?: string
+  readonly atPrompt?: boolean
 }
 
 export async function runCommand(
@@ -83,6 +84,7 @@ export async function runCommand(
         signal: options.signal,
         call: { signal: options.signal, timeoutMs: CALL_TIMEOUT_MS },
         stdin: options.stdin,
+        atPrompt: options.atPrompt === true,
         confirm: session.confirm,
       }
     },

@@ -1,39 +1,101 @@
 // A line of the REPL or of a script, taken apart as a POSIX shell would: 'single quotes' keep everything, "double
 // quotes" allow \" and \\, a backslash outside takes the next character as it is, and # begins a comment at the start of a
-// word. There are no variables, no globs and no pipes.
+// word. There are no variables, no globs and no pipes. At the prompt, the key and message of
+// `publish` are taken as typed unless they are wholly enclosed in quotes.
+
+const WORDS_MAX = 1000
 
 export class UnfinishedQuote extends Error {
   override readonly name: string = 'UnfinishedQuote'
 }
 
+interface Word {
+  readonly text: string
+  readonly end: number
+}
+
 /** Throws UnfinishedQuote when a quote is not closed or the line ends in a backslash. */
 export function splitWords(line: string): string[] {
+  return split(line, false)
+}
+
+/** Like `splitWords`, but `publish t k {"a": "b"}` keeps its message intact. */
+export function splitPromptWords(line: string): string[] {
+  return split(line, true)
+}
+
+function split(line: string, atPrompt: boolean): string[] {
   const words: string[] = []
-  let word: string | undefined
-  let quote: '"' | "'" | undefined
-  for (let i = 0; i < line.length; i++) {
-    const c = line[i] as string
-    if (quote !== undefined) {
-      if (c === quote) quote = undefined
-      else if (c === '\\' && quote === '"' && (line[i + 1] === '"' || line[i + 1] === '\\')) {
-        word += line[++i] as string
-      } else word += c
-    } else if (c === '"' || c === "'") {
-      quote = c
-      word ??= ''
-    } else if (c === '\\') {
-      if (i + 1 === line.length) throw new UnfinishedQuote('the line ends in a backslash')
-      word = (word ?? '') + (line[++i] as string)
-    } else if (/\s/.test(c)) {
-      if (word !== undefined) words.push(word)
-      word = undefined
-    } else if (c === '#' && word === undefined) {
-      break
-    } else word = (word ?? '') + c
+  // The command and its arguments, without options and their values.
+  const operands: string[] = []
+  for (let at = find(line, /\S/g, 0); at < line.length; ) {
+    const option = line.startsWith('--', at) || /^--(acks|seeds)$/.test(words.at(-1) ?? '')
+    const data =
+      atPrompt && !option && operands[0] === 'publish' && [2, 3].includes(operands.length)
+    if (line[at] === '#' && !data) break
+    const { text, end } = data ? dataWord(line, at) : shellWord(line, at)
+    if (words.push(text) > WORDS_MAX) throw new Error(`a command has at most ${WORDS_MAX} words`)
+    if (!option) operands.push(text)
+    at = find(line, /\S/g, end)
   }
-  if (quote !== undefined) throw new UnfinishedQuote(`a ${quote} is not closed`)
-  if (word !== undefined) words.push(word)
   return words
+}
+
+/** The index of the next match of a global pattern, or the end of the line. */
+function find(line: string, pattern: RegExp, from: number): number {
+  pattern.lastIndex = from
+  return pattern.exec(line)?.index ?? line.length
+}
+
+function shellWord(line: string, from: number): Word {
+  const parts: string[] = []
+  for (let at = from; ; ) {
+    const end = find(line, /[\s"'\\]/g, at)
+    if (end > at) parts.push(line.slice(at, end))
+    const c = line[end]
+    if (c === '\\') {
+      if (end + 1 === line.length) throw new UnfinishedQuote('the line ends in a backslash')
+      parts.push(line.charAt(end + 1))
+      at = end + 2
+    } else if (c === '"' || c === "'") {
+      const close = closingQuote(line, end)
+      if (close < 0) throw new UnfinishedQuote(`a ${c} is not closed`)
+      const inner = line.slice(end + 1, close)
+      parts.push(c === '"' ? inner.replace(/\\(["\\])/g, '$1') : inner)
+      at = close + 1
+    } else return { text: parts.join(''), end }
+  }
+}
+
+/** -1 when the quote at `open` is not closed. */
+function closingQuote(line: string, open: number): number {
+  if (line[open] === "'") return line.indexOf("'", open + 1)
+  for (let at = open + 1; at < line.length; at++) {
+    if (line[at] === '"') return at
+    if (line[at] === '\\') at++
+  }
+  return -1
+}
+
+/** Ends at the first space outside double quotes, braces and brackets. */
+function dataWord(line: string, from: number): Word {
+  if (line[from] === '"' || line[from] === "'") {
+    const close = closingQuote(line, from)
+    // The last alternative is the shell's way to quote an apostrophe: 'it'\''s'.
+    if (close < 0 || /^($|\s|\\')/.test(line.slice(close + 1))) return shellWord(line, from)
+  }
+  let depth = 0
+  let end = from
+  for (; end < line.length; end++) {
+    const c = line.charAt(end)
+    if (c === '"') end = Math.max(end, closingQuote(line, end))
+    else if (c === '{' || c === '[') depth++
+    else if (c === '}' || c === ']') depth--
+    else if (depth <= 0 && /\s/.test(c)) break
+  }
+  // An unclosed bracket must not swallow the options that follow it.
+  if (depth > 0) end = find(line, /\s/g, from)
+  return { text: line.slice(from, end), end }
 }
 
 /** The word so that `splitWords` gives it back. */

@@ -1,6 +1,7 @@
 // The log port over pino: one JSON object per line for programs, or, when a person watches, a line of text.
 
 import { type Logger, pino, stdSerializers } from 'pino'
+import { printable } from '../../base/printable.ts'
 import type { Log, LogFields, LogLevel } from '../../ports/log.ts'
 
 export interface LogOptions {
@@ -43,7 +44,7 @@ function asText(line: string): string {
   )
   const error = isRecord(err) ? `\n${String(err['stack'] ?? err['message'])}` : ''
   const head = `${String(time).slice(11, 23)} ${String(level).toUpperCase().padEnd(5)} ${String(msg)}`
-  return `${[head, ...words].join('  ')}${error}\n`
+  return `${printable([head, ...words].join('  '))}${error.split('\n').map(printable).join('\n')}\n`
 }
 
 function isRecord(value: unknown): value is Record<string, unknown> {

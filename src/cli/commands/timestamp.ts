@@ -1,0 +1,75 @@
+// Parses the @TIMESTAMP argument of `consume`: epoch milliseconds, a date, or a time before now.
+
+import { durationAmbiguity, parseDuration } from '../../app/config/units.ts'
+import { UsageError } from '../failure.ts'
+
+interface Timestamp {
+  readonly timestampMs: number
+  /** Set when the user may have meant another time. */
+  readonly warning?: string
+}
+
+const FORMS = 'write @2026-01-31, @2026-01-31T12:00:00Z, @-1h or milliseconds since 1970'
+const ISO_DATE = /^\d{4}-\d\d(-\d\d([T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:?\d\d)?)?)?$/i
+/** 29, 30 or 31 outside a time of day. */
+const LATE_DAY = /(?<![\d:]|:\d\d\.)(29|30|31)(?![\d:])/
+/** Epoch milliseconds outside this span, 1973 to 5138, are probably in another unit. */
+const PLAUSIBLE_MS_MIN = 1e11
+const PLAUSIBLE_MS_MAX = 1e14
+
+/** `text` is what follows the @. Throws a UsageError. */
+export function parseTimestamp(text: string, nowMs: number): Timestamp {
+  if (/^\d+$/.test(text)) return fromEpoch(text)
+  if (text === 'now') return { timestampMs: nowMs }
+  if (/^(now)?-/.test(text)) {
+    const ago = text.slice(text.indexOf('-') + 1)
+    const ms = /^\d.*[a-z]$/i.test(ago) ? parseDuration(ago) : undefined
+    if (ms === undefined) throw invalid(text, durationAmbiguity(ago) ?? FORMS)
+    return { timestampMs: Math.max(0, nowMs - ms) }
+  }
+  return fromDate(text)
+}
+
+function invalid(text: string, reason: string): UsageError {
+  return new UsageError(`'@${text}' is not a valid time: ${reason}`)
+}
+
+function showTime(ms: number): string {
+  const date = new Date(ms)
+  return Number.isNaN(date.getTime()) ? 'beyond the calendar' : date.toISOString()
+}
+
+function fromEpoch(digits: string): Timestamp {
+  const timestampMs = Number(digits)
+  if (!Number.isSafeInteger(timestampMs)) throw invalid(digits, likelySpelling(digits))
+  const plausible = timestampMs >= PLAUSIBLE_MS_MIN && timestampMs < PLAUSIBLE_MS_MAX
+  if (timestampMs === 0 || (plausible && !/^20\d{10}(\d\d)?$/.test(digits))) return { timestampMs }
+  const read = `@${digits} is read as milliseconds since 1970, which is ${showTime(timestampMs)}`
+  return { timestampMs, warning: `${read}; ${likelySpelling(digits)}` }
+}
+
+function likelySpelling(digits: string): string {
+  if (/^(19|2\d)\d\d$/.test(digits)) return `for the year write @${digits}-01-01`
+  const date = /^(20\d\d)(0[1-9]|1[0-2])([0-3]\d)$/.exec(digits)
+  if (date !== null) return `for the date write @${date.slice(1).join('-')}`
+  const unit = { 10: 'seconds', 16: 'microseconds', 19: 'nanoseconds' }[digits.length]
+  if (unit === undefined) return FORMS
+  const ms = Number(`${digits}000`.slice(0, 13))
+  return `if it is in ${unit} write @${ms} (${showTime(ms)})`
+}
+
+function fromDate(text: string): Timestamp {
+  // Date.parse assumes the year 2001 when there is none.
+  const parsed = /\d{4}|^\d+\/\d+\/\d\d/.test(text) ? Date.parse(text) : Number.NaN
+  if (Number.isNaN(parsed)) throw invalid(text, FORMS)
+  // Date.parse turns February 30 into March 2. The 15th is in the same month in every time zone.
+  const day = LATE_DAY.exec(text)?.[0]
+  if (day !== undefined) {
+    const month = new Date(text.replace(LATE_DAY, '15'))
+    const days = new Date(Date.UTC(month.getUTCFullYear(), month.getUTCMonth() + 1, 0)).getUTCDate()
+    if (Number(day) > days) throw invalid(text, `that month has ${days} days`)
+  }
+  const timestampMs = Math.max(0, parsed)
+  if (ISO_DATE.test(text)) return { timestampMs }
+  return { timestampMs, warning: `@${text} is read as ${showTime(parsed)}; to be exact, ${FORMS}` }
+}

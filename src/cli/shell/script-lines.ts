@@ -1,0 +1,45 @@
+// Splits a command script into lines as editors save them: UTF-8, or UTF-16 with a byte order mark,
+// with LF, CRLF or CR line ends.
+
+import { TextDecoder } from 'node:util'
+import { BATCH_BYTES_MAX } from '../../model/limits.ts'
+import { linesOf, utf16Encoding } from '../lines.ts'
+
+type Chunks = AsyncIterable<Uint8Array | string>
+
+/** Large enough to publish the largest record. */
+export const SCRIPT_LINE_BYTES_MAX: number = BATCH_BYTES_MAX
+
+/** Throws RECORD_TOO_LARGE as soon as a line exceeds the limit. */
+export async function* scriptLines(input: Chunks): AsyncGenerator<Uint8Array> {
+  for await (const lines of linesOf(withLineFeeds(asUtf8(input)), SCRIPT_LINE_BYTES_MAX))
+    yield* lines
+}
+
+async function* asUtf8(input: Chunks): AsyncGenerator<Buffer> {
+  let head: Buffer | undefined = Buffer.alloc(0)
+  let decoder: TextDecoder | undefined
+  for await (const chunk of input) {
+    let bytes: Buffer = Buffer.from(chunk)
+    if (head !== undefined) {
+      head = Buffer.concat([head, bytes])
+      if (head.length < 2) continue
+      const encoding = utf16Encoding(head)
+      if (encoding !== undefined) decoder = new TextDecoder(encoding)
+      bytes = head
+      head = undefined
+    }
+    yield decoder === undefined ? bytes : Buffer.from(decoder.decode(bytes, { stream: true }))
+  }
+  yield head ?? Buffer.from(decoder?.decode() ?? '')
+}
+
+async function* withLineFeeds(input: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  let afterCr = false
+  for await (const chunk of input) {
+    if (chunk.length === 0) continue
+    const text: string = chunk.toString('latin1', afterCr && chunk[0] === 0x0a ? 1 : 0)
+    afterCr = text.endsWith('\r')
+    yield Buffer.from(text.replace(/\r\n?/g, '\n'), 'latin1')
+  }
+}
