@@ -32,6 +32,7 @@ export type {
   RecordPlace,
   SendOptions,
   SendResult,
+  UnreadableRecords,
 } from './client/api.ts'
 export { keyHash as xxh32 } from './client/key-hash.ts'
 export type { BrokerView, NodeRole, RangeView, SegmentView, TopicView } from './model/metadata.ts'

@@ -122,6 +122,16 @@ export interface KeySpan {
   readonly greatest: number
 }
 
+/** The offsets in [offset, nextOffset) cannot be delivered. */
+export interface UnreadableRecords {
+  readonly topic: string
+  readonly partition: number
+  readonly offset: number
+  readonly nextOffset: number
+  /** DECODE_FAILED or RECORDS_LOST. */
+  readonly error: EastGuardError
+}
+
 export interface ConsumerOptions {
   readonly topic: string
   /** Default: all that the topic has when the consumer begins. */
@@ -135,6 +145,11 @@ export interface ConsumerOptions {
   readonly prefetchBytes?: number
   /** What to do when the next offset was removed by retention, or never existed. Default 'error'. */
   readonly onOffsetOutOfRange?: 'error' | 'earliest' | 'latest'
+  /**
+   * What to do at an undecodable batch or at lost records. Default 'error'. 'skip' logs a warning
+   * and continues. A function is awaited before they are skipped; if it throws, the consumer fails.
+   */
+  readonly onUnreadable?: 'error' | 'skip' | ((records: UnreadableRecords) => unknown)
   /** How long to go on trying while the broker cannot be reached. Default 120,000 ms; Infinity is allowed. */
   readonly unavailableTimeoutMs?: number
   /** End when nothing has come for so long; rejects with the reason unless all partitions were read to their ends. Default: never. */

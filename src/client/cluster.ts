@@ -4,6 +4,7 @@
 // Retrying lives here for everything that is not produce or consume: those two know better what a retry may do.
 
 import { Backoff } from '../base/backoff.ts'
+import { DecompressionBudget } from '../base/compression/budget.ts'
 import { EastGuardError, type ErrorCode } from '../base/errors.ts'
 import type { BrokerView, TopicView } from '../model/metadata.ts'
 import { redirectIn } from '../model/redirect.ts'
@@ -65,6 +66,8 @@ const ASK_ANOTHER: ReadonlySet<ErrorCode> = new Set([
 ])
 
 export class Cluster {
+  /** Shared by the client's consumers. */
+  readonly decompression: DecompressionBudget = new DecompressionBudget()
   readonly ports: ClientPorts
   readonly settings: ClusterSettings
   readonly callOptions: CallOptionsReader

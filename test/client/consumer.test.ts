@@ -390,6 +390,8 @@ test('a damaged batch is an error and never a record', async () => {
   bytes[bytes.length - 2] = (bytes.at(-2) ?? 0) ^ 1
   const reading = read(w, w.client.consumer({ topic: 't', stopAtEnd: true }))
   await assert.rejects(reading, code('DECODE_FAILED'))
+  const skipping = w.client.consumer({ topic: 't', stopAtEnd: true, onUnreadable: 'skip' })
+  await assert.rejects(read(w, skipping), /checksum/)
   await w.until(w.client.close())
 })
 

@@ -7,6 +7,7 @@ import type { Cluster } from '../cluster.ts'
 import { Feed, type FeedPartition, type Taken } from './feed.ts'
 import type { ConsumerSettings } from './settings.ts'
 import { type Unpacking, unpack } from './unpack.ts'
+import { reportUnreadable } from './unreadable.ts'
 
 /** A batch that is being unpacked. */
 interface Opened {
@@ -37,6 +38,8 @@ export class LogConsumer implements Consumer {
   private current: Unpacked | undefined
   private at = 0
   private last: Promise<unknown> = Promise.resolve()
+  /** Why the consumer stopped at unreadable records. Later calls reject with it too. */
+  private failure: { readonly error: unknown } | undefined
   private busy = false
 
   constructor(cluster: Cluster, settings: ConsumerSettings, onClosed: () => void) {
@@ -159,7 +162,8 @@ export class LogConsumer implements Consumer {
       try {
         if (unpacking !== undefined) records = unpacking.next()
       } catch (error) {
-        throw await this.failed(error)
+        this.opened = await this.skipOrFail(taken, error)
+        continue
       }
       const last = records.at(-1)
       const whole = unpacking === undefined || unpacking.done
@@ -171,6 +175,7 @@ export class LogConsumer implements Consumer {
   }
 
   private async openNext(): Promise<Opened | undefined> {
+    if (this.failure !== undefined) throw this.failure.error
     let taken: Taken | undefined
     try {
       taken = await this.feed.take()
@@ -183,7 +188,8 @@ export class LogConsumer implements Consumer {
       await this.close()
       return undefined
     }
-    const { from, batch } = taken
+    const { from, batch, lost } = taken
+    if (lost !== undefined) return await this.skipOrFail(taken, lost)
     if (batch === undefined) return { taken, unpacking: undefined }
     const wanted = {
       topic: this.settings.topic,
@@ -193,17 +199,30 @@ export class LogConsumer implements Consumer {
       keySpan: this.settings.keySpan,
     }
     try {
-      const unpacking = unpack(batch, wanted, this.cluster.ports.compute)
+      const unpacking = unpack(
+        batch,
+        wanted,
+        this.cluster.ports.compute,
+        this.cluster.decompression,
+      )
       return { taken, unpacking: unpacking instanceof Promise ? await unpacking : unpacking }
     } catch (error) {
-      throw await this.failed(error)
+      return await this.skipOrFail(taken, error)
     }
   }
 
-  /** A damaged batch must not be passed over by whoever calls `next` again. */
-  private async failed(error: unknown): Promise<unknown> {
-    await this.close()
-    return error
+  /** Applies `onUnreadable`: returns the batch as an empty one, or closes the consumer and rejects. */
+  private async skipOrFail(taken: Taken, cause: unknown): Promise<Opened> {
+    try {
+      // A seek or a pause during decompression discards the batch.
+      if (taken.from.epoch === taken.epoch)
+        await reportUnreadable(this.settings, this.cluster.ports.log, taken, cause)
+      return { taken, unpacking: undefined }
+    } catch (error) {
+      this.failure = { error }
+      await this.close()
+      throw error
+    }
   }
 
   /** One after another, should somebody call `next` again before the last has come. */

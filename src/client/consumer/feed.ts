@@ -40,6 +40,8 @@ export interface Taken {
   readonly epoch: number
   /** Undefined: the partition only moved on (batches that its key span leaves out, or a reset). */
   readonly batch: Uint8Array | undefined
+  /** Set when the records before `nextOffset` were lost. */
+  readonly lost?: EastGuardError
   readonly nextOffset: number
   readonly highWatermark: number
 }
@@ -71,6 +73,7 @@ export class Feed implements Abortable {
     this.readers = new Readers<FeedPartition>(cluster, settings, {
       pushed: (state, data) => this.pushed(state, data),
       outOfRange: (state, range) => this.outOfRange(state, range),
+      lost: (state, nextOffset, error) => this.lost(state, nextOffset, error),
       failed: (error) => this.fail(error),
     })
     const { signal } = settings
@@ -241,6 +244,15 @@ export class Feed implements Abortable {
     highWatermark: number,
   ): void {
     this.queue.push({ from, epoch: from.epoch, batch, nextOffset, highWatermark })
+  }
+
+  /** Queues the hole like a batch, so that it is reported in offset order, and fetches past it. */
+  private lost(from: FeedPartition, nextOffset: number, lost: EastGuardError): void {
+    const { epoch } = from
+    this.queue.push({ from, epoch, batch: undefined, lost, nextOffset, highWatermark: nextOffset })
+    from.fetchOffset = nextOffset
+    this.wakeUp()
+    this.readers.restart(from)
   }
 
   /** The next offset does not exist: an error, or on from the start or the end, as the caller chose. */

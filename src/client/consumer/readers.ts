@@ -38,6 +38,8 @@ interface ReadersEvents<P> {
   pushed(state: P, data: ConsumeData): void
   /** The leader says that its next offset lies outside of this. */
   outOfRange(state: P, range: LogRange): void
+  /** The records from its fetch offset up to `nextOffset` were lost. */
+  lost(state: P, nextOffset: number, error: EastGuardError): void
   /** Trying on cannot help. */
   failed(error: EastGuardError): void
 }
@@ -245,6 +247,11 @@ export class Readers<P extends ReadPartition> {
     }
     if (error.code === 'OFFSET_OUT_OF_RANGE') {
       this.checkRange(reading, from)
+      return
+    }
+    const nextOffset = Number(error.detail['nextOffset'])
+    if (error.code === 'RECORDS_LOST' && nextOffset > reading.state.fetchOffset) {
+      this.events.lost(reading.state, nextOffset, error)
       return
     }
     const sentTo = this.route === undefined ? [] : sentBy(this.route, reading, from, error)

@@ -13,6 +13,7 @@ export interface ConsumerSettings {
   readonly keySpan?: KeySpan | undefined
   readonly prefetchBytes: number
   readonly onOffsetOutOfRange: 'error' | 'earliest' | 'latest'
+  readonly onUnreadable: NonNullable<ConsumerOptions['onUnreadable']>
   readonly unavailableTimeoutMs: number
   /** Infinity: it waits on. */
   readonly idleTimeoutMs: number
@@ -55,6 +56,12 @@ const OPTIONS = z.object({
     .optional(),
   prefetchBytes: whole(1, PREFETCH_BYTES_MOST).default(8 * MIB),
   onOffsetOutOfRange: oneOf(['error', 'earliest', 'latest']).default('error'),
+  onUnreadable: z
+    .custom<ConsumerSettings['onUnreadable']>(
+      (given) => given === 'error' || given === 'skip' || typeof given === 'function',
+      "'error', 'skip' or a function is allowed",
+    )
+    .default('error'),
   unavailableTimeoutMs: z
     .custom<number>((ms) => typeof ms === 'number' && ms >= 0, '0 or more is allowed')
     .default(120_000),

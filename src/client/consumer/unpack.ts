@@ -1,15 +1,12 @@
 // From a batch as it came to the records that its reader asked for.
 
 import { xxh32 } from '../../base/checksum.ts'
+import type { DecompressionBudget } from '../../base/compression/budget.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { RecordReader, recordsSection } from '../../model/batch/decode.ts'
 import { baseOffset, batchCodec, batchCrcMatches } from '../../model/batch/header.ts'
-import { MIB } from '../../model/policy.ts'
 import type { Compute } from '../../ports/compute.ts'
 import type { ConsumerRecord, KeySpan } from '../api.ts'
-
-/** A batch that would grow beyond this is refused: it is damaged or made to harm. */
-const DECOMPRESSED_BYTES_MAX: number = 256 * MIB
 
 /** Enough that a call costs nothing beside its records. */
 const PART_RECORDS_MAX = 4096
@@ -66,6 +63,7 @@ export function unpack(
   batch: Uint8Array,
   wanted: Wanted,
   compute: Compute,
+  budget: DecompressionBudget,
 ): Unpacking | Promise<Unpacking> {
   const codec = batchCodec(batch)
   const where = `'${wanted.topic}', partition ${wanted.partition}, batch at offset ${baseOffset(batch)}`
@@ -74,12 +72,9 @@ export function unpack(
     throw new EastGuardError('DECODE_FAILED', `${where}: ${why}`)
   }
   if (codec === 'none') return new Unpacking(new RecordReader(batch), wanted)
-  return compute.decompress(codec, recordsSection(batch), DECOMPRESSED_BYTES_MAX).then(
-    (records) => new Unpacking(new RecordReader(batch, records), wanted),
-    (cause: unknown) => {
-      throw new EastGuardError('DECODE_FAILED', `${where}: it cannot be decompressed`, { cause })
-    },
-  )
+  return budget
+    .run((maxBytes) => compute.decompress(codec, recordsSection(batch), maxBytes))
+    .then((records) => new Unpacking(new RecordReader(batch, records), wanted))
 }
 
 function within(span: KeySpan, hash: number): boolean {
