@@ -2,7 +2,7 @@
 // and left as a killed process leaves them.
 
 import assert from 'node:assert/strict'
-import { fromHex, putI64 } from '../../../src/base/bytes.ts'
+import { fromHex } from '../../../src/base/bytes.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
 import { Broker } from '../../../src/broker/broker.ts'
@@ -14,7 +14,8 @@ import { catalogOf } from '../../../src/broker/topics/catalog.ts'
 import { settleRecovered, sweepStrays } from '../../../src/broker/topics/recovered.ts'
 import { WallClocks } from '../../../src/broker/wall-clocks.ts'
 import type { Topic } from '../../../src/core/metadata/types.ts'
-import { NO_PRODUCER, setBatchCrc } from '../../../src/model/batch/header.ts'
+import { BatchBuilder, NOT_IDEMPOTENT } from '../../../src/model/batch/encode.ts'
+import { BATCH_HEADER_BYTES } from '../../../src/model/batch/header.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
 import { POLICY_DEFAULTS } from '../../../src/model/policy.ts'
 import type { Disk } from '../../../src/ports/disk.ts'
@@ -24,7 +25,6 @@ import { openDataDir } from '../../../src/storage/datadir/data-dir.ts'
 import { JOURNAL_DIR, openJournal } from '../../../src/storage/journal/journal.ts'
 import { openLogStore, WAL_DIR } from '../../../src/storage/log-store.ts'
 import type { LogStore, LogStoreOptions } from '../../../src/storage/types.ts'
-import { batchOf } from '../../storage/segment/rig.ts'
 import {
   keptLog,
   type ManualClock,
@@ -163,17 +163,19 @@ export async function makeTopic(
   return topic.topicId
 }
 
-/** A batch of no idempotent producer. */
+/** A valid batch of about `bytes` bytes, without a producer id. */
 export function plainBatch(
   bytes: number,
   records: number,
   timestamp: number,
   fill: number,
 ): Uint8Array {
-  const batch = batchOf(bytes, records, timestamp, fill)
-  putI64(batch, 43, NO_PRODUCER)
-  setBatchCrc(batch)
-  return batch
+  const recordOverhead = 7
+  const valueBytes = Math.floor((bytes - BATCH_HEADER_BYTES) / records) - recordOverhead
+  const value = new Uint8Array(valueBytes).fill(fill)
+  const builder = new BatchBuilder()
+  for (let i = 0; i < records; i++) builder.append(null, value, [], timestamp)
+  return builder.finish(NOT_IDEMPOTENT)
 }
 
 /** Resolves with the batch's offset when it is acknowledged. */
