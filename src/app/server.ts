@@ -18,7 +18,7 @@ import { startServer } from '../server/server.ts'
 import type { BrokerHooks, RunningBroker, ServerSettings } from '../server/types.ts'
 import type { ResolvedConfig } from './config/key.ts'
 import { CLUSTER_PORT_DEFAULT, defaultPolicy } from './config/load.ts'
-import { clientsMax, openFilesMax, toldOfMissed } from './open-files.ts'
+import { clientsMax, openFilesMax, segmentFilesWithin, toldOfMissed } from './open-files.ts'
 
 export interface LocalServerOptions {
   readonly config: ResolvedConfig
@@ -66,6 +66,7 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
     settings: {
       ...settingsOf(config),
       connectionsMax: clientsMax(config.connectionsMax, log, fileLimit),
+      openFilesMax: segmentFilesWithin(fileLimit),
       membership: {
         ...membershipOf(config),
         stableMs: options.viewStableMs ?? VIEW_STABLE_MS,
@@ -100,6 +101,11 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
   return {
     host: config.host,
     advertiseHost: config.advertiseHost,
+    advertisePorts: {
+      client: config.advertiseClientPort,
+      cluster: config.advertiseClusterPort,
+      data: config.advertiseDataPort,
+    },
     clientPort: config.clientPort,
     dataPort: config.dataPort,
     httpPort: config.httpPort,

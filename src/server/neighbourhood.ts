@@ -14,6 +14,7 @@ import { clusterId, type NodeId } from '../model/ids.ts'
 import type { Profile, ShardHint } from '../model/swim.ts'
 import type { Address, Streams } from '../ports/streams.ts'
 import type { DataDir } from '../storage/datadir/data-dir.ts'
+import { advertisedAddress } from './advertised.ts'
 import { awaitBrokers, LoneFounderGuard } from './founding.ts'
 import { PeersKept } from './peers-kept.ts'
 import type { MembershipSettings, ServerPorts, ServerSettings } from './types.ts'
@@ -143,7 +144,7 @@ async function joined(
     const { port } = data.address
     const opened = data
     const address = await members.listen({ host: settings.host, port: membership.port })
-    members.setProfile({ data: { host: settings.advertiseHost, port } })
+    members.setProfile({ data: advertisedAddress(settings, 'data', port) })
     const joining = members.join(membership.seeds)
     // Who has a cluster goes on in it, and is found by the others if its seeds are gone.
     joining.catch(() => undefined)
@@ -158,7 +159,8 @@ async function joined(
       known: () => members.known(),
       sight: () => sightOf(members),
       lead: (shard, term) => members.lead(shard, term),
-      clientPort: (port) => members.setProfile({ client: { host: settings.advertiseHost, port } }),
+      clientPort: (port) =>
+        members.setProfile({ client: advertisedAddress(settings, 'client', port) }),
       onHint: (heard) => {
         listener = heard
       },
@@ -189,12 +191,12 @@ function dataAddress({ host, dataPort: port }: ServerSettings): Address {
 }
 
 function profileOf(settings: ServerSettings, membership: MembershipSettings): Profile {
-  const { advertiseHost: host, clientPort, displayName: name, hostLabel } = settings
+  const { clientPort, displayName: name, hostLabel } = settings
   return {
     name,
-    cluster: { host, port: membership.port },
-    client: { host, port: clientPort },
-    data: { host, port: settings.dataPort },
+    cluster: advertisedAddress(settings, 'cluster', membership.port),
+    client: advertisedAddress(settings, 'client', clientPort),
+    data: advertisedAddress(settings, 'data', settings.dataPort),
     hostLabel,
     rackLabel: membership.rackLabel,
     capacityBytes: 0,

@@ -24,6 +24,7 @@ import { type DataDir, openDataDir } from '../storage/datadir/data-dir.ts'
 import { JOURNAL_DIR, openJournal } from '../storage/journal/journal.ts'
 import { openLogStore, WAL_DIR } from '../storage/log-store.ts'
 import type { LogStore } from '../storage/types.ts'
+import { advertisedAddress } from './advertised.ts'
 import { Breakdown } from './breakdown.ts'
 import { openControl } from './control.ts'
 import { dataLinks } from './data.ts'
@@ -186,7 +187,7 @@ async function start(options: ServerOptions, opened: Opened): Promise<RunningBro
       rackLabel: settings.membership?.rackLabel ?? '',
       shards: () => metadata.shards.places(),
       version: options.version,
-      advertised: { host: settings.advertiseHost, port: client.port },
+      advertised: advertisedAddress(settings, 'client', client.port),
       defaultPolicy: settings.defaultPolicy,
       defaultReplicationFactor: settings.defaultReplicationFactor,
       retentionCheckMs: settings.retentionCheckMs,

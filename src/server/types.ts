@@ -49,6 +49,8 @@ export interface ServerSettings
   /** Brokers with the same one are taken to fail together. */
   readonly hostLabel: string
   readonly advertiseHost: string
+  /** Absent or 0: the port that the listener is bound to. */
+  readonly advertisePorts?: Readonly<Record<'client' | 'cluster' | 'data', number>>
   readonly clientPort: number
   /** Opened only by a broker that has others. */
   readonly dataPort: number

@@ -72,7 +72,7 @@ class Flusher implements SegmentEngine, FlushRequests {
         return env.wal()
       },
       budget: new CacheBudget(env.options.cacheBytes),
-      openFiles: new OpenFiles(env.disk),
+      openFiles: new OpenFiles(env.disk, env.options.openFilesMax),
       shelf: new IndexShelf(),
       ahead: new ReadAhead(),
       flusher: this,

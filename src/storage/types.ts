@@ -208,6 +208,8 @@ export interface LogStoreOptions {
   readonly walFilesMax: number
   /** Free bytes on the disk below which `room` says full. */
   readonly reserveBytes: number
+  /** Lowers the number of segment and index files that are open at once. */
+  readonly openFilesMax?: number | undefined
 }
 
 export interface Catalog {
