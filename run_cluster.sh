@@ -275,9 +275,10 @@ prove() {
 }
 
 next_steps() {
-  local list quoted
+  # Bash 3.2 keeps backslashes in a replacement, so the quotes come from a variable.
+  local list quoted separator="', '"
   list="$(client_seeds)"
-  quoted="'${list//,/\', \'}'"
+  quoted="'${list//,/$separator}'"
   cat <<TEXT
 
 What to type next. With all brokers as seeds any of them may be down:

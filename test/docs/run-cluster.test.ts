@@ -127,9 +127,10 @@ test('a broker that says nothing new is given up', async () => {
 })
 
 test('a cluster is waited for as long as what it lacks changes', async () => {
-  const later = await script('start', { HOW: 'ready', SETTLES: '3' })
+  const later = await script('start', { HOW: 'ready', SETTLES: '3', BASH_COMPAT: '32' })
   assert.equal(later.code, 0, later.out + later.err)
   assert.match(later.out, /What to type next/)
+  assert.match(later.out, /seeds: \['[\d.:]+', '[\d.:]+', '[\d.:]+'\]/)
   await script('clean')
   await rm(join(dir, 'build', 'bin', 'waited'))
   const never = await script('start', { HOW: 'ready', SETTLES: '9', LACKS: 'a broker' })
