@@ -3,6 +3,7 @@ import { Readable } from 'node:stream'
 import { test } from 'node:test'
 import { setImmediate } from 'node:timers/promises'
 import fc from 'fast-check'
+import { EastGuardError } from '../../src/base/errors.ts'
 import { parseTimestamp } from '../../src/cli/commands/timestamp.ts'
 import { quoteWord, splitPromptWords } from '../../src/cli/shell/words.ts'
 import { Rig } from './rig.ts'
@@ -109,6 +110,12 @@ test('produce names the cause when input does not split as intended', async () =
     [Buffer.from('\ufeffa\tb', 'utf16le'), '1', /warning: .*UTF-16/],
   ] as const)
     assert.match((await produce(rig, input, '--key-field', field)).err, message)
+})
+
+test('a failed produce counts the stored part of a batch', async () => {
+  const rig = await rigWithTopic()
+  rig.client.refusal = new EastGuardError('TIMEOUT', 'no answer', { detail: { storedCount: 2 } })
+  assert.match((await produce(rig, 'a\nb\nc\n')).err, /2 records stored before this/)
 })
 
 test('at the prompt a count stops at the end, unless waiting was requested', async () => {

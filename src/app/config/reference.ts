@@ -13,7 +13,8 @@ A value is looked for in this order, and the first place that has it wins:
 3. \`eastguard.yaml\` (or else \`eastguard.yml\`) in the working directory, or the file given by \`-c\`/\`--config\`: \`client_port: 3000\`
 4. the default
 
-Sizes are bytes and take \`KiB MiB GiB TiB\` (and \`kB MB GB TB\`); durations are milliseconds and take \`ms s min h d\`. Lists are
+Sizes are bytes and take \`KiB MiB GiB TiB\` (and \`kB MB GB TB\`); durations are milliseconds and take \`ms s min h d w\`,
+also combined as in \`1h30m\` ([all forms](cli.md#durations-and-sizes)). Lists are
 comma-separated on the command line and in the environment. An empty variable counts as not set. Choices ignore case.
 The file is UTF-8, or UTF-16 with a byte order mark, with any line endings.
 

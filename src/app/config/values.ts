@@ -3,56 +3,15 @@
 
 import * as z from 'zod'
 import type { ConfigValue, KeySpec } from './key.ts'
+import { durationAmbiguity, parseDuration, parseInteger, parseSize } from './units.ts'
 
-const SIZE_UNITS: Readonly<Record<string, number>> = {
-  '': 1,
-  b: 1,
-  kib: 1024,
-  mib: 1024 ** 2,
-  gib: 1024 ** 3,
-  tib: 1024 ** 4,
-  kb: 1000,
-  mb: 1000 ** 2,
-  gb: 1000 ** 3,
-  tb: 1000 ** 4,
-}
-
-const DURATION_UNITS: Readonly<Record<string, number>> = {
-  '': 1,
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  min: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-}
-
-function withUnit(raw: unknown, units: Readonly<Record<string, number>>): unknown {
-  if (typeof raw !== 'string') return raw
-  const parts = /^(-?\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(raw.trim())
-  const factor = units[parts?.[2]?.toLowerCase() ?? 'none']
-  return parts === null || factor === undefined ? raw : Number(parts[1]) * factor
-}
-
-/** Bytes of '64MiB', '1GB', '512' or 512; undefined for anything else. */
-export function parseSize(raw: string | number): number | undefined {
-  const value = withUnit(raw, SIZE_UNITS)
-  return Number.isSafeInteger(value) ? (value as number) : undefined
-}
-
-/** Milliseconds of '1h', '30s', '1500' or 1500; undefined for anything else. */
-export function parseDuration(raw: string | number): number | undefined {
-  const value = withUnit(raw, DURATION_UNITS)
-  return Number.isSafeInteger(value) ? (value as number) : undefined
-}
-
-function numberSchema(spec: KeySpec, units: Readonly<Record<string, number>>, what: string) {
+function numberSchema(spec: KeySpec, parse: (text: string) => number | undefined, what: string) {
   const least = spec.least ?? 0
   const most = spec.most ?? Number.MAX_SAFE_INTEGER
   const range = most === Number.MAX_SAFE_INTEGER ? `at least ${least}` : `${least} to ${most}`
   const message = `${what}, ${range}${spec.unlimited === true ? ', or -1 for no limit' : ''}`
   return z.preprocess(
-    (raw) => withUnit(raw, units),
+    (raw) => (typeof raw === 'string' ? (parse(raw) ?? raw) : raw),
     z
       .number(message)
       .refine(
@@ -83,15 +42,15 @@ function schemaOf(spec: KeySpec): z.ZodType {
     case 'text':
       return z.string('a text (in YAML, put a number in quotes)').min(1, 'a text that is not empty')
     case 'integer':
-      return numberSchema(spec, { '': 1 }, 'a whole number')
+      return numberSchema(spec, parseInteger, 'a whole number')
     case 'port':
-      return numberSchema({ ...spec, least: 0, most: 65_535 }, { '': 1 }, 'a port number')
+      return numberSchema({ ...spec, least: 0, most: 65_535 }, parseInteger, 'a port number')
     case 'size':
-      return numberSchema(spec, SIZE_UNITS, 'a size such as 64MiB (a plain number is bytes)')
+      return numberSchema(spec, parseSize, 'a size such as 64MiB (a plain number is bytes)')
     case 'duration':
       return numberSchema(
         spec,
-        DURATION_UNITS,
+        parseDuration,
         'a duration such as 30s or 1h (a plain number is milliseconds)',
       )
     case 'list':
@@ -116,5 +75,8 @@ export type Parsed =
 export function parseValue(spec: KeySpec, raw: unknown): Parsed {
   const result = schemaOf(spec).safeParse(raw)
   if (result.success) return { ok: true, value: result.data as ConfigValue }
+  const ambiguity =
+    spec.kind === 'duration' && typeof raw === 'string' ? durationAmbiguity(raw) : undefined
+  if (ambiguity !== undefined) return { ok: false, expected: `a duration, but ${ambiguity}` }
   return { ok: false, expected: result.error.issues[0]?.message ?? 'another value' }
 }

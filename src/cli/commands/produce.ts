@@ -5,6 +5,7 @@ import { createReadStream, fstatSync, openSync, statSync } from 'node:fs'
 import type { Readable } from 'node:stream'
 import { type Command, Option } from 'commander'
 import { CODECS, type Codec } from '../../base/codec.ts'
+import { EastGuardError } from '../../base/errors.ts'
 import type { Producer, ProducerRecord } from '../../client/api.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { ACKS, type Acks, MIB } from '../../model/policy.ts'
@@ -156,6 +157,8 @@ class Feeder {
         this.stored += records.length
       },
       (error: unknown) => {
+        const stored = error instanceof EastGuardError ? error.detail['storedCount'] : undefined
+        if (typeof stored === 'number') this.stored += stored
         this.failure ??= { error }
       },
     )

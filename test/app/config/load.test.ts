@@ -8,7 +8,7 @@ import {
   defaultPolicy,
   loadConfig,
 } from '../../../src/app/config/load.ts'
-import { parseDuration, parseSize } from '../../../src/app/config/values.ts'
+import { parseDuration, parseSize } from '../../../src/app/config/units.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { SHARDS_MAX } from '../../../src/model/swim.ts'
 
