@@ -144,6 +144,14 @@ test('a damaged segment: repair says what is lost, changes nothing, and on accep
       (_, i) => `"record ${last + 1 + i}"\n`,
     )
     assert.equal(behind.out, expected.join(''))
+    assert.match(before.err, /add --skip-unreadable/)
+    const skip = [...seeds, 'consume', 't', '--skip-unreadable']
+    const all = await run('eg-cli', [...skip, '--raw'])
+    assert.deepEqual([all.code, all.out], [0, before.out + behind.out])
+    assert.match(all.err, new RegExp(`^RECORDS_LOST: skipped offsets ${first} to ${last} `))
+    const json = await run('eg-cli', ['--json', ...skip])
+    const { skipped } = JSON.parse(json.err) as { skipped: { offset: number; next_offset: number } }
+    assert.deepEqual([skipped.offset, skipped.next_offset], [first, last + 1])
     const published = await run('eg-cli', [...seeds, '--json', 'publish', 't', '', 'more'])
     assert.equal((JSON.parse(published.out) as { offset: number }).offset, RECORDS)
   })

@@ -12,6 +12,7 @@ import { RawLines } from '../lines.ts'
 import { type Json, jsonBytes, type Output, showBytes } from '../output.ts'
 import { duration, wholeNumber } from './arguments.ts'
 import { parseTimestamp } from './timestamp.ts'
+import { unreadableHandler } from './unreadable.ts'
 import { WaitNotice } from './wait-notice.ts'
 
 interface ConsumeOptions {
@@ -19,6 +20,7 @@ interface ConsumeOptions {
   readonly offset?: number
   readonly follow?: true
   readonly raw?: true
+  readonly skipUnreadable?: true
   readonly timeoutMs?: number
 }
 
@@ -36,6 +38,7 @@ export function addConsumeCommand(program: Command, context: () => CommandContex
     .option('--partition <P>', 'read this partition only', wholeNumber(0))
     .option('--offset <N>', 'begin at this offset (with --partition)', wholeNumber(0))
     .option('--follow', 'wait for further records at the end')
+    .option('--skip-unreadable', 'report and skip undecodable batches and lost records')
     .option('--raw', 'write values only, each followed by a newline')
     .option('--timeout-ms <ms>', 'end when no record has come for so long', duration)
     .addHelpText(
@@ -83,6 +86,7 @@ async function consume(
     } satisfies ConsumerOptions),
     ...(options.follow === true ? {} : { unavailableTimeoutMs: UNAVAILABLE_MS }),
     ...(options.timeoutMs === undefined ? {} : { idleTimeoutMs: options.timeoutMs }),
+    onUnreadable: unreadableHandler(out, options.skipUnreadable === true),
     prefetchBytes: PREFETCH_BYTES,
     ...(options.partition === undefined ? {} : { partitions: [options.partition] }),
   })
@@ -153,7 +157,9 @@ async function writeRecords(
 }
 
 function recordLine({ partition, offset, timestamp, key, value }: ConsumerRecord): string {
-  const time = new Date(timestamp).toISOString()
+  // A producer can send a timestamp outside the range of Date.
+  const date = new Date(timestamp)
+  const time = Number.isNaN(date.getTime()) ? timestamp : date.toISOString()
   return `${partition}:${offset}  ${time}  ${showBytes(key)}  ${showBytes(value)}`
 }
 
