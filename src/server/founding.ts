@@ -4,7 +4,7 @@
 import { type Address, sameAddress } from '../base/address.ts'
 import type { EastGuardError } from '../base/errors.ts'
 import { foundedByMistake } from '../broker/members/news.ts'
-import type { MetadataView } from '../core/metadata/types.ts'
+import type { MetadataLog } from '../broker/metadata/types.ts'
 import type { ClusterIdentity } from '../model/swim.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Log } from '../ports/log.ts'
@@ -18,7 +18,7 @@ const POLL_MS = 50
  */
 export async function awaitBrokers(
   clock: Clock,
-  metadata: MetadataView,
+  metadata: MetadataLog['state'],
   count: number,
 ): Promise<void> {
   const deadline = clock.monotonic() + REGISTRATION_TIMEOUT_MS
@@ -34,7 +34,7 @@ export class LoneFounderGuard {
   private readonly log: Log
   private readonly seeds: readonly Address[]
   private readonly stop: (error: EastGuardError) => void
-  private metadata: MetadataView | undefined
+  private metadata: MetadataLog['state'] | undefined
   /** A decision that waits for the metadata. */
   private deferred: (() => void) | undefined
 
@@ -59,7 +59,7 @@ export class LoneFounderGuard {
     }
   }
 
-  metadataLoaded(metadata: MetadataView): void {
+  metadataLoaded(metadata: MetadataLog['state']): void {
     this.metadata = metadata
     this.deferred?.()
   }

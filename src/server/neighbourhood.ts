@@ -6,10 +6,10 @@ import type { EastGuardError } from '../base/errors.ts'
 import { type DataPort, openDataPort } from '../broker/data/data-port.ts'
 import { Members } from '../broker/members/members.ts'
 import { refusedAsOld } from '../broker/members/news.ts'
+import type { MetadataLog } from '../broker/metadata/types.ts'
 import type { Neighbour } from '../broker/options.ts'
 import { ClusterKeys } from '../broker/seal/cluster-keys.ts'
 import type { BrokerSight } from '../broker/shards/keeper.ts'
-import type { MetadataView } from '../core/metadata/types.ts'
 import { clusterId, type NodeId } from '../model/ids.ts'
 import type { Profile, ShardHint } from '../model/swim.ts'
 import type { Address, Streams } from '../ports/streams.ts'
@@ -40,7 +40,7 @@ export interface Neighbourhood {
   /** `listener`: who leads a shard, as others say. */
   onHint(listener: (hint: ShardHint) => void): void
   /** Called once during start-up; resolves when the start may continue. See founding.ts. */
-  metadataLoaded(metadata: MetadataView): Promise<void>
+  metadataLoaded(metadata: MetadataLog['state']): Promise<void>
   /** Tells the others that this broker stops. */
   leave(): Promise<void>
   stop(): Promise<void>

@@ -5,7 +5,7 @@ export const CLUSTER_KEYS = {
     kind: 'list',
     default: '',
     section: 'Cluster',
-    what: 'Cluster addresses (host:port) of brokers to join through. Its own address among them does not count. Empty: this broker founds a cluster.',
+    what: 'Cluster addresses (host:port) of brokers to join through. Give all brokers the same list, including their own addresses: they form a cluster once all are reachable and empty. With no address but its own, a broker founds a cluster alone.',
   },
   cluster_key: {
     kind: 'text',
