@@ -3,6 +3,8 @@
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { invalidArgument, optionalObject } from '../client/arguments.ts'
+import { unknownName } from '../client/names.ts'
 import { pinoLog } from '../io/log/pino-log.ts'
 import { loadConfig } from './config/load.ts'
 import type { TestBroker, TestBrokerOptions } from './running.ts'
@@ -25,7 +27,8 @@ export const TEST_CONFIG: Readonly<Record<string, unknown>> = {
  * Starts a broker on 127.0.0.1. `stop()` (or `await using`) ends it and removes its temporary directory. Rejects with
  * INVALID_CONFIG, DATA_DIR_IN_USE and the like, or an Error that names an address which is taken.
  */
-export async function startBroker(options: TestBrokerOptions = {}): Promise<TestBroker> {
+export async function startBroker(brokerOptions?: TestBrokerOptions): Promise<TestBroker> {
+  const options = checkBrokerOptions(brokerOptions)
   const temporary = options.dataDir === undefined
   const dataDir = options.dataDir ?? (await mkdtemp(join(tmpdir(), 'eastguard-')))
   const removeData = async (): Promise<void> => {
@@ -65,4 +68,23 @@ export async function startBroker(options: TestBrokerOptions = {}): Promise<Test
     await removeData()
     throw error
   }
+}
+
+const OPTION_NAMES: readonly string[] = ['dataDir', 'port', 'httpPort', 'config', 'onFatal']
+const warnedNames = new Set<string>()
+
+/** The directory and the ports are checked with the rest of the configuration. */
+function checkBrokerOptions(given: unknown): TestBrokerOptions {
+  const options = optionalObject('the options argument of startBroker', given)
+  for (const name of Object.keys(options)) {
+    if (OPTION_NAMES.includes(name) || warnedNames.has(name)) continue
+    warnedNames.add(name)
+    process.emitWarning(
+      `ignoring an unknown option: ${unknownName('startBroker', name, OPTION_NAMES).message}`,
+    )
+  }
+  const { onFatal = null, config } = options
+  if (onFatal !== null && typeof onFatal !== 'function')
+    throw invalidArgument('onFatal', onFatal, 'a function is needed')
+  return { ...options, config: optionalObject('config', config) }
 }

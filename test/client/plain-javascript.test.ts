@@ -137,3 +137,16 @@ test('an unknown option of a call is ignored with one warning', async () => {
   assert.match(warnings[0] ?? '', /send has no 'acks'.*options of producer\(\)/)
   assert.match(warnings[1] ?? '', /did you mean timeoutMs/)
 })
+
+test('startBroker refuses wrong types and warns once about an unknown option', async (t) => {
+  const warn = t.mock.method(process, 'emitWarning', () => {})
+  for (const options of [
+    ...WRONG,
+    { config: 'a=b', data_dir: 'd' },
+    { onFatal: 1, data_dir: 'd' },
+  ]) {
+    await assert.rejects(startBroker(options as never), INVALID)
+  }
+  assert.equal(warn.mock.callCount(), 1)
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /did you mean dataDir/)
+})

@@ -78,3 +78,10 @@ test('a lone seed that hangs up may be another port of a broker, and that is sai
       /starting or stopping, or the port is another one than its client_port/.test(error.message),
   )
 })
+
+test('seeds of two real clusters are refused before the first write', async () => {
+  await using other = await startBroker()
+  await using client = new EastGuard({ seeds: [other.address, broker.address] })
+  await assert.rejects(client.admin().createTopic('t'), { code: 'CLUSTER_MISMATCH' })
+  assert.deepEqual(await client.admin().listTopics(), [])
+})
