@@ -7,6 +7,7 @@ import { EastGuardClient } from '../client/client.ts'
 import { systemClock } from '../io/clock/system-clock.ts'
 import { nodeCompute } from '../io/compute/node-compute.ts'
 import { pinoLog } from '../io/log/pino-log.ts'
+import { streamWriter } from '../io/log/stream-writer.ts'
 import { systemRandom } from '../io/random/system-random.ts'
 import { nodeStreams } from '../io/tcp/node-streams.ts'
 import type { Log } from '../ports/log.ts'
@@ -31,6 +32,6 @@ function standardErrorLog(): Log {
   return pinoLog({
     level: 'warn',
     text: process.stderr.isTTY,
-    write: (line) => process.stderr.write(line),
+    write: streamWriter(process.stderr),
   })
 }

@@ -67,12 +67,20 @@ function parse(path: string, text: string, faults: string[]): ConfigFile['values
   } catch (error) {
     // The lines after the first quote the file, which may hold secrets.
     const [why] = (error as Error).message.split('\n')
-    faults.push(`the file ${path} is not valid YAML: ${why}`)
+    faults.push(`the file ${path} is not valid YAML: ${why}${pasteHint(text)}`)
     return {}
   }
   if (typeof document === 'object' && !Array.isArray(document)) return { ...document }
-  faults.push(`the file ${path} must hold keys and values, one 'key: value' per line`)
+  faults.push(
+    `the file ${path} must hold keys and values, one 'key: value' per line${pasteHint(text)}`,
+  )
   return {}
+}
+
+/** Text pasted from a web page often has no-break spaces, which look like ordinary ones. */
+function pasteHint(text: string): string {
+  const index = text.split(/\r\n?|\n/).findIndex((line) => line.includes('\u00A0'))
+  return index < 0 ? '' : ` (line ${index + 1} has a no-break space: use an ordinary space)`
 }
 
 /** Values that are valid YAML but probably not what was meant. */

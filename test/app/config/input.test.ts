@@ -71,12 +71,14 @@ test('every line ending and Unicode encoding gives the same configuration', () =
     }
   }))
 
-test('a legacy encoding, curly quotes and an unreadable file are reported', () =>
+test('a legacy encoding, pasted characters and an unreadable file are reported', () =>
   inTempDir(async (dir) => {
     const load = (configPath: string): LoadedConfig =>
       loadConfig({ configPath, readFile: readTextFile })
     await writeFile(join(dir, 'config'), 'rack_label: Zürich', 'latin1')
     assert.match(load(join(dir, 'config')).warnings.join(), /rack_label .* not valid UTF-8/)
     assert.match(fromFiles({ 'eastguard.yaml': 'data_dir: “a”' }).warnings.join(), /curly quotes/)
+    const pasted = { 'eastguard.yaml': 'host: a\nrack_label:\u00A0b' }
+    assert.throws(() => fromFiles(pasted), /line 2 has a no-break space/)
     assert.throws(() => load(dir), { code: 'INVALID_CONFIG', message: /cannot be read: EISDIR/ })
   }))
