@@ -216,7 +216,7 @@ test('produce keeps bytes, takes keys from fields, and names the line that has n
   assert.equal(failed.code, 1)
   assert.match(failed.err, /line 3 has 1 field: /)
   const keys = rig.client.records.get('t')?.map(({ key }) => key?.toString())
-  assert.deepEqual(keys, ['b'])
+  assert.deepEqual(keys, ['b', 'e'])
   const twice = await rig.run(['produce', 't', '--json'], Readable.from([Buffer.from('x\n\ny')]))
   assert.equal((JSON.parse(twice.out) as { records: number }).records, 3)
 })

@@ -103,7 +103,8 @@ test('produce names the cause when input does not split as intended', async () =
   for (const [input, field, message] of [
     ['a,b\nc,d\n', '1', /warning: the delimiter '\\t' never occurs.*--delimiter ','/],
     ['a;b\n', '2', /FAILED: line 1 .*--delimiter ';'/],
-    ['a\tb\r\n\r\n', '2', /FAILED: line 2 .*the line is empty/],
+    ['a\tb\r\n\r\n\n', '2', /^skipped trailing empty lines\n1 record stored in/],
+    ['a\tb\r\n\r\nc\td', '2', /FAILED: line 2 .*the line is empty/],
     ['"a\tb"\tc\n', '2', /warning: line 1 has a quoted field/],
     ['a\t b\n', '2', /warning: line 1 has spaces/],
     ['a\tb\rc\td\r', '1', /warning: line 1 contains CR/],

@@ -13,6 +13,7 @@ export class KeyField {
   private readonly delimiter: Buffer
   private readonly out: Output
   private readonly warned = new Set<string>()
+  private firstEmptyLine: number | undefined
   private delimiterSeen = false
   private advice: string | undefined
 
@@ -25,9 +26,16 @@ export class KeyField {
     this.out = out
   }
 
-  /** Throws when the line has too few fields. */
-  keyOf(line: Uint8Array, number: number): Uint8Array {
+  /** Throws when the line has too few fields. Undefined: skip it, as a trailing empty line. */
+  keyOf(line: Uint8Array, number: number): Uint8Array | undefined {
     const text = contentOf(line)
+    if (text.length === 0 && this.field > 1) {
+      this.firstEmptyLine ??= number
+      return undefined
+    }
+    if (this.firstEmptyLine !== undefined) {
+      throw this.missingField(Buffer.alloc(0), this.firstEmptyLine, 1)
+    }
     let from = 0
     for (let field = 1; ; field++) {
       const end = text.indexOf(this.delimiter, from)
@@ -53,6 +61,7 @@ export class KeyField {
 
   /** Call at the end of the input. */
   finish(): void {
+    if (this.firstEmptyLine !== undefined) this.out.note('skipped trailing empty lines')
     if (this.delimiterSeen || this.advice === undefined) return
     this.out.warn(
       `the delimiter '${this.delimiter.toString()}' never occurs, so each key is the whole line${this.advice}`,

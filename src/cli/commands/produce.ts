@@ -80,10 +80,12 @@ async function produce(
       const records: ProducerRecord[] = []
       for (const line of lines) {
         if (++lineNumber === 1) warnAboutFormat(out, line)
-        records.push({ topic, key: keys?.keyOf(line, lineNumber) ?? null, value: line, partition })
+        const key = keys === undefined ? null : keys.keyOf(line, lineNumber)
+        if (key === undefined) continue
+        records.push({ topic, key, value: line, partition })
         bytes += line.length + 1
       }
-      await feeder.send(records)
+      if (records.length > 0) await feeder.send(records)
       progress.update(
         totalBytes > 0 ? bytes : feeder.stored,
         `${plural(feeder.stored, 'record')} stored`,
