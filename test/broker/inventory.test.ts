@@ -61,7 +61,7 @@ const FAULTS = new Map<string, Fault>([
   ['topics/ stale', restore(/^topics/)],
   ['topics/ and inventory stale', restore(/^(topics|inventory)/)],
   ['wal/ stale', restore(/^wal/)],
-  ['inventory corrupt', (disk) => disk.flipBit('inventory', 30, 1)],
+  ['inventory zeroed', (disk) => disk.replace('inventory', new Uint8Array(200))],
 ])
 for (const loss of FILE_LOSSES) FAULTS.set(`segment file: ${loss}`, (disk) => loseFiles(disk, loss))
 

@@ -1,14 +1,20 @@
 // The `inventory` file: how far each unsealed segment has been flushed. Without it a deleted or
 // shortened file of an open segment would look like a segment with fewer entries. Sealed segments
-// are not listed, because the metadata has their ends. It is JSON in a checked file.
+// are not listed, because the metadata has their ends.
+//
+//   u32 CRC32C | JSON | u32 CRC32C | JSON
+//
+// The two halves are identical, so one flipped bit does not put every open segment in doubt.
 
-import { fromUtf8, utf8 } from '../../base/bytes.ts'
+import { fromUtf8, getU32, putU32, utf8 } from '../../base/bytes.ts'
+import { crc32c } from '../../base/checksum.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Disk } from '../../ports/disk.ts'
-import { readChecked, writeChecked } from '../checked-file.ts'
+import { readIfThere, replaceFile } from '../checked-file.ts'
 
 const INVENTORY_FILE = 'inventory'
 const FORMAT = 1
+const CRC_BYTES = 4
 
 export interface InventoryEntry {
   /** Entries below it were synced to the segment file. */
@@ -29,14 +35,27 @@ export interface Inventory {
 
 /** Undefined if there is no file. Rejects with DAMAGED or DATA_DIR_NEWER. */
 export async function readInventory(disk: Disk): Promise<Inventory | undefined> {
-  const content = await readChecked(disk, INVENTORY_FILE)
-  if (content === undefined) return undefined
+  const bytes = await readIfThere(disk, INVENTORY_FILE)
+  if (bytes === undefined) return undefined
+  const middle = Math.floor(bytes.length / 2)
+  const content = verified(bytes.subarray(0, middle)) ?? verified(bytes.subarray(middle))
+  if (content === undefined) {
+    throw new EastGuardError('DAMAGED', 'the inventory does not match its checksums')
+  }
   const { format, ...inventory } = JSON.parse(fromUtf8(content)) as Inventory & { format: number }
   if (format === FORMAT) return inventory
   const message = `${INVENTORY_FILE} has format ${format}, this version knows ${FORMAT}`
   throw new EastGuardError('DATA_DIR_NEWER', message)
 }
 
+function verified(half: Uint8Array): Uint8Array | undefined {
+  const content = half.subarray(CRC_BYTES)
+  return content.length > 0 && crc32c(content) === getU32(half, 0) ? content : undefined
+}
+
 export function writeInventory(disk: Disk, inventory: Inventory): Promise<void> {
-  return writeChecked(disk, INVENTORY_FILE, utf8(JSON.stringify({ format: FORMAT, ...inventory })))
+  const content = utf8(JSON.stringify({ format: FORMAT, ...inventory }))
+  const crc = new Uint8Array(CRC_BYTES)
+  putU32(crc, 0, crc32c(content))
+  return replaceFile(disk, INVENTORY_FILE, [crc, content, crc, content])
 }
