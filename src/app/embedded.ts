@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { invalidArgument, optionalObject } from '../client/arguments.ts'
 import { unknownName } from '../client/names.ts'
 import { pinoLog } from '../io/log/pino-log.ts'
+import { streamWriter } from '../io/log/stream-writer.ts'
 import { loadConfig } from './config/load.ts'
 import type { TestBroker, TestBrokerOptions } from './running.ts'
 import { startLocalServer } from './server.ts'
@@ -47,7 +48,7 @@ export async function startBroker(brokerOptions?: TestBrokerOptions): Promise<Te
       config,
       clusterKeys,
       version: packageVersion(),
-      log: pinoLog({ level: 'error', text: true, write: (line) => process.stderr.write(line) }),
+      log: pinoLog({ level: 'error', text: true, write: streamWriter(process.stderr) }),
       processMetrics: false,
       hooks: { onFatal: (error) => options.onFatal?.(error) },
     })
