@@ -52,9 +52,17 @@ export class OpenFiles {
     this.evict()
   }
 
+  /** Synced files go first, so that an open rarely waits for another file's sync. */
   private evict(): void {
+    if (this.evictions >= this.waiting.length) return
+    this.evictWhere((file) => !file.needsSync)
+    this.evictWhere(() => true)
+  }
+
+  private evictWhere(eligible: (file: LogFile) => boolean): void {
     for (const file of this.idle) {
       if (this.evictions >= this.waiting.length) return
+      if (!eligible(file)) continue
       this.idle.delete(file)
       this.evictions++
       void file.evict().finally(() => {
@@ -84,6 +92,10 @@ export class LogFile {
     this.files = files
     this.path = path
     this.mode = mode
+  }
+
+  get needsSync(): boolean {
+    return this.unsynced
   }
 
   private get modeToRead(): 'read' | 'write' {
