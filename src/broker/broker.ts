@@ -6,6 +6,7 @@
 //
 // What runs here follows the applied metadata only, so that a restart arrives at the same state.
 
+import { toHex } from '../base/bytes.ts'
 import { DecompressionBudget } from '../base/compression/budget.ts'
 import { EastGuardError } from '../base/errors.ts'
 import type { NodeId, TopicId } from '../model/ids.ts'
@@ -63,6 +64,7 @@ export class Broker {
   /** Deletions whose disk space is not free yet. */
   private readonly dropping = new Map<TopicId, Promise<void>>()
   private stopped = false
+  private recovering = false
 
   /** The metadata is complete and the store has recovered; `settleRecovered` of topics/recovered.ts has run. */
   constructor(options: BrokerOptions, parts: BrokerParts) {
@@ -147,6 +149,25 @@ export class Broker {
     })
   }
 
+  /** Topics that appear during `publish` may predate this boot, so their segments start fenced. */
+  whileRecovering(publish: () => void): void {
+    this.recovering = true
+    publish()
+    this.recovering = false
+  }
+
+  private unknownTopic(topicId: TopicId): EastGuardError {
+    return this.parts.metadata.isDeferred(topicId)
+      ? new EastGuardError(
+          'METADATA_UNAVAILABLE',
+          `the metadata shard of topic ${topicId} has no quorum`,
+        )
+      : new EastGuardError(
+          'UNKNOWN_TOPIC',
+          `there is no topic with the id ${topicId}; it may have been deleted`,
+        )
+  }
+
   private changed(topicId: TopicId): void {
     const topic = this.parts.metadata.state.topics.get(topicId)
     const runtime = this.runtimes.get(topicId)
@@ -155,7 +176,7 @@ export class Broker {
       this.leftovers.topicGone(topicId)
       if (runtime !== undefined) this.forget(runtime)
     } else if (runtime === undefined) {
-      this.runtimes.add(new TopicRuntime(this.context, topic, false))
+      this.runtimes.add(new TopicRuntime(this.context, topic, this.recovering))
     } else runtime.update(topic)
     if (topic === undefined) return
     this.repairs.topicChanged(topic, before)
@@ -218,11 +239,8 @@ export class Broker {
   ): void {
     const runtime = this.runtimes.find(id, idAt)
     if (runtime === undefined) {
-      sink.refused(
-        slot,
-        'UNKNOWN_TOPIC',
-        'there is no topic with this id; it may have been deleted',
-      )
+      const { code, message } = this.unknownTopic(toHex(id.subarray(idAt, idAt + 16)) as TopicId)
+      sink.refused(slot, code, message)
       return
     }
     if (runtime.system) {
@@ -259,7 +277,7 @@ export class Broker {
     if (this.stopped) return new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
     const runtime = this.runtimes.get(topicId)
     if (runtime === undefined) {
-      return new EastGuardError('UNKNOWN_TOPIC', `there is no topic with the id ${topicId}`)
+      return this.unknownTopic(topicId)
     }
     if (runtime.openSegment(partition) === undefined) return this.notHere(runtime, partition)
     return new Cursor(this.context, runtime, partition, offset, client)

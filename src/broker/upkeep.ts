@@ -65,7 +65,8 @@ export class Upkeep {
     for (const [node, { role }] of metadata.state.nodes) {
       if (node !== nodeId && role !== 'removed') return false
     }
-    return true
+    // The node table is empty or stale while the cluster's shard is deferred.
+    return this.broker.options.others().every((peer) => metadata.state.nodes.has(peer.nodeId))
   }
 
   private async keepUp(runtime: TopicRuntime, now: number): Promise<void> {

@@ -18,13 +18,20 @@ export function openControl(
   const rackLabel = membership?.rackLabel ?? ''
   const own: SeenBroker = { node: nodeId, hostLabel, rackLabel, alive: true, boot }
   const { log: metadata } = part
+  const { shards } = metadata
   const control = new Control({
     ports,
     wallClocks,
     nodeId,
     boot,
     metadata,
-    shards: metadata.shards,
+    shards: {
+      count: shards.count,
+      leads: (shard) => (metadata.deferred.has(shard) ? undefined : shards.leads(shard)),
+      holdsLease: (shard) => shards.holdsLease(shard),
+      copyOf: (shard) => shards.copyOf(shard),
+      leaderOf: (shard) => shards.leaderOf(shard),
+    },
     timing: settings.segmentTiming,
     leaseSyncMs: settings.leaseSyncMs,
     brokers: () => [own, ...neighbourhood.known().map(seen)],

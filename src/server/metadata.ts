@@ -11,6 +11,7 @@ import { PEERS_SETTINGS } from '../broker/peers/settings.ts'
 import { Keeper } from '../broker/shards/keeper.ts'
 import type { WallClocks } from '../broker/wall-clocks.ts'
 import type { NodeId } from '../model/ids.ts'
+import { CLUSTER_SHARD } from '../model/shards.ts'
 import type { StartMemory } from '../model/starts.ts'
 import type { Address } from '../ports/streams.ts'
 import type { DataDir } from '../storage/datadir/data-dir.ts'
@@ -179,12 +180,23 @@ function keeperOf(
 
 const NOBODY = { stableSince: undefined, brokers: [] }
 
-/** Resolves when this broker knows all that anybody was told, and has its number. Waits for a quorum of every shard. */
-export async function joinMetadata(
-  { dataDir, cluster }: MetadataOptions,
-  log: ShardedLog,
-): Promise<void> {
-  await log.allFresh()
+/**
+ * Resolves when the metadata has caught up and this broker has its node number. Shards without a
+ * quorum are deferred; if the cluster's own shard is one, the broker registers in the background.
+ */
+export async function joinMetadata(options: MetadataOptions, log: ShardedLog): Promise<void> {
+  await log.allFresh(true)
+  if (!log.deferred.has(CLUSTER_SHARD)) return await register(options, log)
+  log
+    .catchUp(CLUSTER_SHARD)
+    .then(() => register(options, log))
+    .catch((error: unknown) => {
+      if (error instanceof EastGuardError && error.code === 'BROKER_STOPPED') return
+      options.onFailed(error as Error)
+    })
+}
+
+async function register({ dataDir, cluster }: MetadataOptions, log: ShardedLog): Promise<void> {
   const { nodeId } = dataDir
   const { id: clusterId, founder, shards, foundedMs: timeMs } = cluster
   if (founder && log.state.cluster === undefined) {

@@ -21,6 +21,7 @@ import { readNodeFile } from '../storage/datadir/node-file.ts'
 import { JOURNAL_DIR, openJournal, readJournal } from '../storage/journal/journal.ts'
 import { openLogStore, WAL_DIR } from '../storage/log-store.ts'
 import { forgetDamage, renewDamage, unreadableDamage } from '../storage/recovery/damage-file.ts'
+import { renameUnnamedTopics } from '../storage/recovery/provisional-catalog.ts'
 import { acceptLosses } from '../storage/repair/accept-losses.ts'
 import { rebuildSegment } from '../storage/repair/rebuild.ts'
 import { type DirSurvey, surveyDir } from '../storage/repair/survey.ts'
@@ -86,6 +87,7 @@ async function repair(options: RepairOptions, dataDir: DataDir): Promise<void> {
   try {
     const state = journaledState(journal.recovered)
     const catalog = catalogOf(state, dataDir.nodeId)
+    await renameUnnamedTopics(disk, catalog)
     if (await unreadableDamage(disk)) await renewDamage(disk, catalog)
     const facts = segmentFacts(state, dataDir.nodeId)
     const { states } = await surveyDir(disk, WAL_DIR, catalog, facts)

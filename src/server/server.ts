@@ -12,7 +12,6 @@
 import { assert } from '../base/assert.ts'
 import { Broker } from '../broker/broker.ts'
 import type { ShardedLog } from '../broker/metadata/sharded-log.ts'
-import type { MetadataLog } from '../broker/metadata/types.ts'
 import type { BrokerParts } from '../broker/options.ts'
 import { catalogOf } from '../broker/topics/catalog.ts'
 import { settleRecovered, sweepStrays } from '../broker/topics/recovered.ts'
@@ -28,6 +27,7 @@ import { advertisedAddress } from './advertised.ts'
 import { Breakdown } from './breakdown.ts'
 import { openControl } from './control.ts'
 import { dataLinks } from './data.ts'
+import { activateDeferredShards } from './deferred-shards.ts'
 import { joinMetadata, openMetadata } from './metadata.ts'
 import { openNeighbourhood } from './neighbourhood.ts'
 import { Removal, segmentsHeld } from './removal.ts'
@@ -155,7 +155,7 @@ async function start(options: ServerOptions, opened: Opened): Promise<RunningBro
   }
   notReady = 'the broker recovers its records'
   let broker: Broker | undefined
-  const store = await openStore(options, dataDir, metadata, {
+  const store = await openStore(options, dataDir, metadata, breakdown, {
     roomAgain: () => broker?.roomAgain(),
     recovering,
     failed: onFailed,
@@ -207,6 +207,7 @@ async function start(options: ServerOptions, opened: Opened): Promise<RunningBro
   opened.add(() => leave(() => part.handOver()))
   // Behind the broker, which hears from now on of what is deleted, and before others may stage here what is not known here yet.
   await sweepStrays(parts)
+  opened.add(activateDeferredShards(metadata, parts, running, onFailed))
   opened.add(() => door.stop(breakdown.reason !== undefined ? 0 : settings.drainTimeoutMs))
   if (neighbourhood.data !== undefined) await links?.listen(neighbourhood.data.address)
   door.open(broker)
@@ -239,7 +240,7 @@ async function start(options: ServerOptions, opened: Opened): Promise<RunningBro
 function watchRemoval(
   { ports, hooks }: ServerOptions,
   { nodeId }: DataDir,
-  { state, shards }: ShardedLog,
+  { state, shards, deferred }: ShardedLog,
 ): Removal | undefined {
   if (hooks.onRemoved === undefined) return undefined
   return new Removal({
@@ -248,7 +249,7 @@ function watchRemoval(
     removed: () => state.nodes.get(nodeId)?.role === 'removed',
     held: () => {
       const kept = shards.places().filter(({ members }) => members.includes(nodeId))
-      return kept.length + segmentsHeld(state.topics.values(), nodeId)
+      return deferred.size + kept.length + segmentsHeld(state.topics.values(), nodeId)
     },
     onEmpty: () => hooks.onRemoved?.(),
   })
@@ -257,13 +258,22 @@ function watchRemoval(
 function openStore(
   { ports, settings }: ServerOptions,
   dataDir: DataDir,
-  metadata: MetadataLog,
+  metadata: ShardedLog,
+  breakdown: Breakdown,
   listener: Parameters<typeof openLogStore>[0]['listener'],
 ): Promise<LogStore> {
   return openLogStore({
     ...ports,
     identity: dataDir.identity,
-    catalog: catalogOf(metadata.state, dataDir.nodeId),
+    catalog: {
+      ...catalogOf(metadata.state, dataDir.nodeId),
+      ...(metadata.deferred.size > 0 && {
+        unavailable: {
+          has: (topicId) => metadata.isDeferred(topicId),
+          waitForAll: () => breakdown.unlessEnded(metadata.activateAll()),
+        },
+      }),
+    },
     listener,
     options: settings,
   })

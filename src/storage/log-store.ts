@@ -25,6 +25,7 @@ import { InventoryWriter } from './inventory/writer.ts'
 import { discardsCommitted, Quarantine } from './quarantine.ts'
 import { forgetSegmentDamage, rememberDamage } from './recovery/damage-file.ts'
 import { DATA_EXTENSIONS, listOrNothing, listTopics } from './recovery/on-disk.ts'
+import { ProvisionalCatalog } from './recovery/provisional-catalog.ts'
 import { recoverSegments } from './recovery/recover-segments.ts'
 import {
   parseSegmentFile,
@@ -81,13 +82,17 @@ export interface LogStoreEnv {
 
 /** Recovers what is there. Rejects with DATA_DIR_NEWER, STORAGE_FULL or what the disk said. */
 export async function openLogStore(env: LogStoreEnv): Promise<LogStore> {
-  const store = new Store(env)
+  const store = new Store({ ...env, catalog: new ProvisionalCatalog(env.catalog) })
   await store.open()
   return store
 }
 
+interface StoreEnv extends LogStoreEnv {
+  readonly catalog: ProvisionalCatalog
+}
+
 class Store implements LogStore {
-  private readonly env: LogStoreEnv
+  private readonly env: StoreEnv
   private readonly engine: SegmentEngine
   private readonly stagedFiles: StagedFiles
   private readonly states: States
@@ -109,7 +114,7 @@ class Store implements LogStore {
   private failed = false
   private closed = false
 
-  constructor(env: LogStoreEnv) {
+  constructor(env: StoreEnv) {
     this.env = env
     this.durableDirs = new DurableDirs(env.disk)
     this.stagedFiles = new StagedFiles(env.disk, env.catalog, this.durableDirs)
@@ -156,6 +161,7 @@ class Store implements LogStore {
     const { recovering } = this.env.listener
     const recovery = { disk, log, catalog, engine: this.engine, recovering }
     const expected = await loadInventory(disk, found)
+    await catalog.load(disk, found, expected)
     const recovered = await recoverSegments(recovery, found)
     const unsealed = checkAgainstInventory(recovery, recovered, expected)
     // Before the old WAL may go: the next start must not take what is missing for what never was.
@@ -408,7 +414,7 @@ class Store implements LogStore {
   }
 
   dropTopic(topicId: TopicId, name?: string): Promise<void> {
-    return this.changing(this.removeTopic(topicId, name))
+    return this.changing(this.removeTopic(topicId, this.env.catalog.directoryName(topicId, name)))
   }
 
   private async removeTopic(topicId: TopicId, name: string | undefined): Promise<void> {

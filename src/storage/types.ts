@@ -220,6 +220,8 @@ export interface Catalog {
    * segments that are whole from those that a loss in the WAL may have touched.
    */
   segments(): Iterable<CatalogSegment>
+  /** Set if the metadata of some topics is unavailable at start-up. The members above omit them. */
+  readonly unavailable?: { has(topicId: TopicId): boolean; waitForAll(): Promise<void> }
 }
 
 export interface CatalogSegment {

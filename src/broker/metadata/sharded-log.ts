@@ -10,6 +10,7 @@ import { CLUSTER_SHARD, shardOfName, shardOfTopic } from '../../model/shards.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
 import type { ShardCopy } from '../shards/copy.ts'
+import { unavailable } from '../shards/proposals.ts'
 import { Shards } from '../shards/shards.ts'
 import type { ShardsOptions } from '../shards/types.ts'
 import type { MetadataListener, MetadataLog, TopicRef } from './types.ts'
@@ -19,6 +20,13 @@ export type ShardedLogOptions = Omit<ShardsOptions, 'isGrowing'>
 /** Commands that only take more: refused when the disk is full. The others free space, or keep what exists going. */
 const GROWING: ReadonlySet<CommandKind> = new Set<CommandKind>(['CreateTopic', 'AddPartitions'])
 
+/** Failed read barriers after which start-up continues without a shard. */
+const ROUNDS_BEFORE_DEFERRING = 2
+
+function deferredShard(shard: number): EastGuardError {
+  return unavailable(shard, 'it has had no quorum since this broker started')
+}
+
 /** Throws DAMAGED when what the journal holds cannot be understood. */
 export function openShardedLog(options: ShardedLogOptions): ShardedLog {
   return new ShardedLog(options)
@@ -27,6 +35,11 @@ export function openShardedLog(options: ShardedLogOptions): ShardedLog {
 export class ShardedLog implements MetadataLog {
   readonly shards: Shards
   readonly state: MetadataView
+  /**
+   * Shards that have not caught up since this broker started. Their local state may be older than
+   * the data on disk, so their topics are left out of `state` until `activate`.
+   */
+  readonly deferred: Set<number> = new Set()
   private readonly journal: Journal
   private readonly log: Log
   private readonly topics = new Map<TopicId, Topic>()
@@ -64,7 +77,9 @@ export class ShardedLog implements MetadataLog {
     const bytes = encodeCommand(command)
     // What is applied everywhere is what can be read: a command that has no exact form must not reach a log.
     const exact = decodeCommand(bytes)
-    const result = await this.shards.propose(this.shardOfCommand(exact), bytes, term)
+    const shard = this.shardOfCommand(exact)
+    if ('topicId' in exact && this.deferred.has(shard)) throw deferredShard(shard)
+    const result = await this.shards.propose(shard, bytes, term)
     // A command's result is of its own kind: apply answers each with its own.
     return result as ResultOf<C['kind']>
   }
@@ -78,9 +93,14 @@ export class ShardedLog implements MetadataLog {
 
   fresh({ name, topicId }: TopicRef): Promise<void> {
     const { count } = this.shards
-    return this.shards.fresh(
-      name !== undefined ? shardOfName(name, count) : shardOfTopic(topicId, count),
-    )
+    const shard = name !== undefined ? shardOfName(name, count) : shardOfTopic(topicId, count)
+    return this.deferred.has(shard)
+      ? Promise.reject(deferredShard(shard))
+      : this.shards.fresh(shard)
+  }
+
+  isDeferred(topicId: TopicId): boolean {
+    return this.deferred.size > 0 && this.deferred.has(this.shardOf(topicId))
   }
 
   shardOf(topicId: TopicId): number {
@@ -91,23 +111,67 @@ export class ShardedLog implements MetadataLog {
     return this.shards.copyOf(shard).appliedIndex
   }
 
-  /** Resolves when this broker knows all that had been answered before, of every shard. */
-  async allFresh(): Promise<void> {
-    for (let round = 0; ; round++) {
-      const asked = Array.from({ length: this.shards.count }, (_, shard) =>
-        this.shards.fresh(shard),
-      )
-      const answers = await Promise.allSettled(asked)
-      const failed = answers.find((answer) => answer.status === 'rejected')
-      if (failed === undefined) return
-      const { reason } = failed
-      if (!(reason instanceof EastGuardError) || reason.code !== 'METADATA_UNAVAILABLE')
-        throw reason
-      if (round === 0) this.log.warn(`the broker waits for its metadata: ${reason.message}`)
+  /**
+   * Resolves when every shard has caught up with its leader. With `mayDefer`, it also resolves when
+   * some shards have and the others still have no quorum; those are then `deferred`.
+   */
+  async allFresh(mayDefer: boolean = false): Promise<void> {
+    let waiting = Array.from({ length: this.shards.count }, (_, shard) => shard)
+    for (let round = 0, partialRounds = 0; ; round++) {
+      const failures = await Promise.all(waiting.map((shard) => this.tryCatchUp(shard)))
+      waiting = waiting.filter((_, i) => failures[i] !== undefined)
+      const failure = failures.find((one) => one !== undefined)
+      if (failure === undefined) return
+      if (round === 0) this.log.warn(`the broker waits for its metadata: ${failure.message}`)
+      if (waiting.length < this.shards.count) partialRounds++
+      if (mayDefer && partialRounds >= ROUNDS_BEFORE_DEFERRING) return this.defer(waiting)
     }
   }
 
+  /** Resolves when the shard has caught up with its leader, however long that takes. */
+  async catchUp(shard: number): Promise<void> {
+    while ((await this.tryCatchUp(shard)) !== undefined);
+  }
+
+  private async tryCatchUp(shard: number): Promise<EastGuardError | undefined> {
+    try {
+      await this.shards.fresh(shard)
+      return undefined
+    } catch (error) {
+      if (error instanceof EastGuardError && error.code === 'METADATA_UNAVAILABLE') return error
+      throw error
+    }
+  }
+
+  private defer(shards: readonly number[]): void {
+    this.log.warn('starting without the topics of metadata shards that have no quorum', { shards })
+    for (const shard of shards) {
+      this.deferred.add(shard)
+      for (const { topicId, name } of this.shards.copyOf(shard).state.topics.values()) {
+        this.topics.delete(topicId)
+        this.topicsByName.delete(name)
+      }
+    }
+  }
+
+  /** Adds the topics of a deferred shard to `state`. `catchUp` must have resolved. */
+  activate(shard: number): void {
+    this.deferred.delete(shard)
+    const machine = this.shards.copyOf(shard)
+    this.changed(machine, [...machine.state.topics.keys()])
+  }
+
+  async activateAll(): Promise<void> {
+    const shards = [...this.deferred]
+    this.log.warn('the data directory is damaged; recovery waits for all metadata shards', {
+      shards,
+    })
+    await Promise.all(shards.map((shard) => this.catchUp(shard)))
+    for (const shard of shards) this.activate(shard)
+  }
+
   private changed({ shard, state }: ShardCopy, changed: readonly TopicId[]): void {
+    if (this.deferred.has(shard)) return
     for (const topicId of changed) {
       const before = this.topics.get(topicId)
       const topic = state.topics.get(topicId)

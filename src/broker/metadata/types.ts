@@ -28,6 +28,8 @@ export interface MetadataLog {
    * METADATA_UNAVAILABLE when nobody who could know answers.
    */
   fresh(topic: TopicRef): Promise<void>
+  /** The topic's shard has had no quorum since start-up, so `state` cannot say if it exists. */
+  isDeferred(topicId: TopicId): boolean
   shardOf(topicId: TopicId): number
   /** The index up to which a shard's log is applied here. */
   appliedOf(shard: number): number

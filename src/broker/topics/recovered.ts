@@ -4,20 +4,25 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
+import type { TopicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment-key.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { BrokerParts } from '../options.ts'
 
 /** Segments that the metadata has dropped, and all that is left of topics it has deleted: a crash came in between. */
-export async function sweepStrays(parts: BrokerParts): Promise<void> {
+export async function sweepStrays(
+  parts: BrokerParts,
+  includes: (topicId: TopicId) => boolean = () => true,
+): Promise<void> {
   const { store, metadata, ports } = parts
   const dropped: SegmentKey[] = []
   for (const key of store.keys()) {
     const topic = metadata.state.topics.get(key.topicId)
-    if (topic !== undefined && isDropped(topic, key)) dropped.push(key)
+    if (topic !== undefined && includes(key.topicId) && isDropped(topic, key)) dropped.push(key)
   }
   for (const topicId of await store.topics()) {
-    if (metadata.state.topics.has(topicId)) continue
+    if (metadata.state.topics.has(topicId) || metadata.isDeferred(topicId) || !includes(topicId))
+      continue
     ports.log.info('finishing the deletion of a topic', { topicId })
     await store.dropTopic(topicId)
   }
@@ -40,11 +45,12 @@ function isDropped(topic: Topic, key: SegmentKey): boolean {
 export async function settleRecovered(
   parts: BrokerParts,
   told: (done: number, of: number) => void = () => {},
+  topics: ReadonlyMap<TopicId, Topic> = parts.metadata.state.topics,
 ): Promise<void> {
   const keys = parts.store.keys()
   for (const [done, key] of keys.entries()) {
     told(done, keys.length)
-    const topic = parts.metadata.state.topics.get(key.topicId)
+    const topic = topics.get(key.topicId)
     const range = topic === undefined ? undefined : rangeByNumber(topic, key.range)
     const segment = range === undefined ? undefined : segmentByNumber(range, key.segment)
     if (segment !== undefined) await settle(parts.store, key, segment)

@@ -332,6 +332,7 @@ export class World {
       propose: (command, term) => this.propose(machine, command, term),
       fresh: () => Promise.resolve(),
       shardOf: (topicId) => shardOfTopic(topicId, SHARDS),
+      isDeferred: () => false,
       appliedOf: () => this.state.appliedIndex,
       onChange: (listener) => {
         listeners.add(listener)

@@ -43,6 +43,10 @@ export class MemoryMetadata implements MetadataLog {
     return 0
   }
 
+  isDeferred(): boolean {
+    return false
+  }
+
   appliedOf(): number {
     return this.state.appliedIndex
   }
