@@ -8,6 +8,7 @@ export { EastGuardError, ERRORS, type ErrorCode } from './base/errors.ts'
 export type {
   Admin,
   BrokerInfo,
+  BrokerScrub,
   CallOptions,
   ClientLog,
   ClientOptions,
@@ -30,6 +31,8 @@ export type {
   ProducerRecord,
   RecordHeader,
   RecordPlace,
+  ScrubOptions,
+  ScrubReport,
   SendOptions,
   SendResult,
   UnreadableRecords,
@@ -37,3 +40,4 @@ export type {
 export { keyHash as xxh32 } from './client/key-hash.ts'
 export type { BrokerView, NodeRole, RangeView, SegmentView, TopicView } from './model/metadata.ts'
 export type { Acks, Tier, TopicPolicy } from './model/policy.ts'
+export type { ScrubFinding } from './model/scrub.ts'

@@ -113,6 +113,7 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
     hostLabel: config.hostLabel,
     defaultReplicationFactor: config.defaultReplicationFactor,
     retentionCheckMs: config.retentionCheckMs,
+    scrub: { intervalMs: config.scrubIntervalMs, bytesPerSecond: config.scrubBytesPerSecond },
     producerIdExpiryMs: config.producerIdExpiryMs,
     drainTimeoutMs: config.drainTimeoutMs,
     defaultPolicy: (replicationFactor) => defaultPolicy(config, replicationFactor),

@@ -12,10 +12,12 @@ import { EastGuardError } from '../base/errors.ts'
 import type { NodeId, TopicId } from '../model/ids.ts'
 import type { NodeRole, TopicView } from '../model/metadata.ts'
 import { redirectError, redirectIn } from '../model/redirect.ts'
+import type { ScrubStatus } from '../model/scrub.ts'
 import type { SegmentKey } from '../model/segment-key.ts'
 import type { DataMessage } from '../wire/data/types.ts'
 import type { DescribeClusterResponse } from '../wire/native/describe-cluster.ts'
 import type { ForceEndRequest, ForceEndResponse } from '../wire/native/force-end.ts'
+import type { ScrubRequest } from '../wire/native/scrub.ts'
 import type { ShardAt } from '../wire/peer/segments.ts'
 import { makeContext } from './context.ts'
 import { brokenHere, describeCluster, reachable } from './describe.ts'
@@ -30,6 +32,7 @@ import { type FileReads, type ReadingClient, readingClient } from './read/file-r
 import { earliestOffset, latestOffset, offsetByTime } from './read/offsets.ts'
 import { StaleWatch } from './read/staleness.ts'
 import { type FoundOffset, TimeSearch } from './read/time-search.ts'
+import { Scrubber } from './repair/scrubber.ts'
 import { Channels } from './replica/channels.ts'
 import { DataPlane } from './replica/data-plane.ts'
 import { Leftovers } from './replica/leftovers.ts'
@@ -59,6 +62,7 @@ export class Broker {
   private readonly staleWatch: StaleWatch
   private readonly data: DataPlane | undefined
   private readonly repairs: Repairs
+  private readonly scrubber: Scrubber
   private readonly upkeep: Upkeep
   private readonly unlisten: () => void
   /** Deletions whose disk space is not free yet. */
@@ -114,6 +118,7 @@ export class Broker {
     this.unlisten = parts.metadata.onChange((changed) => {
       for (const topicId of changed) this.changed(topicId)
     })
+    this.scrubber = new Scrubber(context, options, parts.ports, () => repairs.fetched)
     this.upkeep = new Upkeep(this, this.context)
     metrics.gauge('eastguard_topics', 'Topics', () => parts.metadata.state.topics.size)
     metrics.gauge(
@@ -310,7 +315,17 @@ export class Broker {
 
   /** Rejects with UNKNOWN_TOPIC or METADATA_UNAVAILABLE. */
   async describeTopic(ref: TopicRef): Promise<TopicView> {
-    return withHeld(await this.topics.findFresh(ref), this.parts.store)
+    const topic = await this.topics.findFresh(ref)
+    await this.scrubber.files.check(topic)
+    return withHeld(topic, this.parts.store)
+  }
+
+  /** Starts or polls a scrub of this broker's segments. Rejects like `describeTopic`. */
+  async scrub({ scrubId, topic: name }: ScrubRequest): Promise<ScrubStatus> {
+    const status = this.scrubber.poll(scrubId)
+    if (status !== undefined) return status
+    const topic = name === '' ? undefined : await this.topics.findFresh({ name })
+    return this.scrubber.start(scrubId, topic)
   }
 
   async describeCluster(): Promise<DescribeClusterResponse> {
@@ -371,7 +386,7 @@ export class Broker {
     this.unlisten()
     // What is waited for below may be a seal.
     this.parts.store.hurry()
-    await this.upkeep.stop()
+    await Promise.all([this.upkeep.stop(), this.scrubber.stop()])
     this.control.stop()
     this.repairs.stop()
     this.staleWatch.stop()

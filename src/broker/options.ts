@@ -78,6 +78,8 @@ export interface BrokerOptions extends ReplicationOptions {
   readonly defaultPolicy: (replicationFactor: number) => TopicPolicy
   readonly defaultReplicationFactor: number
   readonly retentionCheckMs: number
+  /** Absent: no background scrub, and no rate limit for requested ones. */
+  readonly scrub?: { readonly intervalMs: number; readonly bytesPerSecond: number } | undefined
   readonly producerIdExpiryMs: number
   /** How often this node has started, this start included. */
   readonly boot: number

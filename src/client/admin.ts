@@ -32,6 +32,8 @@ import type {
   OffsetAt,
   PartitionOffset,
   PolicyChanges,
+  ScrubOptions,
+  ScrubReport,
 } from './api.ts'
 import {
   type Fields,
@@ -47,6 +49,7 @@ import type { Cluster } from './cluster.ts'
 import { askHolders } from './holders.ts'
 import { checkNames } from './names.ts'
 import { offsetsAt } from './offsets.ts'
+import { scrubCluster } from './scrub.ts'
 import { type Deadline, deadlineIn } from './timing.ts'
 
 const TOKEN_BYTES = 16
@@ -217,6 +220,19 @@ export class ClusterAdmin implements Admin {
     const what = `ending segment ${segment} of range ${range} of '${topic}'`
     await this.cluster.checkSeeds(what, deadline)
     return this.cluster.call(what, forceEnd, { ...target, segment, end }, deadline)
+  }
+
+  async scrub(topic?: string, options: ScrubOptions = {}): Promise<ScrubReport> {
+    const given = optionalObject('the options argument of scrub', options)
+    checkNames('scrub', given, [...CALL_OPTIONS, 'onProgress'])
+    if (given['onProgress'] !== undefined && typeof given['onProgress'] !== 'function') {
+      throw new EastGuardError('INVALID_ARGUMENT', 'onProgress must be a function')
+    }
+    const deadline = this.deadlineOf(given)
+    const timeoutMs = Math.ceil(deadline.atMs - this.cluster.ports.clock.monotonic())
+    const view =
+      topic === undefined ? undefined : await this.describe(topicArgument(topic), deadline)
+    return scrubCluster(this.cluster, view, { ...options, timeoutMs }, deadline)
   }
 
   async listOffsets(

@@ -7,6 +7,7 @@ import type { EastGuardError } from '../base/errors.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { BrokerView, NodeRole, RangeIssue, TopicView } from '../model/metadata.ts'
 import type { Acks, TopicPolicy } from '../model/policy.ts'
+import type { ScrubCounts, ScrubStatus } from '../model/scrub.ts'
 import type { Forceable } from '../model/segment-ends.ts'
 import type { Log } from '../ports/log.ts'
 
@@ -332,10 +333,33 @@ export interface Admin {
     at: { readonly segment: number; readonly end: number },
     options?: CallOptions,
   ): Promise<ForceableEnd>
+  /**
+   * Verifies the stored segments of a topic, or of all topics, and repairs damaged copies.
+   * Unrepaired damage and unreachable brokers do not reject: check `healthy`.
+   */
+  scrub(topic?: string, options?: ScrubOptions): Promise<ScrubReport>
   /** Default: all partitions. */
   listOffsets(
     topic: string,
     at: OffsetAt,
     options?: CallOptions & { readonly partitions?: readonly number[] },
   ): Promise<readonly PartitionOffset[]>
+}
+
+/** `timeoutMs` limits how long a broker may fail to answer, not the whole scrub. */
+export interface ScrubOptions extends CallOptions {
+  readonly onProgress?: (report: ScrubReport) => void
+}
+
+export interface BrokerScrub extends ScrubStatus {
+  readonly nodeId: NodeId
+  readonly nodeNumber: number
+  /** Why the broker did not finish. */
+  readonly error: string | undefined
+}
+
+export interface ScrubReport extends ScrubCounts {
+  /** Every broker checked all its copies and no damage remains. */
+  readonly healthy: boolean
+  readonly brokers: readonly BrokerScrub[]
 }

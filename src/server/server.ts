@@ -191,6 +191,7 @@ async function start(options: ServerOptions, opened: Opened): Promise<RunningBro
       defaultPolicy: settings.defaultPolicy,
       defaultReplicationFactor: settings.defaultReplicationFactor,
       retentionCheckMs: settings.retentionCheckMs,
+      scrub: settings.scrub,
       producerIdExpiryMs: settings.producerIdExpiryMs,
       heldBytesMax: settings.unflushedBytesMax,
       boot: dataDir.bootCount,

@@ -43,6 +43,7 @@ export interface ServerSettings
       | 'defaultPolicy'
       | 'defaultReplicationFactor'
       | 'retentionCheckMs'
+      | 'scrub'
       | 'producerIdExpiryMs'
     > {
   readonly host: string

@@ -27,6 +27,7 @@ import { LogFile } from './segment/file.ts'
 import { placeSeed } from './segment/format.ts'
 import { SCAN_ENTRIES, SegmentReads } from './segment/reads.ts'
 import type { StoredSegment } from './segment/types.ts'
+import { FileVerifier } from './segment/verifier.ts'
 import { type BegunCut, cutSegment, SegmentWriter } from './segment/writer.ts'
 import type { SegmentListener } from './types.ts'
 import { KIND_FENCE, KIND_SEAL } from './wal/types.ts'
@@ -47,6 +48,7 @@ export class Segment implements StoredSegment {
   readonly place: SegmentPlace
   readonly context: SegmentContext
   readonly writer: SegmentWriter
+  readonly verifier: FileVerifier = new FileVerifier(this)
   walSlot = 0
   end = 0
   durableEnd = 0
@@ -304,6 +306,7 @@ export class Segment implements StoredSegment {
 
   /** What was lost lies at or above its end. */
   acquitted(): void {
+    this.verifier.fault = undefined
     this.damage = undefined
   }
 

@@ -18,6 +18,31 @@ export interface SegmentListener {
   durable(segment: SegmentLog): void
 }
 
+export interface FileFault {
+  readonly message: string
+  /** Entries below this number were verified before the fault was reached. */
+  readonly validEntries: number
+}
+
+/** Called with the bytes just read. The next read waits for it; a rejection ends the reading. */
+export type Throttle = (bytes: number) => Promise<void>
+
+/** Checks a segment's file on disk, bypassing the cache. */
+export interface SegmentVerifier {
+  readonly fileBytes: number
+  /** What `verify` found. The segment is still served until `markDamaged` is called. */
+  readonly fault: FileFault | undefined
+  /**
+   * Checks that the file exists and is long enough; with a throttle, also every checksum in it.
+   * Rejects if an existing file cannot be opened.
+   */
+  verify(throttle?: Throttle): Promise<void>
+  /** Takes the segment out of service if it has a fault. */
+  markDamaged(): void
+  /** Like `SegmentLog.scan`, but a sealed segment's flushed entries come from its file. */
+  scan(fromEntry: number): AsyncIterable<readonly Entry[]>
+}
+
 export interface SegmentLog {
   readonly key: SegmentKey
   /** The next entry number: what `append` must be given. */
@@ -41,6 +66,7 @@ export interface SegmentLog {
   readonly knownHighWatermark: number
   /** Set by recovery when bytes that belong to this segment are lost: it must not be served. Says what. */
   readonly damage: string | undefined
+  readonly verifier: SegmentVerifier
 
   /**
    * Queues the entry for the WAL and puts it into the cache. Room must have been asked for with LogStore.room. The batch is

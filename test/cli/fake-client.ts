@@ -177,6 +177,7 @@ export class FakeClient implements Client {
       setBrokerRole: async (_node, role) => {
         this.roles.push(role)
       },
+      scrub: () => Promise.reject(new Error('scrub is tested against simulated brokers')),
       describeForcedEnd: async () => this.known(),
       forceEnd: async (name, number, { segment, end }) => {
         const known = this.known()

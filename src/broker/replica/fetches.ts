@@ -75,7 +75,8 @@ export class FetchServer {
     const log = store.find(key)
     if (log === undefined) return found
     if (log.damage !== undefined) throw new EastGuardError('DAMAGED', log.damage)
-    for await (const entries of log.scan(from)) if (!take(entries)) break
+    // Not from the cache: the requester may discard its own copy because this one is readable.
+    for await (const entries of log.verifier.scan(from)) if (!take(entries)) break
     return found
   }
 }

@@ -49,6 +49,8 @@ export class Repairs {
   private running = 0
   /** Entries, of all segments. */
   private copied = 0
+  /** Entries received from other replicas, whether to verify or to copy them. */
+  fetched = 0
   private stopped = false
 
   constructor(context: RangeContext, fetches: FetchClient | undefined) {
@@ -166,7 +168,8 @@ export class Repairs {
       const found = store.find(key)
       if (found !== undefined && isLost(found, endEntry) && !(await this.hasOther(key, segment))) {
         // An operator may have ended it where this copy is whole.
-        if (isOverruled(found, endEntry) || !(await store.acquit(key, endEntry))) return false
+        if (!(await mayBeWhole(found, endEntry)) || !(await store.acquit(key, endEntry)))
+          return false
         this.context.log.info('a damaged segment is whole up to its end, and is served again', {
           ...this.about(key),
         })
@@ -200,16 +203,25 @@ export class Repairs {
   }
 
   /**
-   * True when another replica has all of it, which who has its last entry has. Before that a damaged copy makes no way for
-   * another: until the segment is settled it may be the only one that has what is whole in it.
+   * True when another replica can serve every entry. Until then a damaged copy is kept: the others
+   * may be incomplete, or damaged in places where this copy is intact.
    */
   private async hasOther(key: SegmentKey, { endEntry = 0, replicas }: Segment): Promise<boolean> {
     if (endEntry === 0) return true
     for (const node of replicas) {
       const last = await this.ask(node, key, undefined, endEntry - 1, endEntry)
-      if (last.length > 0) return true
+      if (last.length > 0 && (await this.servesAll(node, key, endEntry - 1))) return true
     }
     return false
+  }
+
+  private async servesAll(node: NodeId, key: SegmentKey, below: number): Promise<boolean> {
+    for (let from = 0; from < below; ) {
+      const { length } = await this.ask(node, key, undefined, from, below)
+      if (length === 0 || this.stopped) return false
+      from += length
+    }
+    return true
   }
 
   /** The copy that entries go to; a damaged one makes way for it, since others have all of it. Undefined: look again. */
@@ -287,6 +299,7 @@ export class Repairs {
     try {
       const entries = await this.fetches.fetch(node, key, token, from, below, CHUNK_BYTES)
       const dense = entries.every((entry, i) => entry.entryNumber === from + i)
+      if (dense) this.fetched += entries.length
       return dense ? entries : []
     } catch (error) {
       if (!(error instanceof EastGuardError)) throw error
@@ -315,6 +328,13 @@ export class Repairs {
 /** Nothing of it can be used when others have all. */
 function isLost(log: SegmentLog, end: number): boolean {
   return log.damage !== undefined || isOverruled(log, end)
+}
+
+/** A fault in the file counts even while the cache or an open handle can still serve the entries. */
+async function mayBeWhole(log: SegmentLog, end: number): Promise<boolean> {
+  if (isOverruled(log, end) || log.durableEnd < end) return false
+  if (log.verifier.fault === undefined) await log.verifier.verify(async () => {})
+  return (log.verifier.fault?.validEntries ?? end) >= end
 }
 
 function whatIsWrong(log: SegmentLog | undefined, end: number): string {

@@ -8,7 +8,7 @@ export function withHeld(topic: Topic, store: Pick<LogStore, 'find'>): TopicView
   const { topicId } = topic
   const held = (range: number, view: SegmentView): SegmentView => {
     const log = store.find({ topicId, range, segment: view.segment })
-    return log === undefined || log.damage !== undefined
+    return log === undefined || log.damage !== undefined || log.verifier.fault !== undefined
       ? view
       : { ...view, held: { entries: log.durableEnd, bytes: log.bytes } }
   }

@@ -8,6 +8,7 @@ import { addForceEndCommand } from '../commands/force-end.ts'
 import { addPerfCommand } from '../commands/perf.ts'
 import { addProduceCommand } from '../commands/produce.ts'
 import { addPublishCommand } from '../commands/publish.ts'
+import { addScrubCommand } from '../commands/scrub.ts'
 import { addTopicCommands } from '../commands/topics.ts'
 import type { CommandContext } from '../context.ts'
 import { rootCommand, throwErrors } from '../grammar.ts'
@@ -39,6 +40,7 @@ export function buildProgram(
   addTopicCommands(program, give)
   addClusterCommands(program, give)
   addForceEndCommand(program, give)
+  addScrubCommand(program, give)
   addPublishCommand(program, give)
   addProduceCommand(program, give)
   addConsumeCommand(program, give)

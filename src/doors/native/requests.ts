@@ -26,6 +26,7 @@ import { type ListTopicsResponse, listTopics } from '../../wire/native/list-topi
 import type { Message } from '../../wire/native/message.ts'
 import { statusOf } from '../../wire/native/redirect.ts'
 import { resumeSearch } from '../../wire/native/resume-search.ts'
+import { scrub } from '../../wire/native/scrub.ts'
 import { setBrokerRole } from '../../wire/native/set-broker-role.ts'
 
 const NO_TOKEN = '0'.repeat(32)
@@ -80,6 +81,7 @@ const HANDLERS: ReadonlyMap<number, Handler> = new Map([
     role: await broker.setRole(nodeId, role),
   })),
   handler(forceEnd, (broker, request) => broker.forceEnd(request)),
+  handler(scrub, (broker, request) => broker.scrub(request)),
   handler(listOffsets, (broker, { partitions }, client) => findAll(broker, partitions, client)),
   handler(resumeSearch, (broker, { partitions }, client) => findAll(broker, partitions, client)),
   handler(allocateProducerId, async (broker) => ({

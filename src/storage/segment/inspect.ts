@@ -96,7 +96,8 @@ async function inspectBlocks(
   }
 }
 
-async function readWholeBlock(
+/** The verified block at `position`, or what is wrong with it. */
+export async function readWholeBlock(
   file: LogFile,
   place: SegmentPlace,
   position: number,

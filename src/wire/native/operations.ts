@@ -25,6 +25,7 @@ export const OPERATION = {
   SET_BROKER_ROLE: 17,
   FORCE_END: 18,
   RESUME_SEARCH: 19,
+  SCRUB: 20,
 } as const
 export type OperationName = keyof typeof OPERATION
 

@@ -110,6 +110,15 @@ export class MemoryLog implements SegmentLog {
     if (this.sealed) this.highWatermark = this.end
   }
 
+  /** There is no file that could be damaged. */
+  readonly verifier: SegmentLog['verifier'] = {
+    fileBytes: 0,
+    fault: undefined,
+    verify: async () => {},
+    markDamaged: () => {},
+    scan: (fromEntry) => this.scan(fromEntry),
+  }
+
   async digest(): Promise<string> {
     return crc32c(concatBytes(this.entries.map(({ batch }) => batch))).toString(16)
   }

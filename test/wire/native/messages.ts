@@ -13,6 +13,7 @@ import {
 } from '../../../src/model/metadata.ts'
 import { ACKS, TIERS, type TopicPolicy } from '../../../src/model/policy.ts'
 import { redirects } from '../../../src/model/redirect.ts'
+import { SCRUB_OUTCOMES, SCRUB_PHASES } from '../../../src/model/scrub.ts'
 import { MEMBER_STATES } from '../../../src/model/swim.ts'
 import { addPartitions } from '../../../src/wire/native/add-partitions.ts'
 import { allocateProducerId } from '../../../src/wire/native/allocate-producer-id.ts'
@@ -32,6 +33,7 @@ import type { Message } from '../../../src/wire/native/message.ts'
 import type { OperationName } from '../../../src/wire/native/operations.ts'
 import type { Redirecting } from '../../../src/wire/native/redirect.ts'
 import { resumeSearch } from '../../../src/wire/native/resume-search.ts'
+import { scrub } from '../../../src/wire/native/scrub.ts'
 import { setBrokerRole } from '../../../src/wire/native/set-broker-role.ts'
 
 export interface MessageCase {
@@ -330,6 +332,31 @@ export const MESSAGES: readonly MessageCase[] = [
     setBrokerRole,
     fc.record({ nodeId, role: fc.constantFrom(...NODE_ROLES) }),
     fc.record({ role: fc.constantFrom(...NODE_ROLES) }),
+  ),
+  messageCase(
+    'SCRUB',
+    scrub,
+    fc.record({ scrubId: nodeId.map(String), topic: text }),
+    fc.record({
+      phase: fc.constantFrom(...SCRUB_PHASES),
+      segmentsTotal: u32,
+      segmentsDone: u32,
+      bytesTotal: i64,
+      bytesRead: i64,
+      damaged: u32,
+      repaired: u32,
+      unchecked: u32,
+      findings: fc.array(
+        fc.record({
+          topic: text,
+          range: u32,
+          segment: i64,
+          outcome: fc.constantFrom(...SCRUB_OUTCOMES),
+          problem: text,
+        }),
+        { maxLength: 4 },
+      ),
+    }),
   ),
   messageCase(
     'FORCE_END',

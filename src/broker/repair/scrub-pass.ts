@@ -1,0 +1,165 @@
+// One scrub pass: verifies this broker's copies of some topics, then waits for their repair.
+
+import { EastGuardError, messageOf } from '../../base/errors.ts'
+import type { Topic } from '../../core/metadata/types.ts'
+import { SCRUB_OUTCOMES, type ScrubFinding, type ScrubStatus } from '../../model/scrub.ts'
+import type { SegmentKey } from '../../model/segment-key.ts'
+import type { Counter } from '../../ports/metrics.ts'
+import type { RangeContext } from '../range/context.ts'
+import type { DamageTracker } from './damage-tracker.ts'
+import type { ScrubPacer } from './scrub-pacer.ts'
+
+const FINDINGS_MAX = 100
+const PROBLEM_LENGTH_MAX = 1000
+const TOPICS_PER_TURN = 100
+const REPAIR_POLL_MS = 100
+/** The pass stops waiting when no repair advances for this long. The repairs keep retrying. */
+const REPAIR_STALL_MS = 20_000
+
+export interface ScrubEnv {
+  readonly context: RangeContext
+  readonly tracker: DamageTracker
+  readonly pacer: ScrubPacer
+  readonly counters: Readonly<Record<'bytes' | 'segments' | 'unchecked', Counter>>
+  /** Grows while any repair on this broker advances. */
+  repairProgress(): number
+}
+
+interface Target {
+  readonly topic: string
+  readonly key: SegmentKey
+}
+
+interface Finding extends Target {
+  readonly problem: string
+  outcome: ScrubFinding['outcome']
+}
+
+export class ScrubPass {
+  phase: ScrubStatus['phase'] = 'scanning'
+  /** The pass is cancelled at this time on the monotonic clock. Each poll postpones it. */
+  expiresAtMs: number = Number.POSITIVE_INFINITY
+  private readonly env: ScrubEnv
+  private readonly findings: Finding[] = []
+  private readonly counts = { segmentsTotal: 0, segmentsDone: 0, bytesTotal: 0, bytesRead: 0 }
+
+  constructor(env: ScrubEnv) {
+    this.env = env
+  }
+
+  get cancelled(): boolean {
+    return this.env.pacer.stopped || this.env.context.clock.monotonic() >= this.expiresAtMs
+  }
+
+  /** Starts at the fraction `startAt` of the segments and wraps around. Rejects if cancelled. */
+  async run(topics: readonly Topic[], startAt: number): Promise<void> {
+    const targets = await this.plan(topics)
+    const first = Math.floor(startAt * targets.length)
+    for (const target of [...targets.slice(first), ...targets.slice(0, first)]) {
+      await this.verify(target)
+      this.counts.segmentsDone++
+      await this.sleep(0)
+    }
+    this.phase = 'repairing'
+    await this.awaitRepairs()
+    this.env.tracker.refresh()
+    this.phase = 'done'
+  }
+
+  private async plan(topics: readonly Topic[]): Promise<readonly Target[]> {
+    const { store, nodeId } = this.env.context
+    const targets: Target[] = []
+    for (const [i, { name, topicId, ranges }] of topics.entries()) {
+      const keys = ranges.flatMap(({ range, segments }) =>
+        segments
+          .filter(({ replicas }) => replicas.includes(nodeId))
+          .map(({ segment }) => ({ topicId, range, segment })),
+      )
+      for (const key of keys) {
+        targets.push({ topic: name, key })
+        this.counts.segmentsTotal++
+        this.counts.bytesTotal += store.find(key)?.verifier.fileBytes ?? 0
+      }
+      if ((i + 1) % TOPICS_PER_TURN === 0) await this.sleep(0)
+    }
+    return targets
+  }
+
+  private async verify(target: Target): Promise<void> {
+    const { context, tracker, counters } = this.env
+    const { key, topic } = target
+    const log = context.store.find(key)
+    try {
+      // An earlier fault is verified again, since the disk or the file may be back.
+      if (log?.damage === undefined || log.verifier.fault !== undefined) {
+        await log?.verifier.verify((bytes) => this.throttle(bytes))
+      }
+    } catch (error) {
+      this.throwIfCancelled()
+      counters.unchecked.add(1)
+      context.log.warn('a segment file could not be checked', { topic, ...key, err: error })
+      this.findings.push({ ...target, outcome: 'unchecked', problem: messageOf(error) })
+      return
+    }
+    this.throwIfCancelled()
+    counters.segments.add(1)
+    const problem = tracker.report(key)
+    if (problem !== undefined) this.findings.push({ ...target, outcome: 'unrepaired', problem })
+  }
+
+  private async throttle(bytes: number): Promise<void> {
+    this.counts.bytesRead += bytes
+    this.env.counters.bytes.add(bytes)
+    await this.env.pacer.consume(bytes)
+    this.throwIfCancelled()
+  }
+
+  private async awaitRepairs(): Promise<void> {
+    const { tracker } = this.env
+    for (let stalledMs = 0; stalledMs < REPAIR_STALL_MS; ) {
+      this.updateOutcomes()
+      if (!this.withOutcome('unrepaired').some(({ key }) => tracker.hasOtherReplicas(key))) return
+      const before = this.env.repairProgress()
+      await this.sleep(REPAIR_POLL_MS)
+      stalledMs = this.env.repairProgress() === before ? stalledMs + REPAIR_POLL_MS : 0
+    }
+  }
+
+  private updateOutcomes(): void {
+    for (const finding of this.withOutcome('unrepaired')) {
+      if (this.env.tracker.isResolved(finding.key)) finding.outcome = 'repaired'
+    }
+  }
+
+  private withOutcome(wanted: Finding['outcome']): readonly Finding[] {
+    return this.findings.filter(({ outcome }) => outcome === wanted)
+  }
+
+  private async sleep(ms: number): Promise<void> {
+    await this.env.pacer.sleep(ms)
+    this.throwIfCancelled()
+  }
+
+  private throwIfCancelled(): void {
+    if (this.cancelled) throw new EastGuardError('ABORTED', 'the scrub was cancelled')
+  }
+
+  status(): ScrubStatus {
+    this.updateOutcomes()
+    const unchecked = this.withOutcome('unchecked').length
+    return {
+      phase: this.phase,
+      ...this.counts,
+      // Open segments grow during the pass.
+      bytesTotal: Math.max(this.counts.bytesTotal, this.counts.bytesRead),
+      damaged: this.findings.length - unchecked,
+      repaired: this.withOutcome('repaired').length,
+      unchecked,
+      findings: SCRUB_OUTCOMES.flatMap((outcome) => this.withOutcome(outcome))
+        .slice(0, FINDINGS_MAX)
+        .map(({ topic, key: { range, segment }, outcome, problem }) => {
+          return { topic, range, segment, outcome, problem: problem.slice(0, PROBLEM_LENGTH_MAX) }
+        }),
+    }
+  }
+}

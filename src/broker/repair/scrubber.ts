@@ -1,0 +1,125 @@
+// Scrubbing reads stored segments and verifies their checksums, so that damage is repaired while
+// other replicas are still healthy. This file schedules background passes and serves requested
+// ones.
+
+import { getU32 } from '../../base/bytes.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import type { Topic } from '../../core/metadata/types.ts'
+import type { ScrubStatus } from '../../model/scrub.ts'
+import type { Random } from '../../ports/random.ts'
+import type { BrokerOptions, BrokerParts } from '../options.ts'
+import type { RangeContext } from '../range/context.ts'
+import { DamageTracker } from './damage-tracker.ts'
+import { FileChecker } from './file-checker.ts'
+import { ScrubPacer } from './scrub-pacer.ts'
+import { type ScrubEnv, ScrubPass } from './scrub-pass.ts'
+
+/** Keeps a broker that restarts more often than the interval from never scrubbing. */
+const FIRST_PASS_MS_MAX = 3_600_000
+/** A requested pass is cancelled when its client has not polled for this long. */
+const POLL_TIMEOUT_MS = 30_000
+const REQUESTED_MAX = 16
+
+export class Scrubber {
+  readonly files: FileChecker
+  private readonly env: ScrubEnv
+  private readonly requested = new Map<string, ScrubPass>()
+  private readonly running = new Set<Promise<void>>()
+  private lastCompletedMs = 0
+
+  constructor(
+    context: RangeContext,
+    { scrub }: BrokerOptions,
+    { metrics, random }: BrokerParts['ports'],
+    repairProgress: () => number,
+  ) {
+    const tracker = new DamageTracker(context, metrics)
+    const pacer = new ScrubPacer(context.clock, scrub?.bytesPerSecond ?? Number.POSITIVE_INFINITY)
+    const counters = {
+      bytes: metrics.counter('eastguard_scrub_bytes_total', 'Bytes verified by the scrub'),
+      segments: metrics.counter('eastguard_scrub_segments_total', 'Segment copies checked'),
+      unchecked: metrics.counter(
+        'eastguard_scrub_unchecked_total',
+        'Segment files that the scrub could not open',
+      ),
+    }
+    metrics.gauge(
+      'eastguard_scrub_last_completed_timestamp_seconds',
+      'When the last scrub of all topics ended; 0 if none has since the broker started',
+      () => Math.floor(this.lastCompletedMs / 1000),
+    )
+    this.env = { context, tracker, pacer, counters, repairProgress }
+    this.files = new FileChecker(context, tracker)
+    if (scrub !== undefined && scrub.intervalMs > 0) {
+      this.track(this.runPeriodically(scrub.intervalMs, random))
+    }
+  }
+
+  private async runPeriodically(intervalMs: number, random: Random): Promise<void> {
+    const { pacer } = this.env
+    const fraction = (): number => getU32(random.bytes(4), 0) / 2 ** 32
+    await pacer.sleep((Math.min(intervalMs, FIRST_PASS_MS_MAX) * (1 + fraction())) / 2)
+    // The position is not stored. A random start keeps restarts from starving the same segments.
+    const startAt = fraction()
+    while (!pacer.stopped) {
+      await this.run(new ScrubPass(this.env), undefined, startAt)
+      await pacer.sleep(intervalMs)
+    }
+  }
+
+  /** The status of a requested pass; undefined if the id is unknown or has expired. */
+  poll(scrubId: string): ScrubStatus | undefined {
+    const pass = this.requested.get(scrubId)
+    return pass === undefined || pass.cancelled ? undefined : this.renew(pass).status()
+  }
+
+  /** Starts a pass over one topic or all, unless one with this id exists. */
+  start(scrubId: string, topic: Topic | undefined): ScrubStatus {
+    if (this.env.pacer.stopped) throw new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+    const existing = this.poll(scrubId)
+    if (existing !== undefined) return existing
+    for (const [id, { cancelled, phase }] of this.requested) {
+      const full = this.requested.size >= REQUESTED_MAX
+      if (cancelled || (full && phase === 'done')) this.requested.delete(id)
+    }
+    if (this.requested.size >= REQUESTED_MAX) {
+      const message = `the broker already runs ${REQUESTED_MAX} scrubs, which is the limit`
+      throw new EastGuardError('NOT_READY', message, { hint: 'wait for one of them to finish' })
+    }
+    const pass = this.renew(new ScrubPass(this.env))
+    this.requested.set(scrubId, pass)
+    this.track(this.run(pass, topic, 0))
+    return pass.status()
+  }
+
+  private renew(pass: ScrubPass): ScrubPass {
+    pass.expiresAtMs = this.env.context.clock.monotonic() + POLL_TIMEOUT_MS
+    return pass
+  }
+
+  private async run(pass: ScrubPass, topic: Topic | undefined, startAt: number): Promise<void> {
+    const { metadata, log, clock } = this.env.context
+    try {
+      await pass.run(topic === undefined ? [...metadata.state.topics.values()] : [topic], startAt)
+    } catch (error) {
+      if (!pass.cancelled) log.error('a scrub failed', { topic: topic?.name, err: error })
+      pass.expiresAtMs = Number.NEGATIVE_INFINITY
+      return
+    }
+    if (topic === undefined) this.lastCompletedMs = clock.wall()
+    const { segmentsDone: segments, bytesRead: bytes, damaged, repaired, unchecked } = pass.status()
+    const counts = { segments, bytes, damaged, repaired, unchecked }
+    log.info('a scrub finished', { topic: topic?.name, ...counts })
+  }
+
+  private track(work: Promise<void>): void {
+    this.running.add(work)
+    void work.finally(() => this.running.delete(work))
+  }
+
+  async stop(): Promise<void> {
+    this.env.pacer.stop()
+    this.env.tracker.stop()
+    await Promise.all([this.files.stop(), ...this.running])
+  }
+}

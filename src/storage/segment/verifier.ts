@@ -1,0 +1,114 @@
+// Verifies a live segment's file as a restart would find it. The file is opened again by its path,
+// because the tail cache hides corrupt bytes and an open handle hides a deleted or replaced file.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { type Entry, samePlace } from '../../model/entry.ts'
+import { DiskError } from '../../ports/disk.ts'
+import type { Segment } from '../segment-log.ts'
+import type { FileFault, SegmentVerifier, Throttle } from '../types.ts'
+import { LogFile, OpenFiles } from './file.ts'
+import { blockEnd, decodeHeaderPage, HEADER_PAGE_BYTES } from './format.ts'
+import { readWholeBlock } from './inspect.ts'
+
+export class FileVerifier implements SegmentVerifier {
+  fault: FileFault | undefined
+  private readonly segment: Segment
+
+  constructor(segment: Segment) {
+    this.segment = segment
+  }
+
+  get fileBytes(): number {
+    return this.segment.writer.fileBytes
+  }
+
+  async verify(throttle?: Throttle): Promise<void> {
+    const { segment, fileBytes } = this
+    const { files, cuts } = segment
+    if (files === undefined || fileBytes === 0 || this.changedSince(cuts)) return
+    const file = new LogFile(new OpenFiles(segment.context.env.disk), files.log.path, 'read')
+    try {
+      const fault =
+        (await checkSize(file, fileBytes)) ??
+        (throttle === undefined ? undefined : await this.checkContents(file, fileBytes, throttle))
+      if (this.changedSince(cuts)) return
+      // Only a full verification can clear an earlier fault.
+      if (fault !== undefined || throttle !== undefined) this.fault = fault
+    } finally {
+      await file.close()
+    }
+  }
+
+  /** The broker itself truncated or removed the file, so a mismatch is not damage. */
+  private changedSince(cuts: number): boolean {
+    const { segment } = this
+    return segment.retired || segment.begunCut !== undefined || segment.cuts !== cuts
+  }
+
+  private async checkContents(
+    file: LogFile,
+    fileBytes: number,
+    throttle: Throttle,
+  ): Promise<FileFault | undefined> {
+    const { place, cuts } = this.segment
+    let position = 0
+    let validEntries = 0
+    const fault = (reason: string): FileFault => {
+      return { message: `${file.path} is damaged at byte ${position}: ${reason}`, validEntries }
+    }
+    const owner = await retryRead(() => file.read(0, HEADER_PAGE_BYTES).then(decodeHeaderPage))
+    if (typeof owner === 'string') return fault(owner)
+    if (!samePlace(owner, place)) return fault('the file belongs to another segment')
+    position = HEADER_PAGE_BYTES
+    await throttle(position)
+    while (position < fileBytes && !this.changedSince(cuts)) {
+      const read = await retryRead(() => readWholeBlock(file, place, position, validEntries))
+      if (typeof read === 'string') return fault(read)
+      await throttle(blockEnd(read.block) - position)
+      position = blockEnd(read.block)
+      validEntries += read.entries.length
+    }
+    return undefined
+  }
+
+  markDamaged(): void {
+    if (this.fault !== undefined) this.segment.markDamaged(this.fault.message)
+  }
+
+  async *scan(fromEntry: number): AsyncIterable<readonly Entry[]> {
+    const { segment } = this
+    await this.verify()
+    if (this.fault !== undefined) throw new EastGuardError('DAMAGED', this.fault.message)
+    let next = fromEntry
+    while (segment.sealed && next < segment.writer.writtenEnd) {
+      segment.checkServed()
+      const block = await segment.reads.blockOf(next)
+      const entries = block.filter(({ entryNumber }) => entryNumber >= next)
+      next += entries.length
+      yield entries
+    }
+    yield* segment.scan(next)
+  }
+}
+
+/** Other failures to open the file, such as running out of descriptors, are not damage. */
+async function checkSize(file: LogFile, expected: number): Promise<FileFault | undefined> {
+  try {
+    const size = await file.size()
+    if (size >= expected) return undefined
+    return { message: `${file.path} has only ${size} of ${expected} bytes`, validEntries: 0 }
+  } catch (error) {
+    if (!(error instanceof DiskError) || error.fault !== 'not-found') throw error
+    return { message: `${file.path} is missing`, validEntries: 0 }
+  }
+}
+
+/** A read that fails twice counts as a bad sector: the result is then the disk's message. */
+async function retryRead<T>(read: () => Promise<T>): Promise<T | string> {
+  try {
+    return await read().catch(read)
+  } catch (error) {
+    if (error instanceof DiskError && error.fault === 'io') return error.message
+    throw error
+  }
+}
