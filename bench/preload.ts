@@ -1,8 +1,8 @@
 // Fills a topic with the same batch, evenly over its partitions, as fast as the broker takes it.
 
 import { connect } from 'node:net'
+import { FrameReader } from '../src/model/frame-reader.ts'
 import type { TopicId } from '../src/model/ids.ts'
-import { FrameReader } from '../src/wire/native/frame-reader.ts'
 import { operationOf, statusOf } from '../src/wire/native/header.ts'
 import { OPERATION, VERSION_MAX } from '../src/wire/native/operations.ts'
 import { ACKS_ALL, produceFrame, readProduced } from '../src/wire/native/produce.ts'

@@ -3,11 +3,12 @@
 // the end of what was asked for it begins again, or stops.
 
 import { connect, type Socket } from 'node:net'
+import { LENGTH_BYTES } from '../src/model/frame-reader.ts'
 import type { TopicId } from '../src/model/ids.ts'
 import { consume } from '../src/wire/native/consume.ts'
 import { consumeClose, consumeCredit } from '../src/wire/native/consume-credit.ts'
 import { CONSUME_DATA_HEAD_BYTES, readConsumeData } from '../src/wire/native/consume-data.ts'
-import { LENGTH_BYTES, operationOf, requestFrame, requestIdOf } from '../src/wire/native/header.ts'
+import { operationOf, requestFrame, requestIdOf } from '../src/wire/native/header.ts'
 import { OPERATION, VERSION_MAX } from '../src/wire/native/operations.ts'
 import { HELLO_FRAME } from './workload.ts'
 

@@ -2,7 +2,7 @@
 
 /// <reference types="node" preserve="true" />
 
-export { EastGuard } from './app/connect.ts'
+export { EastGuard } from './app/client.ts'
 export type { Codec } from './base/codec.ts'
 export { EastGuardError, ERRORS, type ErrorCode } from './base/errors.ts'
 export type {

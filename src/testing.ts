@@ -6,8 +6,8 @@
 
 /// <reference types="node" preserve="true" />
 
-export { startBroker } from './app/embedded.ts'
-export type { TestBroker, TestBrokerOptions } from './app/running.ts'
+export { startBroker } from './app/broker/embedded.ts'
+export type { TestBroker, TestBrokerOptions } from './app/broker/types.ts'
 export { startCluster } from './app/test-cluster/cluster.ts'
 export type {
   TestCluster,

@@ -19,34 +19,34 @@ import type { DescribeClusterResponse } from '../wire/native/describe-cluster.ts
 import type { ForceEndRequest, ForceEndResponse } from '../wire/native/force-end.ts'
 import type { ScrubRequest } from '../wire/native/scrub.ts'
 import type { ShardAt } from '../wire/peer/segments.ts'
+import { brokenHere, describeCluster, reachable } from './admin/describe-cluster.ts'
+import { forceEnd } from './admin/force-end.ts'
+import { withHeld } from './admin/local-segments.ts'
+import { TopicService } from './admin/topic-service.ts'
+import { toEastGuardError } from './common/errors.ts'
+import type { BrokerOptions, BrokerParts } from './common/options.ts'
+import type { ProduceSink } from './common/sinks.ts'
 import { makeContext } from './context.ts'
-import { brokenHere, describeCluster, reachable } from './describe.ts'
-import { toEastGuardError } from './errors.ts'
-import { forceEnd } from './forcing.ts'
+import { LocalReplicas } from './control/local-replicas.ts'
+import { DataPlane } from './data-plane.ts'
+import { MaintenanceScheduler } from './maintenance/maintenance-scheduler.ts'
+import { StorageGarbageCollector } from './maintenance/storage-garbage-collector.ts'
 import type { TopicRef } from './metadata/types.ts'
-import type { BrokerOptions, BrokerParts } from './options.ts'
 import type { RangeContext } from './range/context.ts'
 import { RangeLeader } from './range/leader.ts'
+import { NO_SENDINGS } from './range/replicator.ts'
+import { TopicRuntime } from './range/topic-runtime.ts'
+import { TopicRuntimes } from './range/topic-runtimes.ts'
+import type { CoordinatorClient, Replicas } from './range/types.ts'
 import { Cursor } from './read/cursor.ts'
 import { type FileReads, type ReadingClient, readingClient } from './read/file-reads.ts'
 import { earliestOffset, latestOffset, offsetByTime } from './read/offsets.ts'
 import { StaleWatch } from './read/staleness.ts'
 import { type FoundOffset, TimeSearch } from './read/time-search.ts'
 import { Scrubber } from './repair/scrubber.ts'
-import { Channels } from './replica/channels.ts'
-import { DataPlane } from './replica/data-plane.ts'
-import { Leftovers } from './replica/leftovers.ts'
-import { Repairs } from './replica/repairs.ts'
-import { LocalReplicas } from './replica/replicas.ts'
-import { NO_SENDINGS } from './replica/sending.ts'
-import { Stager, storeHere } from './replica/stager.ts'
-import type { Control, Replicas } from './replica/types.ts'
-import type { ProduceSink } from './sinks.ts'
-import { withHeld } from './topics/held.ts'
-import { TopicRuntime } from './topics/runtime.ts'
-import { TopicRuntimes } from './topics/runtimes.ts'
-import { TopicService } from './topics/service.ts'
-import { Upkeep } from './upkeep.ts'
+import { SegmentRepairer } from './repair/segment-repairer.ts'
+import { Channels } from './replication/channels.ts'
+import { Stager, storeHere } from './staging/stager.ts'
 
 export class Broker {
   readonly options: BrokerOptions
@@ -54,23 +54,23 @@ export class Broker {
   readonly topics: TopicService
   readonly runtimes: TopicRuntimes = new TopicRuntimes()
   readonly replicas: Replicas
-  private readonly control: Control
+  private readonly control: CoordinatorClient
   private readonly context: RangeContext
   private readonly decompression = new DecompressionBudget()
   private readonly stager: Stager
-  private readonly leftovers: Leftovers
+  private readonly leftovers: StorageGarbageCollector
   private readonly staleWatch: StaleWatch
   private readonly data: DataPlane | undefined
-  private readonly repairs: Repairs
+  private readonly repairs: SegmentRepairer
   private readonly scrubber: Scrubber
-  private readonly upkeep: Upkeep
+  private readonly upkeep: MaintenanceScheduler
   private readonly unlisten: () => void
   /** Deletions whose disk space is not free yet. */
   private readonly dropping = new Map<TopicId, Promise<void>>()
   private stopped = false
   private recovering = false
 
-  /** The metadata is complete and the store has recovered; `settleRecovered` of topics/recovered.ts has run. */
+  /** The metadata is complete and the store has recovered; `settleRecovered` of maintenance/recovery.ts has run. */
   constructor(options: BrokerOptions, parts: BrokerParts) {
     this.options = options
     this.parts = parts
@@ -93,8 +93,8 @@ export class Broker {
     const { context, runtimes } = this
     this.data = channels === undefined ? undefined : new DataPlane(context, runtimes, channels)
     this.stager = new Stager(context, this.data?.packages ?? storeHere(context))
-    this.repairs = new Repairs(context, this.data?.fetches)
-    this.leftovers = new Leftovers(context)
+    this.repairs = new SegmentRepairer(context, this.data?.fetches)
+    this.leftovers = new StorageGarbageCollector(context)
     this.staleWatch = new StaleWatch(clock, context.watched, options.hwStaleMs)
     context.seals.onSealed = (key) => this.repairs.lookAt(key)
     const { stager, repairs } = this
@@ -119,7 +119,7 @@ export class Broker {
       for (const topicId of changed) this.changed(topicId)
     })
     this.scrubber = new Scrubber(context, options, parts.ports, () => repairs.fetched)
-    this.upkeep = new Upkeep(this, this.context)
+    this.upkeep = new MaintenanceScheduler(this, this.context)
     metrics.gauge('eastguard_topics', 'Topics', () => parts.metadata.state.topics.size)
     metrics.gauge(
       'eastguard_produce_waiting_bytes',

@@ -1,21 +1,21 @@
 // What a broker's ranges share, made once at its start.
 
-import { reachable } from './describe.ts'
-import type { BrokerOptions, BrokerParts } from './options.ts'
+import { reachable } from './admin/describe-cluster.ts'
+import type { BrokerOptions, BrokerParts } from './common/options.ts'
 import type { RangeContext } from './range/context.ts'
-import { HeldBudget, Holding } from './range/held.ts'
-import { Ticking } from './range/ticking.ts'
+import { LeaderTicker } from './range/leader-ticker.ts'
+import { BlockedLeaders, ProduceQueueBudget } from './range/produce-queue.ts'
+import { ReplicaIndex } from './range/replica-index.ts'
+import type { Replicators } from './range/replicator.ts'
+import { SegmentSealer } from './range/segment-sealer.ts'
+import { StagedSnapshots } from './range/staged-snapshots.ts'
+import type { CoordinatorClient } from './range/types.ts'
 import { FILE_READS_BYTES_MAX, FileReads } from './read/file-reads.ts'
-import { Census } from './replica/census.ts'
-import { Seals } from './replica/seals.ts'
-import type { Sendings } from './replica/sending.ts'
-import { StagedBook } from './replica/staged.ts'
-import type { Control } from './replica/types.ts'
 
 export interface ContextHooks {
   /** There before anything of it is asked. */
-  readonly control: () => Control
-  readonly sendings: Sendings
+  readonly control: () => CoordinatorClient
+  readonly sendings: Replicators
   readonly over: RangeContext['over']
   readonly stored: RangeContext['stored']
   readonly damaged: RangeContext['damaged']
@@ -36,13 +36,13 @@ export function makeContext(
     producerIdExpiryMs: options.producerIdExpiryMs,
     timing: options.segmentTiming,
     hwStaleMs: options.hwStaleMs,
-    held: new HeldBudget(options.heldBytesMax),
+    held: new ProduceQueueBudget(options.heldBytesMax),
     reads: new FileReads(FILE_READS_BYTES_MAX),
-    holding: new Holding(),
-    ticking: new Ticking(clock),
-    staged: new StagedBook(),
-    census: new Census((topicId) => metadata.shardOf(topicId)),
-    seals: new Seals(clock, log),
+    holding: new BlockedLeaders(),
+    ticking: new LeaderTicker(clock),
+    staged: new StagedSnapshots(),
+    census: new ReplicaIndex((topicId) => metadata.shardOf(topicId)),
+    seals: new SegmentSealer(clock, log),
     hooks: {
       gave: (key, given) => control().hooks.gave(key, given),
       staged: (key, token, report) => control().hooks.staged(key, token, report),

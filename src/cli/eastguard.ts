@@ -2,7 +2,7 @@
 // eastguard: the server, its configuration, and a look into its files.
 
 import { CommanderError } from 'commander'
-import { EXIT_CONFIG, EXIT_INTERNAL } from '../app/exit-codes.ts'
+import { EXIT_CONFIG, EXIT_INTERNAL } from '../app/broker/exit-codes.ts'
 import { packageVersion } from '../app/version.ts'
 import { EastGuardError } from '../base/errors.ts'
 import { printFailure, UsageError } from './failure.ts'

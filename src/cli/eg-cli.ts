@@ -2,7 +2,7 @@
 // eg-cli: with arguments one command; without, a prompt on a terminal and a script on a pipe.
 
 import { createInterface } from 'node:readline'
-import { EastGuard } from '../app/connect.ts'
+import { EastGuard } from '../app/client.ts'
 import { packageVersion } from '../app/version.ts'
 import { EXIT_PIPE_CLOSED } from './failure.ts'
 import { nearness } from './nearness.ts'

@@ -13,19 +13,19 @@ import { Backoff } from '../base/backoff.ts'
 import { putU32 } from '../base/bytes.ts'
 import { EastGuardError, messageOf } from '../base/errors.ts'
 import { Fifo } from '../base/fifo.ts'
+import { FrameReader } from '../model/frame-reader.ts'
 import { FRAME_BYTES_MAX, REQUESTS_IN_FLIGHT_MAX } from '../model/limits.ts'
 import type { Timer } from '../ports/clock.ts'
 import type { Address, Connection as Stream } from '../ports/streams.ts'
 import { describeTopics } from '../wire/native/describe-topics.ts'
-import { FrameReader } from '../wire/native/frame-reader.ts'
 import { operationOf, readResponse, requestFrame, requestIdOf } from '../wire/native/header.ts'
 import { type HelloResponse, hello } from '../wire/native/hello.ts'
 import type { Message } from '../wire/native/message.ts'
 import { OPERATION, VERSION_MAX, VERSION_MIN } from '../wire/native/operations.ts'
 import { type Abortable, unwatchAbort, watchAbort } from './aborts.ts'
 import { type Call, Calls, HELLO_REQUEST_ID, type Reply } from './calls.ts'
+import { KeepAlive } from './keep-alive.ts'
 import type { ClientPorts } from './ports.ts'
-import { Pulse } from './pulse.ts'
 import { aborted } from './timing.ts'
 
 /** What comes of a stream after its opening was answered: any number of `pushed`, then at most one `lost`. */
@@ -74,7 +74,7 @@ export class BrokerConnection {
   private trouble: EastGuardError | undefined
   private pauseTimer: Timer | undefined
   private readonly opening = new AbortController()
-  private readonly pulse: Pulse
+  private readonly pulse: KeepAlive
 
   constructor(
     address: Address,
@@ -88,7 +88,7 @@ export class BrokerConnection {
     this.cluster = cluster
     this.calls = new Calls(ports.clock, (late) => this.late(late))
     this.backoff = new Backoff(ports.random, settings.backoffMs, settings.backoffMaxMs)
-    this.pulse = new Pulse(ports.clock, {
+    this.pulse = new KeepAlive(ports.clock, {
       waits: () => this.state === 'ready' && (this.calls.size > 0 || this.streams.size > 0),
       ping: () => this.ping(),
       dead: () => this.unanswered(),

@@ -10,9 +10,9 @@ import type { OffsetAt, PartitionOffset } from './api.ts'
 import type { Cluster } from './cluster.ts'
 import { mostTelling } from './failures.ts'
 import { outOfReach } from './out-of-reach.ts'
+import { RedirectHistory } from './redirect-history.ts'
 import { inRequests, routeTo, type TopicRoute } from './route.ts'
 import { type Deadline, pause } from './timing.ts'
-import { Trail } from './trail.ts'
 
 /** In the order of `partitions`. Retries what may pass until the deadline; rejects with the first other error. */
 export async function offsetsAt(
@@ -112,7 +112,7 @@ async function askOn(
   const what = `listing offsets of '${name}'`
   const backoff = new Backoff(ports.random, settings.backoffMs, settings.backoffMaxMs)
   const results = new Map<number, PartitionOffset>()
-  const trails = new Map(asking.left.map((partition) => [partition, new Trail()]))
+  const trails = new Map(asking.left.map((partition) => [partition, new RedirectHistory()]))
   for (;;) {
     const { route, left } = asking
     const groups = [...byLeader(route, left, trails)].flatMap(([leader, group]) =>
@@ -184,7 +184,7 @@ function failureOf(code: ErrorCode, what: string): EastGuardError {
 function byLeader(
   route: TopicRoute,
   partitions: readonly number[],
-  trails: ReadonlyMap<number, Trail>,
+  trails: ReadonlyMap<number, RedirectHistory>,
 ): Map<Address | undefined, number[]> {
   const groups = new Map<Address | undefined, number[]>()
   for (const partition of partitions) {

@@ -1,4 +1,4 @@
-// What the client needs of the world. The composition root (app/connect.ts) gives the real ones, the simulator its own.
+// What the client needs of the world. The composition root (app/client.ts) gives the real ones, the simulator its own.
 
 import type { Clock } from '../ports/clock.ts'
 import type { Compute } from '../ports/compute.ts'

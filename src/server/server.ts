@@ -11,11 +11,11 @@
 
 import { assert } from '../base/assert.ts'
 import { Broker } from '../broker/broker.ts'
+import type { BrokerParts } from '../broker/common/options.ts'
+import { WallClocks } from '../broker/common/wall-clocks.ts'
+import { settleRecovered, sweepStrays } from '../broker/maintenance/recovery.ts'
+import { catalogOf } from '../broker/metadata/catalog.ts'
 import type { ShardedLog } from '../broker/metadata/sharded-log.ts'
-import type { BrokerParts } from '../broker/options.ts'
-import { catalogOf } from '../broker/topics/catalog.ts'
-import { settleRecovered, sweepStrays } from '../broker/topics/recovered.ts'
-import { WallClocks } from '../broker/wall-clocks.ts'
 import { serveAdmin } from '../doors/admin/admin.ts'
 import { NativeDoor } from '../doors/native/door.ts'
 import type { NodeId } from '../model/ids.ts'
@@ -23,14 +23,14 @@ import { type DataDir, openDataDir } from '../storage/datadir/data-dir.ts'
 import { JOURNAL_DIR, openJournal } from '../storage/journal/journal.ts'
 import { openLogStore, WAL_DIR } from '../storage/log-store.ts'
 import type { LogStore } from '../storage/types.ts'
-import { advertisedAddress } from './advertised.ts'
-import { Breakdown } from './breakdown.ts'
-import { openControl } from './control.ts'
-import { dataLinks } from './data.ts'
-import { activateDeferredShards } from './deferred-shards.ts'
-import { joinMetadata, openMetadata } from './metadata.ts'
-import { openNeighbourhood } from './neighbourhood.ts'
-import { Removal, segmentsHeld } from './removal.ts'
+import { DecommissionWatcher, segmentsHeld } from './lifecycle/decommission-watcher.ts'
+import { FatalErrorHandler } from './lifecycle/fatal-error-handler.ts'
+import { advertisedAddress } from './startup/advertised.ts'
+import { openControl } from './startup/control.ts'
+import { dataLinks } from './startup/data.ts'
+import { activateDeferredShards } from './startup/deferred-shards.ts'
+import { openDiscovery } from './startup/discovery.ts'
+import { joinMetadata, openMetadata } from './startup/metadata.ts'
 import type { BrokerHooks, RunningBroker, ServerPorts, ServerSettings } from './types.ts'
 
 export interface ServerOptions {
@@ -43,7 +43,7 @@ export interface ServerOptions {
 }
 
 /** What was opened, to be closed in the opposite order. */
-class Opened {
+class ShutdownStack {
   private readonly closers: (() => Promise<void>)[] = []
 
   add(close: () => Promise<void>): void {
@@ -62,7 +62,7 @@ class Opened {
 
 /** Rejects with what openDataDir, openJournal or openLogStore reject with, or an Error that names an address. */
 export async function startServer(options: ServerOptions): Promise<RunningBroker> {
-  const opened = new Opened()
+  const opened = new ShutdownStack()
   try {
     return await start(options, opened)
   } catch (error) {
@@ -71,13 +71,13 @@ export async function startServer(options: ServerOptions): Promise<RunningBroker
   }
 }
 
-async function start(options: ServerOptions, opened: Opened): Promise<RunningBroker> {
+async function start(options: ServerOptions, opened: ShutdownStack): Promise<RunningBroker> {
   const { ports, settings } = options
   const { disk, log } = ports
   let notReady: string | undefined = 'the broker is starting'
-  let removal: Removal | undefined
+  let removal: DecommissionWatcher | undefined
   // During start-up a failure of the disk makes the start reject, too.
-  const breakdown = new Breakdown(log, options.hooks)
+  const breakdown = new FatalErrorHandler(log, options.hooks)
   const onFailed = (error: Error): void => breakdown.diskFailed(error)
   void options.stopping?.then(() => breakdown.stopStart())
   const http = await serveAdmin(
@@ -102,7 +102,7 @@ async function start(options: ServerOptions, opened: Opened): Promise<RunningBro
 
   notReady =
     'the broker looks for its cluster: none of join_seed_nodes has answered as a member, and a new cluster needs all of them'
-  const neighbourhood = await openNeighbourhood({
+  const neighbourhood = await openDiscovery({
     ports,
     settings,
     dataDir,
@@ -242,9 +242,9 @@ function watchRemoval(
   { ports, hooks }: ServerOptions,
   { nodeId }: DataDir,
   { state, shards, deferred }: ShardedLog,
-): Removal | undefined {
+): DecommissionWatcher | undefined {
   if (hooks.onRemoved === undefined) return undefined
-  return new Removal({
+  return new DecommissionWatcher({
     clock: ports.clock,
     log: ports.log,
     removed: () => state.nodes.get(nodeId)?.role === 'removed',
@@ -260,7 +260,7 @@ function openStore(
   { ports, settings }: ServerOptions,
   dataDir: DataDir,
   metadata: ShardedLog,
-  breakdown: Breakdown,
+  breakdown: FatalErrorHandler,
   listener: Parameters<typeof openLogStore>[0]['listener'],
 ): Promise<LogStore> {
   return openLogStore({

@@ -1,9 +1,9 @@
 // What a whole broker stands on, what it is told, and what its owner gets back.
 
-import type { MembersOptions } from '../broker/members/types.ts'
-import type { BrokerOptions, Neighbour, ReplicationOptions } from '../broker/options.ts'
-import type { Shards } from '../broker/shards/shards.ts'
-import type { ShardTiming } from '../broker/shards/types.ts'
+import type { BrokerOptions, PeerInfo, ReplicationOptions } from '../broker/common/options.ts'
+import type { MembersOptions } from '../broker/membership/types.ts'
+import type { Shards } from '../broker/metadata/shards/shards.ts'
+import type { ShardTiming } from '../broker/metadata/shards/types.ts'
 import type { NativeDoorSettings } from '../doors/native/settings.ts'
 import type { ClusterId, NodeId } from '../model/ids.ts'
 import type { Clock } from '../ports/clock.ts'
@@ -97,7 +97,7 @@ interface ClusterSettings {
   /** The cluster that a new broker becomes part of; absent: it founds one. */
   readonly joins?: ClusterId
   /** All brokers of the cluster that are known; this one may be among them. Asked again and again. */
-  neighbours(): readonly Neighbour[]
+  neighbours(): readonly PeerInfo[]
 }
 
 /** The shards of a broker, as far as its owner may have to do with them. */
@@ -109,7 +109,7 @@ type ShardsControl = Pick<
 export interface BrokerHooks {
   /**
    * The broker cannot go on: the disk failed and nothing more is acknowledged, or other brokers have refused the data
-   * directory as an older copy (DATA_DIR_MISMATCH). The process should end, see app/exit-codes.ts. Called at most once.
+   * directory as an older copy (DATA_DIR_MISMATCH). The process should end, see app/broker/exit-codes.ts. Called at most once.
    */
   onFatal(error: Error): void
   /** It was removed from its cluster and holds no shard and no segment any more: to be stopped. Without it nobody looks. */

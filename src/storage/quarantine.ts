@@ -3,7 +3,7 @@
 // `quarantine/` and raises an alert. Only an operator deletes files there.
 
 import { EastGuardError } from '../base/errors.ts'
-import { Lanes } from '../base/lanes.ts'
+import { PrioritySemaphore } from '../base/priority-semaphore.ts'
 import { type Disk, DiskError, type DiskFile, foundNoRoom } from '../ports/disk.ts'
 import type { Log } from '../ports/log.ts'
 import type { Metrics } from '../ports/metrics.ts'
@@ -30,7 +30,7 @@ export function discardsCommitted(segment: SegmentLog, end: number): boolean {
 
 export class Quarantine {
   private readonly env: QuarantineEnv
-  private readonly serial = new Lanes(1)
+  private readonly serial = new PrioritySemaphore(1)
   private files: readonly string[] = []
 
   constructor(env: QuarantineEnv) {

@@ -5,7 +5,7 @@
 // few at a time: the disk has few threads, and behind hundreds of files the log would stand still, and be taken for stuck.
 
 import { EastGuardError } from '../base/errors.ts'
-import { Lanes } from '../base/lanes.ts'
+import { PrioritySemaphore } from '../base/priority-semaphore.ts'
 import type { TopicId } from '../model/ids.ts'
 import type { SegmentKey } from '../model/segment-key.ts'
 import type { Disk } from '../ports/disk.ts'
@@ -23,7 +23,7 @@ export class StagedFiles {
   private readonly durableDirs: DurableDirs
   /** Of each topic, the files that are being written. */
   private readonly writing = new Map<TopicId, Set<Promise<void>>>()
-  private readonly lanes = new Lanes(JOBS_MAX)
+  private readonly lanes = new PrioritySemaphore(JOBS_MAX)
 
   constructor(disk: Disk, catalog: Catalog, durableDirs: DurableDirs) {
     this.disk = disk

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { fatalCode, startFailure } from '../../src/app/exit-codes.ts'
+import { fatalCode, startFailure } from '../../src/app/broker/exit-codes.ts'
 import { EastGuardError } from '../../src/base/errors.ts'
 import { DiskError } from '../../src/ports/disk.ts'
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { clientsMax, clientsWithin, openFilesMax } from '../../src/app/open-files.ts'
+import { clientsMax, clientsWithin, openFilesMax } from '../../src/app/broker/open-files.ts'
 import { simLog } from '../../src/sim/ports/log.ts'
 
 test('clients leave half of the open files to all else, or as many as that ever needs', () => {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Lanes } from '../../src/base/lanes.ts'
+import { PrioritySemaphore } from '../../src/base/priority-semaphore.ts'
 
 class Work {
   readonly begun: string[] = []
@@ -24,7 +24,7 @@ class Work {
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 test('so many run at a time, and the others in the order in which they came', async () => {
-  const lanes = new Lanes(2)
+  const lanes = new PrioritySemaphore(2)
   const work = new Work()
   const all = ['a', 'b', 'c', 'd'].map((name) => lanes.run(work.of(name)))
   await turn()
@@ -41,7 +41,7 @@ test('so many run at a time, and the others in the order in which they came', as
 })
 
 test('what is calm waits for what is urgent', async () => {
-  const lanes = new Lanes(1)
+  const lanes = new PrioritySemaphore(1)
   const work = new Work()
   void lanes.run(work.of('a'))
   void lanes.run(work.of('calm'), 'calm')
@@ -51,7 +51,7 @@ test('what is calm waits for what is urgent', async () => {
 })
 
 test('what fails makes room like anything else', async () => {
-  const lanes = new Lanes(1)
+  const lanes = new PrioritySemaphore(1)
   const work = new Work()
   const failing = assert.rejects(lanes.run(work.of('a')), /no space/)
   const next = lanes.run(work.of('b'))

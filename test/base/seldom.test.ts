@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { Seldom } from '../../src/base/seldom.ts'
+import { LogRateLimiter } from '../../src/base/log-rate-limiter.ts'
 
 describe('what is told seldom', () => {
   it('is told at once, and then once in a while, with how often it was not', () => {
-    const seldom = new Seldom(100, 10)
+    const seldom = new LogRateLimiter(100, 10)
     assert.equal(seldom.next('a', 0), 0)
     assert.equal(seldom.next('a', 1), undefined)
     assert.equal(seldom.next('b', 1), 0)
@@ -16,7 +16,7 @@ describe('what is told seldom', () => {
   })
 
   it('is told no more often by whoever makes up names, and all are told again later', () => {
-    const seldom = new Seldom(100, 10)
+    const seldom = new LogRateLimiter(100, 10)
     const told = (nowMs: number): number => {
       const names = Array.from({ length: 1000 }, (_, i) => `name ${nowMs} ${i}`)
       return names.filter((name) => seldom.next(name, nowMs) !== undefined).length

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { untilBeat } from '../../src/broker/beat.ts'
+import { msUntilAlignedTick } from '../../src/broker/common/aligned-tick.ts'
 import { SimClock } from '../../src/sim/ports/clock.ts'
 import { settling } from '../ports/support.ts'
 
@@ -8,7 +8,7 @@ test('what began at different times is done at the same moments', async () => {
   const clock = new SimClock()
   const moments: number[] = []
   const every = (ms: number): void => {
-    clock.after(untilBeat(clock, ms), () => {
+    clock.after(msUntilAlignedTick(clock, ms), () => {
       moments.push(clock.monotonic())
       every(ms)
     })
@@ -25,7 +25,7 @@ test('what began at different times is done at the same moments', async () => {
 test('after one that came late the next is at least half the time away', async () => {
   const clock = new SimClock()
   await clock.advance(180, settling())
-  assert.equal(untilBeat(clock, 100), 120)
+  assert.equal(msUntilAlignedTick(clock, 100), 120)
   await clock.advance(60, settling())
-  assert.equal(untilBeat(clock, 100), 60)
+  assert.equal(msUntilAlignedTick(clock, 100), 60)
 })

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { catalogOf } from '../../src/broker/topics/catalog.ts'
+import { catalogOf } from '../../src/broker/metadata/catalog.ts'
 import { apply, emptyState } from '../../src/core/metadata/machine.ts'
 import { nodeId, topicId } from '../../src/model/ids.ts'
 import { POLICY_DEFAULTS } from '../../src/model/policy.ts'

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import test from 'node:test'
-import { describeCluster } from '../../src/broker/describe.ts'
-import type { BrokerOptions, Neighbour } from '../../src/broker/options.ts'
+import { describeCluster } from '../../src/broker/admin/describe-cluster.ts'
+import type { BrokerOptions, PeerInfo } from '../../src/broker/common/options.ts'
 import { emptyState } from '../../src/core/metadata/machine.ts'
 import { nodeId as toNodeId } from '../../src/model/ids.ts'
 
@@ -35,7 +35,7 @@ test('a broker that is dead leads nothing, even if nobody else does', () => {
 })
 
 /** Three others, of which one is a member and one was removed; a single shard. */
-function describe(state: Neighbour['state'], leader: Neighbour['nodeId']): Described {
+function describe(state: PeerInfo['state'], leader: PeerInfo['nodeId']): Described {
   const { nodes, ...rest } = emptyState()
   nodes.set(OWN, { number: 1, role: 'member' })
   nodes.set(MEMBER, { number: 2, role: 'member' })
@@ -53,7 +53,7 @@ function describe(state: Neighbour['state'], leader: Neighbour['nodeId']): Descr
   return describeCluster(options, { ...rest, nodes }, space)
 }
 
-function other(nodeId: Neighbour['nodeId'], state: Neighbour['state']): Neighbour {
+function other(nodeId: PeerInfo['nodeId'], state: PeerInfo['state']): PeerInfo {
   const address = { host: '10.0.0.2', port: 2922 }
   const names = { displayName: 'other', hostLabel: 'there', rackLabel: 'r', boot: 1 }
   return { nodeId, ...names, state, cluster: address, client: address, data: address }

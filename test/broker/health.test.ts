@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import type { RangeTrouble } from '../../src/broker/coordinator/types.ts'
-import { healthOf } from '../../src/broker/health.ts'
+import { healthOf } from '../../src/broker/admin/health.ts'
+import type { RangeAlert } from '../../src/broker/coordinator/types.ts'
 import { apply, emptyState } from '../../src/core/metadata/machine.ts'
 import type { MetadataState } from '../../src/core/metadata/types.ts'
 import type { NodeId } from '../../src/model/ids.ts'
@@ -27,7 +27,7 @@ function stateWith(...placed: readonly (readonly NodeId[])[]): MetadataState {
   return state
 }
 
-function issues(state: MetadataState, alive: readonly NodeId[], troubles: RangeTrouble[] = []) {
+function issues(state: MetadataState, alive: readonly NodeId[], troubles: RangeAlert[] = []) {
   const living = { alive: (one: NodeId) => alive.includes(one), usable: alive.length }
   const { unavailable, underReplicated, issues: found } = healthOf(state, living, troubles)
   assert.equal(unavailable + underReplicated, found.length)

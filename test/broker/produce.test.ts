@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ACKS_LEADER } from '../../src/broker/sinks.ts'
+import { ACKS_LEADER } from '../../src/broker/common/sinks.ts'
 import { batchesIn, RecordReader } from '../../src/model/batch/decode.ts'
 import { leaderEpoch } from '../../src/model/batch/header.ts'
 import type { TopicId } from '../../src/model/ids.ts'

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { dropsOf, retain } from '../../src/broker/topics/retention.ts'
+import { dropsOf, retain } from '../../src/broker/maintenance/retention.ts'
 import { apply, emptyState } from '../../src/core/metadata/machine.ts'
 import type { MetadataState, Topic } from '../../src/core/metadata/types.ts'
 import { nodeId, topicId } from '../../src/model/ids.ts'
 import { MIB, POLICY_DEFAULTS, type TopicPolicy } from '../../src/model/policy.ts'
-import { A, B, C, Rig } from './replica/rig.ts'
+import { A, B, C, Rig } from './replication/rig.ts'
 
 const ID = topicId('11'.repeat(16))
 const placement = { replicas: [nodeId('22'.repeat(16))], token: '', stateDigest: '' }

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { WallClocks } from '../../src/broker/wall-clocks.ts'
+import { WallClocks } from '../../src/broker/common/wall-clocks.ts'
 import { simLog } from '../../src/sim/ports/log.ts'
 import { simMetrics } from '../../src/sim/ports/metrics.ts'
 import { node } from '../core/metadata/support.ts'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../src/base/errors.ts'
-import { Patience } from '../../src/client/patience.ts'
+import { StallReporter } from '../../src/client/stall-reporter.ts'
 import { SimClock } from '../../src/sim/ports/clock.ts'
 import { simLog } from '../../src/sim/ports/log.ts'
 
@@ -11,7 +11,7 @@ test('trouble of many partitions at once is told in a line or two, and its end i
   const clock = new SimClock()
   const lines: string[] = []
   const log = simLog(({ level, message }) => lines.push(`${level} ${message}`))
-  const patience = new Patience(clock, log, 'orders', 'written')
+  const patience = new StallReporter(clock, log, 'orders', 'written')
   const told = (): string[] => lines.splice(0)
   const failing = async (from: number, to: number, ms: number): Promise<void> => {
     for (let passed = 0; passed < ms; passed += 500) {

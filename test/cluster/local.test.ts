@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
-import { EXIT_REMOVED } from '../../src/app/exit-codes.ts'
+import { EXIT_REMOVED } from '../../src/app/broker/exit-codes.ts'
 import { EastGuardError } from '../../src/base/errors.ts'
 import { unsettled } from '../../src/cli/commands/settled.ts'
 import { EastGuard } from '../../src/index.ts'

@@ -3,7 +3,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EXIT_DISK } from '../../src/app/exit-codes.ts'
+import { EXIT_DISK } from '../../src/app/broker/exit-codes.ts'
 import { EastGuardError } from '../../src/base/errors.ts'
 import { within } from '../support/time.ts'
 import { TOPIC } from '../torture/round.ts'

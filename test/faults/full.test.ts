@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EXIT_DATA_DIR } from '../../src/app/exit-codes.ts'
+import { EXIT_DATA_DIR } from '../../src/app/broker/exit-codes.ts'
 import { EastGuardError } from '../../src/base/errors.ts'
 import { within } from '../support/time.ts'
 import { TOPIC } from '../torture/round.ts'

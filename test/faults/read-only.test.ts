@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EXIT_DATA_DIR, EXIT_DISK } from '../../src/app/exit-codes.ts'
+import { EXIT_DATA_DIR, EXIT_DISK } from '../../src/app/broker/exit-codes.ts'
 import { startRig } from './rig.ts'
 
 test('a disk that becomes read-only stops the broker, which says so, does not start on it, and loses nothing', async (t) => {

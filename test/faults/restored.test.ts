@@ -6,7 +6,7 @@ import { cp, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { EXIT_DATA_DIR } from '../../src/app/exit-codes.ts'
+import { EXIT_DATA_DIR } from '../../src/app/broker/exit-codes.ts'
 import { EastGuard } from '../../src/index.ts'
 import { type LocalBroker, LocalCluster } from '../support/local-cluster.ts'
 

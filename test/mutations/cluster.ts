@@ -1,17 +1,17 @@
-// What the cluster simulator must find: each something that src/broker/shards and what lies under it do, done nearly right.
+// What the cluster simulator must find: each something that src/broker/metadata/shards and what lies under it do, done nearly right.
 
 import type { Mutation } from './storage.ts'
 
 export const CLUSTER_MUTATIONS: readonly Mutation[] = [
   {
     name: 'describe from the own copy without asking the leader',
-    file: 'src/broker/shards/shards.js',
-    find: 'return this.reads.fresh(shard);',
+    file: 'src/broker/metadata/shards/shards.js',
+    find: 'return this.reads.readBarrier(shard);',
     replace: 'return Promise.resolve();',
   },
   {
     name: 'answer a proposal when it is accepted, with the result it should have',
-    file: 'src/broker/shards/shards.js',
+    file: 'src/broker/metadata/shards/shards.js',
     find: 'this.leaders.note(shard, message.leader);\n                return this.proposals.answered(message);',
     replace:
       'this.leaders.note(shard, message.leader);\n' +
@@ -25,18 +25,18 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
       '}\n' +
       'return this.proposals.answered(message);',
     also: {
-      file: 'src/broker/shards/shards.js',
-      find: "import { ShardCopy } from './copy.js';",
+      file: 'src/broker/metadata/shards/shards.js',
+      find: "import { ShardStateMachine } from './shard-state-machine.js';",
       replace:
-        "import { ShardCopy } from './copy.js';\n" +
-        "import { decodeCommand } from '../../core/metadata/command-codec.js';\n" +
-        "import { apply } from '../../core/metadata/machine.js';\n" +
-        "import { decodeSnapshot, encodeSnapshot } from '../../core/metadata/snapshot.js';",
+        "import { ShardStateMachine } from './shard-state-machine.js';\n" +
+        "import { decodeCommand } from '../../../core/metadata/command-codec.js';\n" +
+        "import { apply } from '../../../core/metadata/machine.js';\n" +
+        "import { decodeSnapshot, encodeSnapshot } from '../../../core/metadata/snapshot.js';",
     },
   },
   {
     name: "answer a proposal with another's result",
-    file: 'src/broker/shards/proposals.js',
+    file: 'src/broker/metadata/shards/proposals.js',
     find: 'const pending = this.pending.get(id);\n        if (pending === undefined)\n            return;\n        this.forget(id);',
     replace:
       'id = [...this.pending.keys()].find((one) => one !== id) ?? id;\n' +
@@ -44,13 +44,13 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'take a proposal twice',
-    file: 'src/broker/shards/accepted.js',
+    file: 'src/broker/metadata/shards/proposal-deduplicator.js',
     find: 'return number < one.below || one.taken.has(number);',
     replace: 'return false;',
   },
   {
     name: 'offer again in a later term before the outcome is known',
-    file: 'src/broker/shards/proposals.js',
+    file: 'src/broker/metadata/shards/proposals.js',
     find: 'if (offered.term !== leader.term || offered.taken)',
     replace:
       'if (offered.term !== leader.term) pending.offered = { term: leader.term, times: 1, taken: false };\n' +
@@ -58,36 +58,36 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'feed entries that have not committed',
-    file: 'src/broker/shards/memberships.js',
+    file: 'src/broker/metadata/shards/raft-groups.js',
     find: 'replica.raft.appliedIndex, request',
     replace: 'replica.raft.log.lastIndex, request',
     also: {
-      file: 'src/broker/shards/memberships.js',
+      file: 'src/broker/metadata/shards/raft-groups.js',
       find: 'advanced(replica, raft.appliedIndex, this.now)',
       replace: 'advanced(replica, raft.log.lastIndex, this.now)',
     },
   },
   {
     name: 'apply a feed that leaves a gap',
-    file: 'src/broker/shards/feed-follower.js',
+    file: 'src/broker/metadata/shards/feed-follower.js',
     find: 'if (first > copy.appliedIndex + 1)',
     replace: 'if (false)',
   },
   {
     name: "forget the term and the vote in a shard's snapshot",
-    file: 'src/broker/shards/records.js',
+    file: 'src/broker/metadata/shards/records.js',
     find: 'hardState = read.hardState;',
     replace: '',
   },
   {
     name: 'do not write the entries behind a snapshot again',
-    file: 'src/broker/shards/replica.js',
+    file: 'src/broker/metadata/shards/raft-replica.js',
     find: 'this.append(rest);\n            return',
     replace: 'return',
   },
   {
     name: 'install a snapshot that is older than the copy',
-    file: 'src/broker/shards/copy.js',
+    file: 'src/broker/metadata/shards/shard-state-machine.js',
     find: 'if (index <= this.appliedIndex)\n            return;',
     replace: '',
   },
@@ -103,7 +103,7 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
 export const SHARDS_MUTATIONS: readonly Mutation[] = [
   {
     name: 'send before the journal is synced',
-    file: 'src/broker/shards/turns.js',
+    file: 'src/broker/metadata/shards/raft-scheduler.js',
     find: 'replica.busy = true;',
     replace: 'this.say(replica, effects.messagesAfterSync);\n            replica.busy = true;',
   },

@@ -5,18 +5,18 @@ import type { Mutation } from './storage.ts'
 export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'act on an unstable ring',
-    file: 'src/broker/shards/keeper.js',
+    file: 'src/broker/metadata/shards/shard-rebalancer.js',
     find: 'if (stableSince === undefined || now - stableSince < stableMs)\n            return;',
     replace: '',
     also: {
-      file: 'src/broker/shards/keeper.js',
+      file: 'src/broker/metadata/shards/shard-rebalancer.js',
       find: "this.knows !== 'yes' || this.mayStillCome(now)",
       replace: 'false',
     },
   },
   {
     name: 'take those for gone who have not come yet',
-    file: 'src/broker/shards/keeper.js',
+    file: 'src/broker/metadata/shards/shard-rebalancer.js',
     find: "this.knows !== 'yes' || this.mayStillCome(now)",
     replace: "this.knows !== 'yes'",
   },
@@ -28,11 +28,11 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'leave the removed where they are',
-    file: 'src/broker/shards/keeper.js',
+    file: 'src/broker/metadata/shards/shard-rebalancer.js',
     find: "gone: (node) => (nodes.get(node)?.role ?? 'member') !== 'member',",
     replace: 'gone: () => false,',
     also: {
-      file: 'src/broker/shards/keeper.js',
+      file: 'src/broker/metadata/shards/shard-rebalancer.js',
       find: "return !late && nodes.get(broker.node)?.role === 'member';",
       replace: 'return !late;',
     },

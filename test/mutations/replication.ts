@@ -12,7 +12,7 @@ function ofSegments(name: string): JudgedMutation {
 }
 
 function onThreeBrokers(test: string): Judge {
-  return { file: 'test/broker/replica/replication.test.js', test }
+  return { file: 'test/broker/replication/replication.test.js', test }
 }
 
 function dialogue(test: string): Judge {
@@ -51,25 +51,25 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'answer a fence without telling the follower',
     judge: onThreeBrokers('a fenced follower takes nothing more'),
-    file: 'src/broker/replica/replicas.js',
+    file: 'src/broker/control/local-replicas.js',
     find: 'await fenceLive(copy);',
     replace: '',
   },
   {
     name: 'fence in memory only',
     judge: onThreeBrokers('a fence is answered when what it found in flight is durable'),
-    file: 'src/broker/replica/replicas.js',
+    file: 'src/broker/control/local-replicas.js',
     find: 'await copy.openLog().fence();',
     replace: '',
   },
   {
     name: 'answer a fence before earlier entries of the same sync',
     judge: onThreeBrokers('a fence is answered when what it found in flight is durable'),
-    file: 'src/broker/replica/replicas.js',
+    file: 'src/broker/control/local-replicas.js',
     find: 'await copy.openLog().fence();',
     replace: 'void copy.openLog().fence();',
     also: {
-      file: 'src/broker/replica/replicas.js',
+      file: 'src/broker/control/local-replicas.js',
       find: 'end: log?.durableEnd ?? 0,',
       replace: 'end: log?.end ?? 0,',
     },
@@ -94,14 +94,14 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'count an end whose tail is on too few disks',
     judge: REPLICATION,
-    file: 'src/broker/replica/stager.js',
+    file: 'src/broker/staging/stager.js',
     find: 'await Promise.all(stored)',
     replace: '[await stored[0]]',
   },
   {
     name: 'take a staged segment for committed',
     judge: REPLICATION,
-    file: 'src/broker/replica/stager.js',
+    file: 'src/broker/staging/stager.js',
     find: 'job.outcome = await this.outcome(job);',
     replace:
       'job.outcome = await this.outcome(job);\n' +
@@ -114,7 +114,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: "a new coordinator that acts before its own term's entry",
     judge: SHARDS,
-    file: 'src/broker/shards/memberships.js',
+    file: 'src/broker/metadata/shards/raft-groups.js',
     find: 'this.host.copyOf(shard).appliedTerm === raft.term ? raft.term : undefined',
     replace: 'raft.term',
   },
@@ -130,7 +130,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'tell the age of records by the own wall clock',
     judge: REPLICATION,
-    file: 'src/broker/wall-clocks.js',
+    file: 'src/broker/common/wall-clocks.js',
     find: 'return middle([...others, this.ports.clock.wall()])[0];',
     replace: 'return this.ports.clock.wall();',
   },
@@ -145,29 +145,32 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'resume an open segment after a restart',
     judge: REPLICATION,
-    file: 'src/broker/range/copy.js',
+    file: 'src/broker/range/range-replica.js',
     find: 'this.fenced = fenced || context.store.find(this.key) !== undefined;',
     replace: 'this.fenced = false;',
   },
   // Latency.
   {
     name: 'send the entries of all segments first in, first out',
-    judge: { file: 'test/broker/data/bounds.test.js', test: 'holds no more memory' },
-    file: 'src/broker/data/outlet.js',
+    judge: { file: 'test/broker/transport/data/bounds.test.js', test: 'holds no more memory' },
+    file: 'src/broker/transport/data/data-frame-writer.js',
     find: 'this.blocked = !connection.write(buffers);',
     replace: 'connection.write(buffers);',
   },
   {
     name: 'let a large segment fill the connection beside a small one',
-    judge: { file: 'test/broker/data/sharing.test.js', test: 'waits at most twice as long' },
-    file: 'src/broker/data/paced-flows.js',
+    judge: {
+      file: 'test/broker/transport/data/sharing.test.js',
+      test: 'waits at most twice as long',
+    },
+    file: 'src/broker/transport/data/paced-flows.js',
     find: 'window.isOpen(this.nowMs)',
     replace: 'true',
   },
   {
     name: 'tell followers the high watermark late',
-    judge: { file: 'test/broker/replica/tail-latency.test.js', test: 'tail latency' },
-    file: 'src/broker/replica/channels.js',
+    judge: { file: 'test/broker/replication/tail-latency.test.js', test: 'tail latency' },
+    file: 'src/broker/replication/channels.js',
     find: 'this.clock.after(NEWS_MS,',
     replace: 'this.clock.after(15,',
   },

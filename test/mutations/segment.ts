@@ -68,7 +68,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   // Leases.
   {
     name: 'accept without a lease',
-    file: 'src/core/segment/leases.js',
+    file: 'src/core/segment/lease-table.js',
     find: 'leased(shard, key, appliedIndex, nowMs) {',
     replace: 'leased(shard, key, appliedIndex, nowMs) { return true;',
   },
@@ -92,7 +92,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'forget at an election what was confirmed before',
-    file: 'src/core/segment/lease-desk.js',
+    file: 'src/core/segment/lease-grantor.js',
     find: 'led.last.get(node) ?? led.electedAtMs',
     replace: 'led.last.get(node) ?? Number.NEGATIVE_INFINITY',
   },
@@ -148,13 +148,13 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   // Sealed segments.
   {
     name: 'settle when one replica is whole',
-    file: 'src/core/segment/sealed-care.js',
+    file: 'src/core/segment/sealed-segment-reconciler.js',
     find: 'staying.every((node) => whole.includes(node))',
     replace: 'whole.length > 0',
   },
   {
     name: "drop the old replica before the new one's proof",
-    file: 'src/core/segment/sealed-care.js',
+    file: 'src/core/segment/sealed-segment-reconciler.js',
     find: 'const proven = staying.filter((node) => candidates.alive(node) && this.proven(node, nowMs));',
     replace: 'const proven = staying;',
   },

@@ -18,7 +18,7 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   cluster: judgedBy(CLUSTER, CLUSTER_MUTATIONS),
   membership: judgedBy(MEMBERSHIP, MEMBERSHIP_MUTATIONS),
   replication: REPLICATION_MUTATIONS,
-  'broker/shards': judgedBy(SHARDS, SHARDS_MUTATIONS),
+  'broker/metadata/shards': judgedBy(SHARDS, SHARDS_MUTATIONS),
   'core/raft': judgedBy(RAFT, RAFT_MUTATIONS),
   'core/segment': judgedBy(SEGMENT, SEGMENT_MUTATIONS),
   'core/swim': judgedBy(SWIM, SWIM_MUTATIONS),

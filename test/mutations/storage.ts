@@ -89,7 +89,7 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'apply a journal entry before its sync',
-    file: 'src/broker/shards/turns.js',
+    file: 'src/broker/metadata/shards/raft-scheduler.js',
     find: 'this.host.journal.sync()',
     replace:
       '(this.host.journal.sync().catch((error) => this.host.failed(error)), Promise.resolve())',

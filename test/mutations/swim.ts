@@ -88,7 +88,7 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
     find: 'if (this.farewell !== undefined)\n            return this.farewell.say();',
     replace: 'if (this.farewell !== undefined)\n            return;',
     also: {
-      file: 'src/core/swim/farewell.js',
+      file: 'src/core/swim/graceful-leave.js',
       find: 'this.unaware().length === 0',
       replace: 'true',
     },

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { Address } from '../../src/base/address.ts'
 import { DiskError, type DiskFault } from '../../src/ports/disk.ts'
-import { PeersKept } from '../../src/server/peers-kept.ts'
+import { PeerAddressStore } from '../../src/server/startup/peer-address-store.ts'
 import { keptLog, manualClock, settle } from '../storage/support/ports.ts'
 
 const [A, B, C] = ['a', 'b', 'c'].map((host) => ({ host, port: 2922 })) as [
@@ -36,7 +36,7 @@ function kept(before: readonly Address[]) {
   return {
     ...world,
     world,
-    peers: new PeersKept({
+    peers: new PeerAddressStore({
       clock,
       log,
       dataDir,

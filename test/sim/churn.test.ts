@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict'
 import { queryObjects } from 'node:v8'
-import { RangeCopy } from '../../src/broker/range/copy.ts'
+import { RangeReplica } from '../../src/broker/range/range-replica.ts'
 import type { Admin, Producer } from '../../src/client/api.ts'
 import type { EastGuardClient } from '../../src/client/client.ts'
 import { driven } from '../ports/support.ts'
@@ -49,7 +49,7 @@ await testApart(import.meta.url, PROMISE, async (tell) => {
     assert.deepEqual(after.paths, before.paths)
     assert.equal(after.topics, 1)
     assert.equal(after.segments, 1)
-    assert.equal(queryObjects(RangeCopy, { format: 'count' }), 1)
+    assert.equal(queryObjects(RangeReplica, { format: 'count' }), 1)
     assert.ok(after.wal <= (living.settings.walFilesMax + 2) * living.settings.walFileBytes)
     // In use at most a few; of those released eight are kept.
     assert.ok(after.journal <= 12 * living.settings.journalFileBytes)

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { ShardCopy } from '../../src/broker/shards/copy.ts'
-import type { ShardView } from '../../src/broker/shards/types.ts'
+import { ShardStateMachine } from '../../src/broker/metadata/shards/shard-state-machine.ts'
+import type { ShardView } from '../../src/broker/metadata/shards/types.ts'
 import { type NodeId, nodeId } from '../../src/model/ids.ts'
 import type { Entry } from '../../src/model/raft.ts'
 import { Copies, type Looked } from '../../src/sim/cluster/copies.ts'
@@ -10,15 +10,15 @@ const NODES = ['a', 'b'].map((digit) => nodeId(digit.repeat(32)))
 
 interface Part {
   readonly count: 1
-  readonly copy: ShardCopy
+  readonly copy: ShardStateMachine
   view: () => ShardView | undefined
-  copyOf: () => ShardCopy
+  copyOf: () => ShardStateMachine
   committed: (shard: number, from: number) => readonly Entry[]
 }
 
 function started(): Part {
   const watcher = { changed: () => {}, applied: () => {}, advanced: () => {} }
-  const copy = new ShardCopy(0, watcher)
+  const copy = new ShardStateMachine(0, watcher)
   return { count: 1, copy, view: () => undefined, copyOf: () => copy, committed: () => [] }
 }
 

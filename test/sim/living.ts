@@ -3,7 +3,7 @@
 
 import { getHeapCodeStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import { REPLICATION_DEFAULTS } from '../../src/broker/options.ts'
+import { REPLICATION_DEFAULTS } from '../../src/broker/common/options.ts'
 import type { ClientOptions } from '../../src/client/api.ts'
 import { EastGuardClient } from '../../src/client/client.ts'
 import { POLICY_DEFAULTS } from '../../src/model/policy.ts'

@@ -3,9 +3,9 @@
 
 import { once } from 'node:events'
 import { messageOf } from '../../base/errors.ts'
-import { EXIT_OK, EXIT_REMOVED, fatalCode, startFailure } from '../exit-codes.ts'
-import { startLog } from '../log.ts'
-import { startLocalServer } from '../server.ts'
+import { EXIT_OK, EXIT_REMOVED, fatalCode, startFailure } from '../broker/exit-codes.ts'
+import { startLog } from '../broker/log.ts'
+import { startLocalServer } from '../broker/start.ts'
 import { packageVersion } from '../version.ts'
 import { loadTestConfig } from './config.ts'
 

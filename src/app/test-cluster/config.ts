@@ -2,8 +2,8 @@
 
 import { existsSync, readFileSync } from 'node:fs'
 import { EastGuardError } from '../../base/errors.ts'
+import { TEST_CONFIG } from '../broker/embedded.ts'
 import { type LoadedConfig, loadConfig } from '../config/load.ts'
-import { TEST_CONFIG } from '../embedded.ts'
 import type { PortPool } from './port-pool.ts'
 
 export type Config = Readonly<Record<string, unknown>>

@@ -2,7 +2,7 @@
 // not known in advance, so a batch is first tried under a small limit, a few at a time. A batch
 // that exceeds it is retried under the full limit, one at a time, and does not delay small ones.
 
-import { Lanes } from '../lanes.ts'
+import { PrioritySemaphore } from '../priority-semaphore.ts'
 import { exceedsLimit } from './refusal.ts'
 
 export const DECOMPRESSED_BYTES_MAX: number = 256 * 1024 * 1024
@@ -14,8 +14,8 @@ const SMALL_CONCURRENCY = 4
 export const DECOMPRESSION_LIMIT: string = `the decompression limit of ${DECOMPRESSED_BYTES_MAX / 2 ** 20} MiB`
 
 export class DecompressionBudget {
-  private readonly small = new Lanes(SMALL_CONCURRENCY)
-  private readonly large = new Lanes(1)
+  private readonly small = new PrioritySemaphore(SMALL_CONCURRENCY)
+  private readonly large = new PrioritySemaphore(1)
 
   /** Calls `work` once or twice. It must decompress at most `maxBytes`. Callers bound the queue. */
   async run<T>(work: (maxBytes: number) => Promise<T>): Promise<T> {

@@ -1,14 +1,14 @@
 // Who may get a segment of one range, as its care asks for it.
 
 import { type PlacedBroker, placeSegment } from '../../core/placement/segment-placement.ts'
-import type { Candidates } from '../../core/segment/care-types.ts'
+import type { Candidates } from '../../core/segment/reconciler-types.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { SegmentLoad } from '../topics/load.ts'
-import type { Brokers } from './brokers.ts'
+import type { SegmentLoad } from '../metadata/segment-load.ts'
+import type { BrokerStatusTracker } from './broker-status-tracker.ts'
 
 /** `salt`: by which equal brokers share ranges out among themselves. */
 export function candidatesFor(
-  brokers: Brokers,
+  brokers: BrokerStatusTracker,
   load: SegmentLoad,
   salt: string,
   state: 'open' | 'sealed',

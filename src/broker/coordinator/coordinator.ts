@@ -1,31 +1,31 @@
 // This broker as the coordinator of the topics whose shards it leads: it confirms leases, and sees to the ranges that need it.
 //
 //   the shard is led, an own entry applied ──> LedShard: who leads what, whose lease was confirmed when
-//   the log, leases, brokers, words of replicas ──> survey ──> RangeCares ──> Effects ──> messages, proposals
+//   the log, leases, brokers, words of replicas ──> survey ──> RangeReconcileQueue ──> Effects ──> messages, proposals
 //   the shard is lost, or led in another term ──> all that was known is dropped: the next coordinator asks again
 //
 // By the clock it looks only at who leads something in a shard, and at ranges under care: never at all topics.
 
 import type { Topic } from '../../core/metadata/types.ts'
-import type { Candidates } from '../../core/segment/care-types.ts'
-import { LeaseDesk } from '../../core/segment/lease-desk.ts'
+import { LeaseGrantor } from '../../core/segment/lease-grantor.ts'
+import type { Candidates } from '../../core/segment/reconciler-types.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { Forceable } from '../../model/segment-ends.ts'
 import { keyText, type SegmentKey } from '../../model/segment-key.ts'
 import { shardOfTopic } from '../../model/shards.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { LeaseRequest, SegmentMessage, ShardAt } from '../../wire/peer/segments.ts'
-import { untilBeat } from '../beat.ts'
-import { SegmentLoad } from '../topics/load.ts'
-import { Brokers } from './brokers.ts'
+import { msUntilAlignedTick } from '../common/aligned-tick.ts'
+import { SegmentLoad } from '../metadata/segment-load.ts'
+import { BrokerStatusTracker } from './broker-status-tracker.ts'
 import { candidatesFor } from './candidates.ts'
-import { Effects } from './effects.ts'
-import { forceEnd } from './forcing.ts'
+import { EffectExecutor } from './effect-executor.ts'
+import { forceEnd } from './force-end.ts'
 import { LedShard } from './led-shard.ts'
-import { RangeCares } from './range-cares.ts'
-import { SealedCares } from './sealed-cares.ts'
-import { type SurveyFacts, survey, surveySealed } from './survey.ts'
-import type { ControlOptions, RangeTrouble } from './types.ts'
+import { RangeReconcileQueue } from './range-reconcile-queue.ts'
+import { SealedReconcileQueue } from './sealed-reconcile-queue.ts'
+import type { ControlOptions, RangeAlert } from './types.ts'
+import { findUnhealthyRanges, findUnhealthySegments, type SurveyFacts } from './unhealthy-ranges.ts'
 
 /** Looks at ranges under care; at all else with every second of them. */
 const TICKS_PER_LEASE_SYNC = 2
@@ -47,11 +47,11 @@ export type Report = Extract<
 export class Coordinator {
   private readonly options: ControlOptions
   private readonly send: (to: NodeId, message: SegmentMessage) => void
-  private readonly brokers: Brokers
-  private readonly cares: RangeCares
-  private readonly sealed: SealedCares
+  private readonly brokers: BrokerStatusTracker
+  private readonly cares: RangeReconcileQueue
+  private readonly sealed: SealedReconcileQueue
   private readonly led = new Map<number, LedShard>()
-  private readonly desk: LeaseDesk
+  private readonly desk: LeaseGrantor
   /** Shards whose topics should be looked at. */
   private readonly unsurveyed = new Set<LedShard>()
   /** Brokers whose disk is stuck, as they say. */
@@ -67,14 +67,14 @@ export class Coordinator {
     const { ports, metadata, timing } = options
     this.options = options
     this.send = send
-    this.desk = new LeaseDesk(timing)
+    this.desk = new LeaseGrantor(timing)
     this.tickedMs = this.now
-    this.brokers = new Brokers({
+    this.brokers = new BrokerStatusTracker({
       seen: () => options.brokers(),
       nodes: () => metadata.state.nodes,
       nowMs: this.now,
     })
-    const effects = new Effects(options, send, {
+    const effects = new EffectExecutor(options, send, {
       range: (one, outcome, of) => {
         if (this.cares.of(one.key) !== one) return
         this.cares.tell(one.key, (care, nowMs) => care.proposed(outcome, nowMs, of))
@@ -94,13 +94,13 @@ export class Coordinator {
       (state: 'open' | 'sealed') =>
       (range: string): Candidates =>
         candidatesFor(this.brokers, load, range, state)
-    this.cares = new RangeCares({
+    this.cares = new RangeReconcileQueue({
       ...among,
       candidatesOf: forAny('open'),
       random: ports.random,
       perform: (one, effect) => effects.range(one, effect),
     })
-    this.sealed = new SealedCares({
+    this.sealed = new SealedReconcileQueue({
       ...among,
       candidatesOf: forAny('sealed'),
       perform: (one, effect) => effects.sealed(one, effect),
@@ -130,7 +130,7 @@ export class Coordinator {
   }
 
   /** Ranges that are not well, of the shards that this broker leads. */
-  troubles(): readonly RangeTrouble[] {
+  troubles(): readonly RangeAlert[] {
     return [...this.cares.troubles(), ...this.sealed.troubles()]
   }
 
@@ -161,7 +161,7 @@ export class Coordinator {
 
   private arm(): void {
     const { clock } = this.options.ports
-    this.timer = clock.after(untilBeat(clock, this.tickMs), () => {
+    this.timer = clock.after(msUntilAlignedTick(clock, this.tickMs), () => {
       this.arm()
       this.tick()
     })
@@ -271,10 +271,10 @@ export class Coordinator {
 
   private survey(led: LedShard, topic: Topic, facts: SurveyFacts): void {
     const { topicId } = topic
-    for (const { range, urgent } of survey(topic, facts)) {
+    for (const { range, urgent } of findUnhealthyRanges(topic, facts)) {
       this.cares.see(led, { topicId, range }, urgent)
     }
-    for (const { range, segment } of surveySealed(topic, facts)) {
+    for (const { range, segment } of findUnhealthySegments(topic, facts)) {
       this.sealed.see(led, { topicId, range, segment })
     }
   }

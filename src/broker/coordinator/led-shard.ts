@@ -2,7 +2,7 @@
 // that asks for its leases no more is noticed without a look at every segment.
 
 import type { Topic } from '../../core/metadata/types.ts'
-import type { LeaseDesk } from '../../core/segment/lease-desk.ts'
+import type { LeaseGrantor } from '../../core/segment/lease-grantor.ts'
 import type { SegmentTiming } from '../../core/segment/types.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 
@@ -19,7 +19,7 @@ interface LedShardOptions {
   readonly term: number
   /** All of the shard. */
   readonly topics: Iterable<Topic>
-  readonly desk: LeaseDesk
+  readonly desk: LeaseGrantor
   /** No earlier than its election. */
   readonly nowMs: number
 }
@@ -27,7 +27,7 @@ interface LedShardOptions {
 export class LedShard {
   readonly shard: number
   readonly term: number
-  private readonly desk: LeaseDesk
+  private readonly desk: LeaseGrantor
   private readonly leading = new Map<NodeId, Leading>()
   /** Of each topic, who leads its open segments. */
   private readonly leaders = new Map<TopicId, readonly NodeId[]>()

@@ -8,10 +8,10 @@ import type { Metrics } from '../../ports/metrics.ts'
 import type { Random } from '../../ports/random.ts'
 import type { SegmentMessage } from '../../wire/peer/segments.ts'
 import type { ShardLeader } from '../../wire/peer/types.ts'
+import type { WallClocks } from '../common/wall-clocks.ts'
+import type { Shards } from '../metadata/shards/shards.ts'
 import type { MetadataLog } from '../metadata/types.ts'
-import type { Replicas } from '../replica/types.ts'
-import type { Shards } from '../shards/shards.ts'
-import type { WallClocks } from '../wall-clocks.ts'
+import type { Replicas } from '../range/types.ts'
 
 /** A broker of the cluster, as this one sees it now. */
 export interface SeenBroker {
@@ -55,4 +55,4 @@ export interface ControlOptions {
   readonly replicas: Replicas
 }
 
-export type { RangeTrouble } from '../../wire/peer/segments.ts'
+export type { RangeAlert } from '../../wire/peer/segments.ts'

@@ -9,10 +9,10 @@ import type { TopicId } from '../../model/ids.ts'
 import { CLUSTER_SHARD, shardOfName, shardOfTopic } from '../../model/shards.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
-import type { ShardCopy } from '../shards/copy.ts'
-import { unavailable } from '../shards/proposals.ts'
-import { Shards } from '../shards/shards.ts'
-import type { ShardsOptions } from '../shards/types.ts'
+import { unavailable } from './shards/proposals.ts'
+import type { ShardStateMachine } from './shards/shard-state-machine.ts'
+import { Shards } from './shards/shards.ts'
+import type { ShardsOptions } from './shards/types.ts'
 import type { MetadataListener, MetadataLog, TopicRef } from './types.ts'
 
 export type ShardedLogOptions = Omit<ShardsOptions, 'isGrowing'>
@@ -91,12 +91,12 @@ export class ShardedLog implements MetadataLog {
     return CLUSTER_SHARD
   }
 
-  fresh({ name, topicId }: TopicRef): Promise<void> {
+  readBarrier({ name, topicId }: TopicRef): Promise<void> {
     const { count } = this.shards
     const shard = name !== undefined ? shardOfName(name, count) : shardOfTopic(topicId, count)
     return this.deferred.has(shard)
       ? Promise.reject(deferredShard(shard))
-      : this.shards.fresh(shard)
+      : this.shards.readBarrier(shard)
   }
 
   isDeferred(topicId: TopicId): boolean {
@@ -135,7 +135,7 @@ export class ShardedLog implements MetadataLog {
 
   private async tryCatchUp(shard: number): Promise<EastGuardError | undefined> {
     try {
-      await this.shards.fresh(shard)
+      await this.shards.readBarrier(shard)
       return undefined
     } catch (error) {
       if (error instanceof EastGuardError && error.code === 'METADATA_UNAVAILABLE') return error
@@ -170,7 +170,7 @@ export class ShardedLog implements MetadataLog {
     for (const shard of shards) this.activate(shard)
   }
 
-  private changed({ shard, state }: ShardCopy, changed: readonly TopicId[]): void {
+  private changed({ shard, state }: ShardStateMachine, changed: readonly TopicId[]): void {
     if (this.deferred.has(shard)) return
     for (const topicId of changed) {
       const before = this.topics.get(topicId)

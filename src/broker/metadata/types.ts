@@ -27,7 +27,7 @@ export interface MetadataLog {
    * Resolves when `state` has all that anybody was answered about the topic before this call, wherever. Rejects with
    * METADATA_UNAVAILABLE when nobody who could know answers.
    */
-  fresh(topic: TopicRef): Promise<void>
+  readBarrier(topic: TopicRef): Promise<void>
   /** The topic's shard has had no quorum since start-up, so `state` cannot say if it exists. */
   isDeferred(topicId: TopicId): boolean
   shardOf(topicId: TopicId): number

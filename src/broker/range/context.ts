@@ -10,15 +10,15 @@ import type { Counter } from '../../ports/metrics.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { FileReads } from '../read/file-reads.ts'
-import type { Census } from '../replica/census.ts'
-import type { Seals } from '../replica/seals.ts'
-import type { Sendings } from '../replica/sending.ts'
-import type { StagedBook } from '../replica/staged.ts'
-import type { ReplicaHooks } from '../replica/types.ts'
-import type { RangeCopy } from './copy.ts'
 import type { RangeFollower } from './follower.ts'
-import type { HeldBudget, Holding } from './held.ts'
-import type { Ticking } from './ticking.ts'
+import type { LeaderTicker } from './leader-ticker.ts'
+import type { BlockedLeaders, ProduceQueueBudget } from './produce-queue.ts'
+import type { RangeReplica } from './range-replica.ts'
+import type { ReplicaIndex } from './replica-index.ts'
+import type { Replicators } from './replicator.ts'
+import type { SegmentSealer } from './segment-sealer.ts'
+import type { StagedSnapshots } from './staged-snapshots.ts'
+import type { ReplicaHooks } from './types.ts'
 
 export interface RangeContext {
   readonly store: LogStore
@@ -28,17 +28,17 @@ export interface RangeContext {
   readonly nodeId: NodeId
   readonly producerIdExpiryMs: number
   readonly timing: SegmentTiming
-  readonly held: HeldBudget
+  readonly held: ProduceQueueBudget
   readonly reads: FileReads
   /** Ranges with produces that wait, so that room and deadlines reach them without a scan over all. */
-  readonly holding: Holding
+  readonly holding: BlockedLeaders
   /** Leaders with something that only time can end. */
-  readonly ticking: Ticking
-  readonly staged: StagedBook
-  readonly seals: Seals
-  readonly census: Census
+  readonly ticking: LeaderTicker
+  readonly staged: StagedSnapshots
+  readonly seals: SegmentSealer
+  readonly census: ReplicaIndex
   readonly hooks: ReplicaHooks
-  readonly sendings: Sendings
+  readonly sendings: Replicators
   /** Whether this broker has a lease of the open segment that it leads. */
   leased(key: SegmentKey): boolean
   /** Where clients reach these brokers, as far as that is known. */
@@ -52,7 +52,7 @@ export interface RangeContext {
   /** Followers with entries that wait for room. */
   readonly parked: Set<RangeFollower>
   /** Copies at whose end somebody waits, or did a moment ago. */
-  readonly watched: Set<RangeCopy>
+  readonly watched: Set<RangeReplica>
   /** Without news from its leader for so long, a follower sends readers elsewhere. */
   readonly hwStaleMs: number
   /** Plain numbers, read when metrics are collected: the hot path only adds. */

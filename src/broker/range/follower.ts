@@ -10,9 +10,9 @@ import { SegmentFollower } from '../../core/segment/follower.ts'
 import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../../model/entry.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { placeOfKey } from '../../model/segment-key.ts'
-import { ACKS_NONE } from '../sinks.ts'
+import { ACKS_NONE } from '../common/sinks.ts'
 import type { RangeContext } from './context.ts'
-import type { RangeCopy, RangeRole } from './copy.ts'
+import type { RangeReplica, RangeRole } from './range-replica.ts'
 
 /** The connection on which the leader's stream is open. */
 export interface FollowerEnds {
@@ -25,7 +25,7 @@ export interface FollowerEnds {
 }
 
 export class RangeFollower implements RangeRole {
-  readonly copy: RangeCopy
+  readonly copy: RangeReplica
   readonly context: RangeContext
   segment: SegmentFollower
   /** Of the segment. */
@@ -39,7 +39,7 @@ export class RangeFollower implements RangeRole {
   /** Came, and there was no room for it yet. */
   private parked: Entry[] = []
 
-  constructor(copy: RangeCopy) {
+  constructor(copy: RangeReplica) {
     this.copy = copy
     this.context = copy.context
     this.segment = this.makeSegment()

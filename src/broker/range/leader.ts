@@ -11,7 +11,7 @@
 // are answered in entry order, and whoever waits for a partition wakes once. Nothing here makes a promise, a closure or
 // a map entry for a produce; the entry itself is the only object.
 
-import { pauseMs } from '../../core/segment/avoided.ts'
+import { pauseMs } from '../../core/segment/broker-backoff.ts'
 import { SegmentLeader } from '../../core/segment/leader.ts'
 import type { EndReason } from '../../core/segment/types.ts'
 import { NO_PRODUCER, placeBatch, producerId, recordCount } from '../../model/batch/header.ts'
@@ -20,13 +20,13 @@ import { ENVELOPE_BYTES, type Entry } from '../../model/entry.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { IN_FLIGHT_BYTES_MAX } from '../../model/limits.ts'
 import type { SegmentLog } from '../../storage/types.ts'
-import type { Sending } from '../replica/sending.ts'
-import { ACKS_ALL, type ProduceSink } from '../sinks.ts'
+import { ACKS_ALL, type ProduceSink } from '../common/sinks.ts'
 import type { RangeContext } from './context.ts'
-import type { Fault, RangeCopy, RangeRole } from './copy.ts'
-import { EndKeeper } from './end-keeper.ts'
-import { type HeldProduce, HeldQueue } from './held.ts'
-import { Retries } from './retries.ts'
+import { DuplicateBatchWaiters } from './duplicate-batch-waiters.ts'
+import { PendingRoll } from './pending-roll.ts'
+import { ProduceQueue, type QueuedProduce } from './produce-queue.ts'
+import type { Fault, RangeReplica, RangeRole } from './range-replica.ts'
+import type { Replicator } from './replicator.ts'
 
 /** The coordinator says so again while it is so. */
 const REFUSED_FOR_MS = 1000
@@ -36,14 +36,14 @@ const UNLEASED_PATIENCE_MS = 2000
 const ROLL_AGAIN_LEAST_MS = 1000
 
 export class RangeLeader implements RangeRole {
-  readonly copy: RangeCopy
+  readonly copy: RangeReplica
   readonly context: RangeContext
   /** Undefined: the segment is from before this broker's start, and never continued. */
   segment: SegmentLeader | undefined
-  private readonly held: HeldQueue
-  private readonly retries = new Retries()
-  private readonly ends: EndKeeper
-  private readonly sending: Sending
+  private readonly held: ProduceQueue
+  private readonly retries = new DuplicateBatchWaiters()
+  private readonly ends: PendingRoll
+  private readonly sending: Replicator
   private logTimeBase = 0
   private logTimeAnchor = 0
   /** When that was last seen, or the segment opened. */
@@ -53,11 +53,11 @@ export class RangeLeader implements RangeRole {
   private rollAfterMs = 0
   private refusal: { readonly fault: Fault; readonly untilMs: number } | undefined
 
-  constructor(copy: RangeCopy) {
+  constructor(copy: RangeReplica) {
     this.copy = copy
     this.context = copy.context
-    this.held = new HeldQueue(this.context.held)
-    this.ends = new EndKeeper(this)
+    this.held = new ProduceQueue(this.context.held)
+    this.ends = new PendingRoll(this)
     this.sending = this.context.sendings.of(this)
     this.opened()
     if (copy.state !== undefined) this.loaded()
@@ -295,7 +295,7 @@ export class RangeLeader implements RangeRole {
 
   // Produces that wait.
 
-  private hold(held: HeldProduce): void {
+  private hold(held: QueuedProduce): void {
     const fault = this.copy.fault ?? this.refusedEnd()
     if (fault !== undefined) {
       held.sink.refused(held.slot, fault.code, fault.message, fault.redirect)

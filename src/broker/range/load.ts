@@ -10,13 +10,13 @@ import { EastGuardError } from '../../base/errors.ts'
 import { inTurns } from '../../base/steps.ts'
 import { RangeState } from '../../core/producers/range-state.ts'
 import { DiskError } from '../../ports/disk.ts'
-import type { RangeCopy } from './copy.ts'
+import type { RangeReplica } from './range-replica.ts'
 
 /** What the disk could not read it may read yet; what it cannot read so often is as good as damaged. */
 const LOAD_TRIES = 5
 
 /** Rejects with DAMAGED, after which the range is broken, or with what the disk said, after which it may be tried again. */
-export async function load(copy: RangeCopy): Promise<void> {
+export async function load(copy: RangeReplica): Promise<void> {
   const { key } = copy
   try {
     await loadFold(copy)
@@ -32,7 +32,7 @@ export async function load(copy: RangeCopy): Promise<void> {
   }
 }
 
-async function loadFold(copy: RangeCopy): Promise<void> {
+async function loadFold(copy: RangeReplica): Promise<void> {
   const { store } = copy.context
   for (;;) {
     const { key } = copy
@@ -57,7 +57,7 @@ async function loadFold(copy: RangeCopy): Promise<void> {
 }
 
 /** As it is where the open segment begins. Rejects with DAMAGED. */
-export async function stagedState(copy: RangeCopy): Promise<RangeState> {
+export async function stagedState(copy: RangeReplica): Promise<RangeState> {
   const { range, context, open, key } = copy
   const { token, firstOffsets } = open
   const expiryMs = copy.topic.policy.producerIdExpiryMs ?? context.producerIdExpiryMs
@@ -77,6 +77,6 @@ export async function stagedState(copy: RangeCopy): Promise<RangeState> {
   }
 }
 
-function goneError({ fault }: RangeCopy): EastGuardError {
+function goneError({ fault }: RangeReplica): EastGuardError {
   return new EastGuardError(fault?.code ?? 'INTERNAL', fault?.message ?? 'the range is closed')
 }

@@ -9,7 +9,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../model/entry.ts'
-import { ACKS_LEADER, type ProduceSink } from '../sinks.ts'
+import { ACKS_LEADER, type ProduceSink } from '../common/sinks.ts'
 
 export class PendingRing {
   private entries: (Entry | undefined)[] = Array.from({ length: 64 })

@@ -1,7 +1,7 @@
 // Who waits for which partition of one range. A group commit marks the partitions it touched and wakes each of them
 // once, whatever the number of its entries. With nobody waiting, the cost per entry is one comparison.
 
-import type { Watcher } from '../sinks.ts'
+import type { Watcher } from '../common/sinks.ts'
 
 export class Watchers {
   private readonly lists = new Map<number, Watcher[]>()

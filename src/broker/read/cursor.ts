@@ -17,12 +17,12 @@ import { isHole } from '../../model/batch/hole.ts'
 import type { Entry } from '../../model/entry.ts'
 import { redirectError } from '../../model/redirect.ts'
 import type { SegmentLog } from '../../storage/types.ts'
+import type { Watcher } from '../common/sinks.ts'
 import type { RangeContext } from '../range/context.ts'
-import type { RangeCopy } from '../range/copy.ts'
 import { RangeLeader } from '../range/leader.ts'
-import { isOverruled } from '../replica/seals.ts'
-import type { Watcher } from '../sinks.ts'
-import type { TopicRuntime } from '../topics/runtime.ts'
+import type { RangeReplica } from '../range/range-replica.ts'
+import { isOverruled } from '../range/segment-sealer.ts'
+import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { ReadingClient } from './file-reads.ts'
 import { isStale } from './staleness.ts'
 
@@ -37,7 +37,7 @@ export class Cursor {
   private readonly context: RangeContext
   private readonly client: ReadingClient
   private log: SegmentLog | undefined
-  private watched: RangeCopy | undefined
+  private watched: RangeReplica | undefined
 
   constructor(
     context: RangeContext,
@@ -66,7 +66,7 @@ export class Cursor {
   }
 
   /** A range that turned out to be broken still has its sealed segments. */
-  private loaded(copy: RangeCopy, loading: Promise<void>): Promise<void> {
+  private loaded(copy: RangeReplica, loading: Promise<void>): Promise<void> {
     return loading.catch((error: unknown) => {
       if (copy.status !== 'broken') throw error
     })
@@ -120,7 +120,7 @@ export class Cursor {
   /** Resolves when what this broker knows of the end is all that anybody was told before; for a leader whose segment may be sealed. */
   async learnEnd(): Promise<void> {
     if (!this.mayBeSealed) return
-    await this.context.metadata.fresh({ topicId: this.runtime.topic.topicId })
+    await this.context.metadata.readBarrier({ topicId: this.runtime.topic.topicId })
   }
 
   /** Only the leader that has a lease of the open segment can say that there is nothing more. */
@@ -290,7 +290,7 @@ export class Cursor {
   }
 
   /** A replica that has not been told for long that it is up to date may lack much. */
-  private staleness(copy: RangeCopy): EastGuardError | undefined {
+  private staleness(copy: RangeReplica): EastGuardError | undefined {
     return isStale(copy) ? this.elsewhere(copy.open) : undefined
   }
 
@@ -327,7 +327,7 @@ export class Cursor {
   }
 
   /** Undefined when this broker has no replica of the open segment. */
-  private copy(): RangeCopy | undefined {
+  private copy(): RangeReplica | undefined {
     const { runtime, partition } = this
     if (runtime.deleted) {
       throw new EastGuardError('UNKNOWN_TOPIC', `the topic ${runtime.topic.name} was deleted`)

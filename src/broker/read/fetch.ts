@@ -4,8 +4,8 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { Entry } from '../../model/entry.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
-import { toEastGuardError } from '../errors.ts'
-import type { Watcher } from '../sinks.ts'
+import { toEastGuardError } from '../common/errors.ts'
+import type { Watcher } from '../common/sinks.ts'
 import type { Cursor } from './cursor.ts'
 
 export interface FetchedPartition {

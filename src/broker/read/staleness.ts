@@ -3,15 +3,15 @@
 // finds out. Only those that somebody waits at are looked at: most brokers have many ranges that nobody reads.
 
 import type { Clock, Timer } from '../../ports/clock.ts'
-import { untilBeat } from '../beat.ts'
-import type { RangeCopy } from '../range/copy.ts'
+import { msUntilAlignedTick } from '../common/aligned-tick.ts'
 import { RangeFollower } from '../range/follower.ts'
 import { RangeLeader } from '../range/leader.ts'
+import type { RangeReplica } from '../range/range-replica.ts'
 
 /** Parts of `hw_stale_ms`. */
 const LOOK_PARTS = 4
 
-export function isStale({ role, open, context }: RangeCopy): boolean {
+export function isStale({ role, open, context }: RangeReplica): boolean {
   const now = context.clock.monotonic()
   if (role instanceof RangeFollower) {
     const { heardAtMs } = role
@@ -23,18 +23,18 @@ export function isStale({ role, open, context }: RangeCopy): boolean {
 
 export class StaleWatch {
   private readonly clock: Clock
-  private readonly watched: Set<RangeCopy>
+  private readonly watched: Set<RangeReplica>
   private readonly everyMs: number
   private timer: Timer | undefined
 
-  constructor(clock: Clock, watched: Set<RangeCopy>, hwStaleMs: number) {
+  constructor(clock: Clock, watched: Set<RangeReplica>, hwStaleMs: number) {
     this.clock = clock
     this.watched = watched
     this.everyMs = hwStaleMs / LOOK_PARTS
   }
 
   start(): void {
-    this.timer = this.clock.after(untilBeat(this.clock, this.everyMs), () => {
+    this.timer = this.clock.after(msUntilAlignedTick(this.clock, this.everyMs), () => {
       this.start()
       this.look()
     })

@@ -12,8 +12,8 @@
 
 import type { EastGuardError } from '../../base/errors.ts'
 import type { Entry } from '../../model/entry.ts'
-import { toEastGuardError } from '../errors.ts'
-import type { Watcher } from '../sinks.ts'
+import { toEastGuardError } from '../common/errors.ts'
+import type { Watcher } from '../common/sinks.ts'
 import type { Cursor } from './cursor.ts'
 
 /** What one partition may push before the next has its turn. */

@@ -1,6 +1,6 @@
 // Looks for deleted and truncated segment files before a topic is described. No file is read.
 
-import { Lanes } from '../../base/lanes.ts'
+import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { SegmentLog } from '../../storage/types.ts'
@@ -15,7 +15,7 @@ const COOLDOWN_FACTOR = 10
 export class FileChecker {
   private readonly context: RangeContext
   private readonly tracker: DamageTracker
-  private readonly lanes = new Lanes(1)
+  private readonly lanes = new PrioritySemaphore(1)
   private readonly running = new Map<TopicId, Promise<void>>()
   private readonly nextCheckMs = new WeakMap<Topic, number>()
   private stopped = false

@@ -1,7 +1,7 @@
 // `eastguard inspect`: what a segment or WAL file holds, and whether every byte of it checks.
 
 import type { Command } from 'commander'
-import { inspectFile } from '../../app/inspect.ts'
+import { inspectFile } from '../../app/offline/inspect.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { type Output, plural, showBytesCount } from '../output.ts'
 

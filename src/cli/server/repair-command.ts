@@ -1,7 +1,7 @@
 // `eastguard repair`: what a data directory has lost, exactly; and, once that is accepted, the way on without it.
 
 import type { Command } from 'commander'
-import { type RepairReport, type ReportedLoss, repairLocal } from '../../app/repair.ts'
+import { type RepairReport, type ReportedLoss, repairLocal } from '../../app/offline/repair.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Cell, Json, Output } from '../output.ts'
 import { configFromFlags } from './config-flags.ts'

@@ -1,5 +1,5 @@
 // `eastguard server`: runs a broker until a signal ends it. Standard error has its log: text for people on a terminal,
-// a JSON object per line otherwise. Exit codes are those of app/exit-codes.ts.
+// a JSON object per line otherwise. Exit codes are those of app/broker/exit-codes.ts.
 
 import type { Command } from 'commander'
 import {
@@ -9,9 +9,9 @@ import {
   failureCode,
   fatalCode,
   startFailure,
-} from '../../app/exit-codes.ts'
-import { startLog } from '../../app/log.ts'
-import { type LocalServerOptions, startLocalServer } from '../../app/server.ts'
+} from '../../app/broker/exit-codes.ts'
+import { startLog } from '../../app/broker/log.ts'
+import { type LocalServerOptions, startLocalServer } from '../../app/broker/start.ts'
 import { packageVersion } from '../../app/version.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { addConfigFlags, configFromFlags } from './config-flags.ts'

@@ -17,8 +17,8 @@ import type { Cluster } from '../cluster.ts'
 import { mostTelling, outOfTime } from '../failures.ts'
 import { type LogRange, logRange } from '../offsets.ts'
 import { outOfReach } from '../out-of-reach.ts'
-import { Patience } from '../patience.ts'
 import { addressName, inRequests, type Replica, type TopicRoute } from '../route.ts'
+import { StallReporter } from '../stall-reporter.ts'
 import { deadlineIn } from '../timing.ts'
 import { drawTurn } from './choice.ts'
 import {
@@ -59,7 +59,7 @@ export class Readers<P extends ReadPartition> {
   private readonly cluster: Cluster
   private readonly settings: ConsumerSettings
   private readonly events: ReadersEvents<P>
-  private readonly patience: Patience
+  private readonly patience: StallReporter
   private readonly readings = new Map<number, Reading<P>>()
   private route: TopicRoute | undefined
   private sessions = new Set<Session>()
@@ -78,7 +78,7 @@ export class Readers<P extends ReadPartition> {
     this.settings = settings
     this.events = events
     const { clock, log } = cluster.ports
-    this.patience = new Patience(clock, log, settings.topic, 'read')
+    this.patience = new StallReporter(clock, log, settings.topic, 'read')
   }
 
   start(route: TopicRoute, states: Iterable<P>): void {

@@ -2,8 +2,8 @@
 // reachable. Lookups fail together, so there is one warning until a lookup succeeds again.
 
 import type { Cluster } from '../cluster.ts'
-import { LASTING_MS } from '../patience.ts'
 import { addressName } from '../route.ts'
+import { LASTING_MS } from '../stall-reporter.ts'
 
 export class LookupWarning {
   private readonly cluster: Cluster

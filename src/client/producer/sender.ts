@@ -19,11 +19,11 @@ import {
 import type { Cluster } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
 import { outOfReach } from '../out-of-reach.ts'
-import type { Patience } from '../patience.ts'
 import { routeTo, type TopicRoute } from '../route.ts'
+import type { StallReporter } from '../stall-reporter.ts'
 import { deadlineIn } from '../timing.ts'
 import type { ProducerBatch, ProducerIdentity } from './batch.ts'
-import { type Flight, Flights, type Part } from './flights.ts'
+import { type Flight, InFlightRequests, type Part } from './in-flight-requests.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import { follow, hasMoved, type Redirected, type Target, targetOf } from './target.ts'
 
@@ -35,7 +35,7 @@ export interface ProducerTopic {
   refreshing: Promise<void> | undefined
   /** Deleted, or deleted and made anew: nothing goes there any more. */
   gone: boolean
-  readonly patience: Patience
+  readonly patience: StallReporter
   /** Lanes that pause before their next attempt, and where they would have gone. */
   readonly resting: Map<Lane, { readonly target: Target; readonly timer: Timer }>
 }
@@ -84,12 +84,12 @@ export class Sender {
   private identity: Promise<ProducerIdentity> | undefined
   /** Why none could be had until now. */
   private identityTrouble: EastGuardError | undefined
-  private readonly flights: Flights
+  private readonly flights: InFlightRequests
 
   constructor(cluster: Cluster, hooks: SenderHooks) {
     this.cluster = cluster
     this.hooks = hooks
-    this.flights = new Flights(cluster.ports.clock, {
+    this.flights = new InFlightRequests(cluster.ports.clock, {
       refresh: (topic) => void this.refresh(topic),
       again: ({ lane, batch }, maybeArrived) => {
         const error = new EastGuardError('CONNECTION_LOST', 'another broker leads here by now')

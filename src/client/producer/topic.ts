@@ -3,9 +3,9 @@
 import { Backoff } from '../../base/backoff.ts'
 import { PRODUCER_WINDOW } from '../../model/limits.ts'
 import type { Cluster } from '../cluster.ts'
-import { Patience } from '../patience.ts'
 import type { ClientPorts } from '../ports.ts'
 import type { TopicRoute } from '../route.ts'
+import { StallReporter } from '../stall-reporter.ts'
 import type { ProducerBatch } from './batch.ts'
 import { PartitionQueue } from './partition-queue.ts'
 import type { Lane, ProducerTopic } from './sender.ts'
@@ -28,7 +28,7 @@ export function topicOf(route: TopicRoute, settings: ProducerSettings, ports: Cl
     idempotent: acks === 'all' && settings.idempotent !== false,
     refreshing: undefined,
     gone: false,
-    patience: new Patience(ports.clock, ports.log, name, 'written'),
+    patience: new StallReporter(ports.clock, ports.log, name, 'written'),
     resting: new Map(),
     lanes: [],
     sticky: Math.floor(ports.random.float() * policy.partitions),

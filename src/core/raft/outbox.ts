@@ -4,7 +4,7 @@ import type { Entry, HardState, Message } from '../../model/raft.ts'
 import type { RaftLog } from './log.ts'
 import type { Effects, ReadAnswer } from './types.ts'
 
-export class Outbox {
+export class RaftOutbox {
   private messages: Message[] = []
   private messagesAfterSync: Message[] = []
   private hardStateChanged = false

@@ -34,7 +34,7 @@ import type {
 import { Leading, type LeadingHost } from './leading.ts'
 import { RaftLog } from './log.ts'
 import { hasQuorum, isVoter } from './members.ts'
-import { Outbox } from './outbox.ts'
+import { RaftOutbox } from './outbox.ts'
 import type {
   Effects,
   MembersChange,
@@ -75,7 +75,7 @@ export class Raft implements LeadingHost {
   private heardAt: number
   private votes = new Map<NodeId, boolean>()
   private incoming: PartialSnapshot | undefined
-  private readonly outbox = new Outbox()
+  private readonly outbox = new RaftOutbox()
 
   constructor(options: RaftOptions, restored: Restored, now: number) {
     this.options = options

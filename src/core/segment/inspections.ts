@@ -6,7 +6,7 @@
 // replicas is still reading: otherwise they might never be fresh together. So the last of them is always new.
 
 import type { NodeId } from '../../model/ids.ts'
-import { pauseMs } from './avoided.ts'
+import { pauseMs } from './broker-backoff.ts'
 import type { InspectAnswer, SegmentTiming } from './types.ts'
 
 /** A proof counts for so long. */

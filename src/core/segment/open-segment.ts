@@ -2,8 +2,8 @@
 // do. A new one is made for each segment.
 
 import type { NodeId } from '../../model/ids.ts'
-import type { Candidates, CareView } from './care-types.ts'
 import { type FencedEnd, Fencing } from './fencing.ts'
+import type { Candidates, ReconcilerView } from './reconciler-types.ts'
 import type { EndReason, FenceAnswer, Forceable, LeadersEnd, SegmentTiming } from './types.ts'
 
 /** A frozen leader repeats the end that it gave: silent for longer, it is not relied on. */
@@ -65,7 +65,7 @@ export class OpenSegment {
   private crampAfterMs = 0
 
   constructor(
-    { segment }: CareView,
+    { segment }: ReconcilerView,
     boots: Map<NodeId, number>,
     confirmedMs: number,
     openedMs?: number,

@@ -1,20 +1,20 @@
 // From what is known of an open segment to its end and its successor: or to what there is still to wait for, which is said.
 
 import type { NodeId } from '../../model/ids.ts'
-import type { Avoided } from './avoided.ts'
-import type { Blame } from './blame.ts'
-import type { Candidates, CareView } from './care-types.ts'
+import type { BrokerBackoff } from './broker-backoff.ts'
+import type { LeaderFaultDetector } from './leader-fault-detector.ts'
 import type { OpenSegment } from './open-segment.ts'
+import type { Candidates, ReconcilerView } from './reconciler-types.ts'
 import { isDamaged, type Report, tellUnavailable } from './report.ts'
 import { type Plan, planSuccessor } from './successor.ts'
 import type { SegmentTiming } from './types.ts'
 
 interface Known {
-  readonly view: CareView
+  readonly view: ReconcilerView
   readonly open: OpenSegment
   readonly candidates: Candidates
-  readonly avoided: Avoided
-  readonly blame: Blame
+  readonly avoided: BrokerBackoff
+  readonly blame: LeaderFaultDetector
   readonly report: Report
   readonly timing: SegmentTiming
 }

@@ -1,8 +1,8 @@
 // A proposal of the coordinator, until the log shows what became of it. Its outcome may stay unknown; the same proposal may then
 // be made again, since it compares and sets on the open segment and its attempt. Another one under that attempt may not.
 
-import { pauseMs } from './avoided.ts'
-import type { CancelEffect, ProposalOutcome, RollEffect } from './care-types.ts'
+import { pauseMs } from './broker-backoff.ts'
+import type { CancelEffect, ProposalOutcome, RollEffect } from './reconciler-types.ts'
 
 /** An outcome, or the log entry of a proposal that was applied, comes sooner than this. */
 const SILENT_MS = 5000

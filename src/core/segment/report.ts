@@ -1,7 +1,7 @@
 // What the care of a segment has to tell people: log lines, and the trouble that there is now, which is logged once.
 
-import type { LogEffect } from './care-types.ts'
 import type { OpenSegment } from './open-segment.ts'
+import type { LogEffect } from './reconciler-types.ts'
 import type { EndReason } from './types.ts'
 
 type Detail = Readonly<Record<string, unknown>>

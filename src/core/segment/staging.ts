@@ -3,7 +3,7 @@
 // a member that restarts fences what it staged, and the successor would have to end at once.
 
 import type { NodeId } from '../../model/ids.ts'
-import type { Candidates } from './care-types.ts'
+import type { Candidates } from './reconciler-types.ts'
 import type { EndReason } from './types.ts'
 
 /** What is slower than that is taken to stand still. */

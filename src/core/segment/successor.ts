@@ -6,11 +6,11 @@
 //   full     replicas without room stay where the others are too few: retention frees only what is sealed
 
 import type { NodeId } from '../../model/ids.ts'
-import type { Candidates, CareView } from './care-types.ts'
+import type { Candidates, ReconcilerView } from './reconciler-types.ts'
 import type { EndReason } from './types.ts'
 
 interface Facts {
-  readonly view: CareView
+  readonly view: ReconcilerView
   readonly candidates: Candidates
   readonly end: number
   /** At least one. */

@@ -32,8 +32,8 @@ import {
   type SyncState,
   type Update,
 } from '../../model/swim.ts'
-import { Farewell } from './farewell.ts'
 import { Gossip } from './gossip.ts'
+import { GracefulLeave } from './graceful-leave.ts'
 import { Health } from './health.ts'
 import { type SwimHost, shuffled } from './host.ts'
 import { Membership } from './membership.ts'
@@ -79,7 +79,7 @@ export class Swim implements SwimHost {
   /** The next tick, when it is known already. */
   private due: number | undefined
   private gossipAt: number
-  private farewell: Farewell | undefined
+  private farewell: GracefulLeave | undefined
   private nextForgetting: number
   private wantedProfile: Profile | undefined
   private profileAt = Number.NEGATIVE_INFINITY
@@ -155,7 +155,7 @@ export class Swim implements SwimHost {
     this.arrive(now)
     if (this.silent || this.table.self.state === 'left') return
     this.membership.raise(0, { state: 'left' })
-    this.farewell = new Farewell(this)
+    this.farewell = new GracefulLeave(this)
     this.gossipAt = now
     this.tick(now)
   }

@@ -2,7 +2,7 @@
 
 import type { NodeId } from '../../model/ids.ts'
 import { MEMBERS_MAX, type Member, type Profile } from '../../model/swim.ts'
-import { Flaps } from './flapping.ts'
+import { FlapDamper } from './flap-damper.ts'
 import { isLive } from './order.ts'
 import type { View, ViewMember } from './types.ts'
 
@@ -18,7 +18,7 @@ export interface Known {
   /** While it is dead: when it is probed again, and how long the wait was. */
   probeAt: number
   probeWaitMs: number
-  readonly flaps: Flaps
+  readonly flaps: FlapDamper
   /** As the view has it now: a hold that ends changes the view. */
   held: boolean
 }
@@ -54,7 +54,7 @@ export class Table {
       askedAt: undefined,
       probeAt: 0,
       probeWaitMs: 0,
-      flaps: new Flaps(),
+      flaps: new FlapDamper(),
       held: false,
     }
     this.byNode.set(member.node, known)

@@ -17,14 +17,14 @@
 import { AssertionFailed, assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Broker } from '../../broker/broker.ts'
-import { toEastGuardError } from '../../broker/errors.ts'
+import { toEastGuardError } from '../../broker/common/errors.ts'
 import { type ReadingClient, readingClient } from '../../broker/read/file-reads.ts'
+import { FrameReader } from '../../model/frame-reader.ts'
 import { HELLO_BYTES_MAX } from '../../model/limits.ts'
 import type { Connection } from '../../ports/streams.ts'
 import { consume } from '../../wire/native/consume.ts'
 import { consumeCredit } from '../../wire/native/consume-credit.ts'
 import { fetch } from '../../wire/native/fetch.ts'
-import { FrameReader } from '../../wire/native/frame-reader.ts'
 import {
   errorFrame,
   operationOf,
@@ -43,9 +43,9 @@ import {
   VERSION_MIN,
 } from '../../wire/native/operations.ts'
 import { Fetches } from './fetches.ts'
-import { Outbox } from './outbox.ts'
 import { Produces } from './produces.ts'
 import { handlerOf } from './requests.ts'
+import { ResponseWriter } from './response-writer.ts'
 import type { NativeDoorSettings } from './settings.ts'
 import { Streams } from './streams.ts'
 
@@ -60,7 +60,7 @@ export class NativeConnection {
   private readonly connection: Connection
   private readonly onClosed: (self: NativeConnection) => void
   private readonly reader = new FrameReader(HELLO_BYTES_MAX)
-  private readonly outbox: Outbox
+  private readonly outbox: ResponseWriter
   private readonly produces: Produces
   private readonly streams: Streams
   private readonly fetches: Fetches
@@ -91,7 +91,7 @@ export class NativeConnection {
     this.settings = settings
     this.connection = connection
     this.onClosed = onClosed
-    this.outbox = new Outbox(connection, () => this.behind())
+    this.outbox = new ResponseWriter(connection, () => this.behind())
     const taken = (requests: number, bytes: number): void => {
       this.inFlight += requests
       this.inFlightBytes += bytes

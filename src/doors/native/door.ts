@@ -5,8 +5,8 @@
 //
 // It listens long before there is a broker to serve: a start that finds the port taken must not have founded a cluster.
 
-import { untilBeat } from '../../broker/beat.ts'
 import type { Broker } from '../../broker/broker.ts'
+import { msUntilAlignedTick } from '../../broker/common/aligned-tick.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 import type { Address, Connection, Listener, Streams as Network } from '../../ports/streams.ts'
@@ -74,7 +74,7 @@ export class NativeDoor {
     const shortest = Math.min(helloTimeoutMs, frameTimeoutMs, answerTimeoutMs)
     const period = Math.min(1000, Math.max(5, shortest / 4))
     const { clock } = this.ports
-    this.timer = clock.after(untilBeat(clock, period), () => {
+    this.timer = clock.after(msUntilAlignedTick(clock, period), () => {
       const now = clock.monotonic()
       for (const connection of this.connections) connection.check(now)
       this.watch()

@@ -6,7 +6,7 @@ import type { Broker } from '../../broker/broker.ts'
 import { Fetch, type FetchedPartition } from '../../broker/read/fetch.ts'
 import type { ReadingClient } from '../../broker/read/file-reads.ts'
 import { type FetchRequest, fetchedParts } from '../../wire/native/fetch.ts'
-import type { Outbox } from './outbox.ts'
+import type { ResponseWriter } from './response-writer.ts'
 
 /** A long poll waits no longer, whatever it asks for. */
 const WAIT_MS_MAX = 3_600_000
@@ -15,7 +15,7 @@ const BYTES_MAX = 16 * 1024 * 1024
 
 export class Fetches {
   private readonly broker: Broker
-  private readonly outbox: Outbox
+  private readonly outbox: ResponseWriter
   private readonly client: ReadingClient
   private readonly onTaken: (bytes: number) => void
   private readonly onAnswered: (bytes: number) => void
@@ -23,7 +23,7 @@ export class Fetches {
 
   constructor(
     broker: Broker,
-    outbox: Outbox,
+    outbox: ResponseWriter,
     client: ReadingClient,
     onTaken: (bytes: number) => void,
     onAnswered: (bytes: number) => void,

@@ -4,7 +4,7 @@
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import type { Broker } from '../../broker/broker.ts'
-import { ACKS_ALL, ACKS_LEADER, ACKS_NONE, type ProduceSink } from '../../broker/sinks.ts'
+import { ACKS_ALL, ACKS_LEADER, ACKS_NONE, type ProduceSink } from '../../broker/common/sinks.ts'
 import type { Redirect } from '../../model/redirect.ts'
 import { requestIdOf } from '../../wire/native/header.ts'
 import {
@@ -22,7 +22,7 @@ import {
   slotLeastKeyHash,
   slotPartition,
 } from '../../wire/native/produce.ts'
-import type { Outbox } from './outbox.ts'
+import type { ResponseWriter } from './response-writer.ts'
 
 /** A produce with several batches. */
 interface Several {
@@ -34,7 +34,7 @@ interface Several {
 const UNANSWERED = -1
 
 export class Produces implements ProduceSink {
-  private readonly outbox: Outbox
+  private readonly outbox: ResponseWriter
   private readonly onTaken: (batches: number, bytes: number) => void
   private readonly onAnswered: (bytes: number) => void
   private requestIds: number[] = []
@@ -44,7 +44,7 @@ export class Produces implements ProduceSink {
   private free: number[] = []
 
   constructor(
-    outbox: Outbox,
+    outbox: ResponseWriter,
     onTaken: (batches: number, bytes: number) => void,
     onAnswered: (bytes: number) => void,
   ) {

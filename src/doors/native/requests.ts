@@ -3,7 +3,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { Broker } from '../../broker/broker.ts'
-import { toEastGuardError } from '../../broker/errors.ts'
+import { toEastGuardError } from '../../broker/common/errors.ts'
 import type { ReadingClient } from '../../broker/read/file-reads.ts'
 import type { TimeSearch } from '../../broker/read/time-search.ts'
 import { addPartitions } from '../../wire/native/add-partitions.ts'

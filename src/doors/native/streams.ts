@@ -3,7 +3,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { Broker } from '../../broker/broker.ts'
-import { toEastGuardError } from '../../broker/errors.ts'
+import { toEastGuardError } from '../../broker/common/errors.ts'
 import { Cursor } from '../../broker/read/cursor.ts'
 import type { ReadingClient } from '../../broker/read/file-reads.ts'
 import { ConsumeStream, type StreamSink } from '../../broker/read/stream.ts'
@@ -12,7 +12,7 @@ import { type ConsumedPartition, type ConsumeRequest, consume } from '../../wire
 import { consumeDataHead, consumeEndFrame } from '../../wire/native/consume-data.ts'
 import { responseFrame } from '../../wire/native/header.ts'
 import { statusOf } from '../../wire/native/redirect.ts'
-import type { Outbox } from './outbox.ts'
+import type { ResponseWriter } from './response-writer.ts'
 import { STREAMED_PARTITIONS_MAX, STREAMS_MAX } from './settings.ts'
 
 interface Opened {
@@ -24,12 +24,12 @@ interface Opened {
 
 export class Streams {
   private readonly broker: Broker
-  private readonly outbox: Outbox
+  private readonly outbox: ResponseWriter
   private readonly client: ReadingClient
   private readonly opened = new Map<number, Opened>()
   private streamed = 0
 
-  constructor(broker: Broker, outbox: Outbox, client: ReadingClient) {
+  constructor(broker: Broker, outbox: ResponseWriter, client: ReadingClient) {
     this.broker = broker
     this.outbox = outbox
     this.client = client
@@ -114,12 +114,12 @@ async function standing(cursor: Cursor | EastGuardError): Promise<ConsumedPartit
 
 /** Turns what a stream pushes into frames: a head of its own, then the batches by reference. */
 class Pushes implements StreamSink {
-  private readonly outbox: Outbox
+  private readonly outbox: ResponseWriter
   private readonly requestId: number
   /** The partition's place in the request, by its place in the stream. */
   private readonly indexes: readonly number[]
 
-  constructor(outbox: Outbox, requestId: number, indexes: readonly number[]) {
+  constructor(outbox: ResponseWriter, requestId: number, indexes: readonly number[]) {
     this.outbox = outbox
     this.requestId = requestId
     this.indexes = indexes

@@ -3,7 +3,7 @@
 
 import dns, { type LookupAddress } from 'node:dns'
 import type { LookupFunction } from 'node:net'
-import { Seldom } from '../../base/seldom.ts'
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 
@@ -30,7 +30,7 @@ export class HostCache {
   private readonly log: Log
   /** Least recently used first. */
   private readonly entries = new Map<string, Entry>()
-  private readonly warnings = new Seldom(WARN_INTERVAL_MS, 64)
+  private readonly warnings = new LogRateLimiter(WARN_INTERVAL_MS, 64)
 
   constructor(clock: Pick<Clock, 'monotonic'>, log: Log) {
     this.clock = clock

@@ -2,7 +2,7 @@
 
 import { createSocket, type Socket } from 'node:dgram'
 import { isIP, isIPv4, isIPv6 } from 'node:net'
-import { Seldom } from '../../base/seldom.ts'
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { DatagramSocket, Datagrams } from '../../ports/datagrams.ts'
 import type { Log } from '../../ports/log.ts'
@@ -21,7 +21,7 @@ export function nodeDatagrams(
   log: Log,
   hosts: HostCache = new HostCache(clock, log),
 ): Datagrams {
-  const warnings = new Seldom(WARN_INTERVAL_MS, 64)
+  const warnings = new LogRateLimiter(WARN_INTERVAL_MS, 64)
   const failed: SendFailed = (to, error) => {
     if (warnings.next(to.host, clock.monotonic()) === undefined) return
     log.warn(networkError(`cannot send to ${showAddress(to)} (UDP)`, error).message, {

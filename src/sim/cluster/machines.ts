@@ -2,7 +2,7 @@
 // part of it, and all are told of one another by the simulation, which stands where gossip will. Who keeps which part of the
 // metadata is membership.ts.
 
-import type { Neighbour } from '../../broker/options.ts'
+import type { PeerInfo } from '../../broker/common/options.ts'
 import { type ClusterId, clusterId } from '../../model/ids.ts'
 import type { ServerSettings } from '../../server/types.ts'
 import { Machine, type Watcher } from '../machine.ts'
@@ -56,8 +56,8 @@ export class Machines {
     this.founded = undefined
   }
 
-  private neighbours(): readonly Neighbour[] {
-    const all: Neighbour[] = []
+  private neighbours(): readonly PeerInfo[] {
+    const all: PeerInfo[] = []
     for (const { nodeId, host } of this.all) {
       if (nodeId === undefined) continue
       all.push({

@@ -6,7 +6,7 @@
 // A broker that has lost its disk is another node at the same place. What it was is removed first: with the dead and the new
 // as members together, one more such loss would leave no majority.
 
-import type { ShardView } from '../../broker/shards/types.ts'
+import type { ShardView } from '../../broker/metadata/shards/types.ts'
 import type { MembersChange } from '../../core/raft/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Machine, Watcher } from '../machine.ts'

@@ -5,7 +5,7 @@
 //   a promotion before its time  a new voter has not got what had been committed long before
 //   a shard without a leader     for longer than LEADERLESS_MS, though a majority of its voters is up, at ease and connected
 
-import type { ShardView } from '../../broker/shards/types.ts'
+import type { ShardView } from '../../broker/metadata/shards/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Machine, Watcher } from '../machine.ts'
 import type { World } from '../world.ts'

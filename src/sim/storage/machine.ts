@@ -1,6 +1,6 @@
 // The machine of a run: one broker, with files so small that little work turns every one of them over.
 
-import { REPLICATION_DEFAULTS } from '../../broker/options.ts'
+import { REPLICATION_DEFAULTS } from '../../broker/common/options.ts'
 import type { NativeDoorSettings } from '../../doors/native/settings.ts'
 import { minInsyncDefault, POLICY_DEFAULTS } from '../../model/policy.ts'
 import type { ServerSettings } from '../../server/types.ts'

@@ -13,9 +13,9 @@ import { getI64, getU32, putI64, putU32 } from '../../base/bytes.ts'
 import { ByteReader, Truncated } from '../../base/cursor.ts'
 import { EastGuardError, ERRORS, type ErrorCode, errorCodeOf } from '../../base/errors.ts'
 import { fewBytes } from '../../base/slab.ts'
+import { LENGTH_BYTES } from '../../model/frame-reader.ts'
 import { redirects } from '../../model/redirect.ts'
 import {
-  LENGTH_BYTES,
   putResponseHeader,
   RESPONSE_BODY_AT,
   RESPONSE_HEADER_BYTES,

@@ -7,9 +7,10 @@
 import { concatBytes, toHex } from '../../base/bytes.ts'
 import { ByteWriter, readList, writeList } from '../../base/cursor.ts'
 import { ERRORS, type ErrorCode, errorCodeOf } from '../../base/errors.ts'
+import { LENGTH_BYTES } from '../../model/frame-reader.ts'
 import { type TopicId, topicId } from '../../model/ids.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
-import { LENGTH_BYTES, putResponseHeader, RESPONSE_HEADER_BYTES } from './header.ts'
+import { putResponseHeader, RESPONSE_HEADER_BYTES } from './header.ts'
 import { type Message, readBounded } from './message.ts'
 import { OPERATION } from './operations.ts'
 

@@ -9,10 +9,10 @@
 import { getU16, getU32, putU16, putU32 } from '../../base/bytes.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import { EastGuardError, ERRORS, type ErrorCode, errorCodeOf } from '../../base/errors.ts'
+import { LENGTH_BYTES } from '../../model/frame-reader.ts'
 import type { Message } from './message.ts'
 import { operationName } from './operations.ts'
 
-export const LENGTH_BYTES = 4
 /** Of a frame with its length field. */
 export const REQUEST_HEADER_BYTES = 10
 export const RESPONSE_HEADER_BYTES = 12

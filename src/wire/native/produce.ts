@@ -14,10 +14,10 @@ import { getU16, getU32, putHex, putI64, putU16, putU32 } from '../../base/bytes
 import { ByteWriter } from '../../base/cursor.ts'
 import { EastGuardError, ERRORS, errorCodeOf } from '../../base/errors.ts'
 import { fewBytes } from '../../base/slab.ts'
+import { LENGTH_BYTES } from '../../model/frame-reader.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
 import {
-  LENGTH_BYTES,
   putResponseHeader,
   REQUEST_BODY_AT,
   REQUEST_HEADER_BYTES,

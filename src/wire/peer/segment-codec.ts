@@ -58,7 +58,7 @@ import {
   writeNumber,
   writeOptional,
 } from './fields.ts'
-import type { RangeTrouble, SegmentMessage, ShardAt, UnfitSegment } from './segments.ts'
+import type { RangeAlert, SegmentMessage, ShardAt, UnfitSegment } from './segments.ts'
 
 export const SEGMENT_KINDS: readonly SegmentMessage['kind'][] = [
   'lease-request',
@@ -312,11 +312,11 @@ function readReport(r: ByteReader): StageReport {
   }
 }
 
-function writeTrouble(w: ByteWriter, { key, text, stuck = false }: RangeTrouble): void {
+function writeTrouble(w: ByteWriter, { key, text, stuck = false }: RangeAlert): void {
   writeKey(w, key)
   w.text(text).bool(stuck)
 }
-function readTrouble(r: ByteReader): RangeTrouble {
+function readTrouble(r: ByteReader): RangeAlert {
   return { key: readKey(r), text: r.text(), stuck: r.bool() }
 }
 

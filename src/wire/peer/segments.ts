@@ -117,7 +117,7 @@ interface Inspected extends OfSegment {
 }
 
 /** A range that is not well, for people. */
-export interface RangeTrouble {
+export interface RangeAlert {
   readonly key: SegmentKey
   readonly text: string
   /** Nothing can be written before a replica returns, or an operator forces an end, though all brokers may be there. */
@@ -127,7 +127,7 @@ export interface RangeTrouble {
 /** From a coordinator to every broker: what it cannot help now. It replaces what was said before. */
 interface Troubles {
   readonly kind: 'troubles'
-  readonly troubles: readonly RangeTrouble[]
+  readonly troubles: readonly RangeAlert[]
 }
 
 export type SegmentMessage =

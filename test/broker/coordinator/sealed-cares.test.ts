@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { LedShard } from '../../../src/broker/coordinator/led-shard.ts'
-import { SealedCares } from '../../../src/broker/coordinator/sealed-cares.ts'
+import { SealedReconcileQueue } from '../../../src/broker/coordinator/sealed-reconcile-queue.ts'
 import type { Topic } from '../../../src/core/metadata/types.ts'
 import { SEGMENT_TIMING } from '../../../src/core/segment/types.ts'
 import { idOf } from '../../core/segment/care-script.ts'
@@ -19,7 +19,7 @@ test('a sealed segment makes room for others when nothing of it moves, and not f
   const keys = segments.map(({ segment }) => ({ topicId, range: 0, segment }))
   const clock = manualClock()
   const begun = new Set<number>()
-  const cares = new SealedCares({
+  const cares = new SealedReconcileQueue({
     clock,
     timing: SEGMENT_TIMING,
     topic: () => ({ policy, ranges: [{ range: 0, segments }] }) as unknown as Topic,

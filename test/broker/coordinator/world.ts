@@ -3,9 +3,9 @@
 
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
-import { Control } from '../../../src/broker/coordinator/control.ts'
+import { ControlPlane } from '../../../src/broker/control/control-plane.ts'
 import type { MetadataListener, MetadataLog } from '../../../src/broker/metadata/types.ts'
-import type { Replicas } from '../../../src/broker/replica/types.ts'
+import type { Replicas } from '../../../src/broker/range/types.ts'
 import type { Command, ResultOf } from '../../../src/core/metadata/commands.ts'
 import { apply, emptyState } from '../../../src/core/metadata/machine.ts'
 import type { MetadataState, Segment, Topic } from '../../../src/core/metadata/types.ts'
@@ -32,7 +32,7 @@ export class Machine {
   readonly node: NodeId
   readonly log: ReturnType<typeof keptLog> = keptLog()
   boot: number = 0
-  control: Control | undefined
+  control: ControlPlane | undefined
   oldestSyncMs: number = 0
   diskFull: boolean = false
   paused: boolean = false
@@ -230,7 +230,7 @@ export class World {
       if (segment.replicas.includes(nodeId) && boot > 1) machine.earlier.add(keyText(key))
     }
     this.listeners.set(nodeId, new Set())
-    machine.control = new Control({
+    machine.control = new ControlPlane({
       ports: {
         clock: this.clockOf(machine),
         random: simRandom(prng(machine.boot * 100 + Number(nodeId))),
@@ -316,7 +316,7 @@ export class World {
 
   private copyOf(
     shard: number,
-  ): ReturnType<ConstructorParameters<typeof Control>[0]['shards']['copyOf']> {
+  ): ReturnType<ConstructorParameters<typeof ControlPlane>[0]['shards']['copyOf']> {
     const topics = new Map<TopicId, Topic>()
     for (const [topicId, topic] of this.state.topics) {
       if (shardOfTopic(topicId, SHARDS) === shard) topics.set(topicId, topic)
@@ -330,7 +330,7 @@ export class World {
     return {
       state: this.state,
       propose: (command, term) => this.propose(machine, command, term),
-      fresh: () => Promise.resolve(),
+      readBarrier: () => Promise.resolve(),
       shardOf: (topicId) => shardOfTopic(topicId, SHARDS),
       isDeferred: () => false,
       appliedOf: () => this.state.appliedIndex,

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { RangeContext } from '../../../src/broker/range/context.ts'
-import { RangeCopy } from '../../../src/broker/range/copy.ts'
-import { StagedBook } from '../../../src/broker/replica/staged.ts'
+import { RangeReplica } from '../../../src/broker/range/range-replica.ts'
+import { StagedSnapshots } from '../../../src/broker/range/staged-snapshots.ts'
 import type { Range, Topic } from '../../../src/core/metadata/types.ts'
 
 /** A range whose segments up to this one are there, the last of them open under a token of its own. */
@@ -21,7 +21,7 @@ function rangeAt(segment: number): Range {
 test('who is woken by a roll, and loads the range, asks for the state of the segment that is open now', () => {
   const asked: string[] = []
   const context = {
-    staged: new StagedBook(),
+    staged: new StagedSnapshots(),
     seals: { seal: () => {} },
     over: () => {},
     reachable: () => [],
@@ -34,7 +34,7 @@ test('who is woken by a roll, and loads the range, asks for the state of the seg
     },
   } as unknown as RangeContext
   const topic = { topicId: '0'.repeat(32), name: 't' } as unknown as Topic
-  const copy = new RangeCopy(context, topic, rangeAt(1), false)
+  const copy = new RangeReplica(context, topic, rangeAt(1), false)
   copy.watchers.add(0, { wake: () => void copy.ensureLoaded() })
   assert.ok(copy.update(topic, rangeAt(2)))
   assert.deepEqual(asked, ['2 token-2'])

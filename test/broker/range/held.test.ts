@@ -1,19 +1,23 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { queryObjects } from 'node:v8'
-import { HeldBudget, type HeldProduce, HeldQueue } from '../../../src/broker/range/held.ts'
+import {
+  ProduceQueue,
+  ProduceQueueBudget,
+  type QueuedProduce,
+} from '../../../src/broker/range/produce-queue.ts'
 
 /** A class of its own, so that those in the heap can be counted. */
 class Batch extends Uint8Array {}
 
-function produce(slot: number, deadline: number): HeldProduce {
+function produce(slot: number, deadline: number): QueuedProduce {
   const sink = { produced: () => {}, refused: () => {} }
   const keys = { leastKeyHash: 0, greatestKeyHash: 0 }
   return { partition: 0, batch: new Batch(10), ...keys, acks: 1, deadline, sink, slot }
 }
 
 test('a queue that never runs empty keeps no batch that it has handed on', () => {
-  const queue = new HeldQueue(new HeldBudget(20))
+  const queue = new ProduceQueue(new ProduceQueueBudget(20))
   queue.push(produce(0, 0))
   for (let slot = 1; slot < 100; slot++) {
     queue.push(produce(slot, 0))
@@ -23,8 +27,8 @@ test('a queue that never runs empty keeps no batch that it has handed on', () =>
 })
 
 test('produces that are late leave and give their bytes back; the others keep their order', () => {
-  const budget = new HeldBudget(100)
-  const queue = new HeldQueue(budget)
+  const budget = new ProduceQueueBudget(100)
+  const queue = new ProduceQueue(budget)
   for (const [slot, deadline] of [9, 5, 7, 1].entries()) queue.push(produce(slot, deadline))
   const late: number[] = []
   queue.expire(5, ({ slot }) => late.push(slot))

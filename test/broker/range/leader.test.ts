@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { A, Rig } from '../replica/rig.ts'
+import { A, Rig } from '../replication/rig.ts'
 
 test('a full segment whose end was taken back takes more for a while before it is ended again', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Ticking } from '../../../src/broker/range/ticking.ts'
+import { LeaderTicker } from '../../../src/broker/range/leader-ticker.ts'
 import { manualClock } from '../../storage/support/ports.ts'
 
 test('a clock that is late says for how long the broker stood still, and one that is hardly late says nothing', () => {
   const clock = manualClock()
-  const ticking = new Ticking(clock)
+  const ticking = new LeaderTicker(clock)
   const told: [number, number][] = []
   ticking.add({
     tick: (nowMs, stalledMs) => {

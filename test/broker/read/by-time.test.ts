@@ -6,7 +6,7 @@ import { EastGuardError } from '../../../src/base/errors.ts'
 import type { NodeId } from '../../../src/model/ids.ts'
 import { redirectIn } from '../../../src/model/redirect.ts'
 import type { SegmentKey } from '../../../src/model/segment-key.ts'
-import { A, B, C, Rig } from '../replica/rig.ts'
+import { A, B, C, Rig } from '../replication/rig.ts'
 import type { MemoryLog } from '../support/memory-store.ts'
 import { batchOf } from '../support/raw-client.ts'
 

@@ -6,7 +6,7 @@ import { EastGuardError } from '../../../src/base/errors.ts'
 import type { Cursor } from '../../../src/broker/read/cursor.ts'
 import { latestOffset, offsetByTime } from '../../../src/broker/read/offsets.ts'
 import type { FoundOffset } from '../../../src/broker/read/time-search.ts'
-import { A, B, type Node, Rig } from '../replica/rig.ts'
+import { A, B, type Node, Rig } from '../replication/rig.ts'
 
 function cursorAt(rig: Rig, { broker }: Node): Cursor {
   const cursor = broker.cursor(rig.key.topicId, 0, 0)
@@ -42,19 +42,19 @@ test('the only replica of a segment that has restarted tells its end when it has
   const again = await aloneAndRestarted(rig)
   const { metadata } = again.broker.parts
   let learned = 0
-  metadata.fresh = async () => {
+  metadata.readBarrier = async () => {
     learned++
   }
   assert.equal((await end(rig, again)).offset, 1)
   assert.equal(learned, 1)
-  metadata.fresh = () => goOnAtB(rig)
+  metadata.readBarrier = () => goOnAtB(rig)
   await assert.rejects(end(rig, again), { code: 'NOT_REPLICA' })
 })
 
 test('nor does it say that there is no record so young before it has learned that', async () => {
   await using rig = await Rig.make({ minInsyncReplicas: 1 })
   const again = await aloneAndRestarted(rig)
-  again.broker.parts.metadata.fresh = () => goOnAtB(rig)
+  again.broker.parts.metadata.readBarrier = () => goOnAtB(rig)
   const found = offsetByTime(
     rig.node(A).broker.timeSearch(),
     cursorAt(rig, again),

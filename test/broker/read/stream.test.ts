@@ -2,9 +2,9 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import type { Watcher } from '../../../src/broker/common/sinks.ts'
 import type { Cursor } from '../../../src/broker/read/cursor.ts'
 import { ConsumeStream } from '../../../src/broker/read/stream.ts'
-import type { Watcher } from '../../../src/broker/sinks.ts'
 
 test('a reader that has read more elsewhere than this replica has waits, and is pushed nothing', () => {
   const waiting: Watcher[] = []

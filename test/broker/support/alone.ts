@@ -4,7 +4,7 @@
 import { toHex } from '../../../src/base/bytes.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import type { MetadataLog } from '../../../src/broker/metadata/types.ts'
-import type { Control, ReplicaHooks, Replicas } from '../../../src/broker/replica/types.ts'
+import type { CoordinatorClient, ReplicaHooks, Replicas } from '../../../src/broker/range/types.ts'
 import { rangeByNumber } from '../../../src/core/metadata/lookup.ts'
 import type { NodeId } from '../../../src/model/ids.ts'
 import type { StageReport } from '../../../src/model/segment-ends.ts'
@@ -33,11 +33,11 @@ interface AloneParts {
   readonly log: Log
 }
 
-export function controlAlone(parts: AloneParts): (replicas: Replicas) => Control {
+export function controlAlone(parts: AloneParts): (replicas: Replicas) => CoordinatorClient {
   return (replicas) => controlOf(parts, replicas)
 }
 
-function controlOf(parts: AloneParts, replicas: Replicas): Control {
+function controlOf(parts: AloneParts, replicas: Replicas): CoordinatorClient {
   const alone = new Alone(parts, replicas)
   return { hooks: alone, leased: () => true, stop: () => alone.stop() }
 }

@@ -2,10 +2,10 @@
 // process would find: the same entries and metadata, nothing else.
 
 import { Broker } from '../../../src/broker/broker.ts'
+import { REPLICATION_DEFAULTS } from '../../../src/broker/common/options.ts'
+import { WallClocks } from '../../../src/broker/common/wall-clocks.ts'
+import { settleRecovered } from '../../../src/broker/maintenance/recovery.ts'
 import type { MetadataListener, MetadataLog } from '../../../src/broker/metadata/types.ts'
-import { REPLICATION_DEFAULTS } from '../../../src/broker/options.ts'
-import { settleRecovered } from '../../../src/broker/topics/recovered.ts'
-import { WallClocks } from '../../../src/broker/wall-clocks.ts'
 import type { Command, ResultOf } from '../../../src/core/metadata/commands.ts'
 import { apply, emptyState } from '../../../src/core/metadata/machine.ts'
 import type { MetadataState } from '../../../src/core/metadata/types.ts'
@@ -37,7 +37,7 @@ export class MemoryMetadata implements MetadataLog {
     return result as unknown as ResultOf<C['kind']>
   }
 
-  async fresh(): Promise<void> {}
+  async readBarrier(): Promise<void> {}
 
   shardOf(): number {
     return 0

@@ -4,12 +4,12 @@ import assert from 'node:assert/strict'
 import { connect, type Socket } from 'node:net'
 import { EastGuardError, type ErrorCode, errorCodeOf } from '../../../src/base/errors.ts'
 import { BatchBuilder, NOT_IDEMPOTENT } from '../../../src/model/batch/encode.ts'
+import { FrameReader } from '../../../src/model/frame-reader.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
 import type { TopicPolicy } from '../../../src/model/policy.ts'
 import { type ConsumeData, readConsumeData } from '../../../src/wire/native/consume-data.ts'
 import { createTopic } from '../../../src/wire/native/create-topic.ts'
 import { type FetchedPartition, fetch } from '../../../src/wire/native/fetch.ts'
-import { FrameReader } from '../../../src/wire/native/frame-reader.ts'
 import {
   operationOf,
   readError,

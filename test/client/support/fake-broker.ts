@@ -14,6 +14,7 @@ import {
   producerId,
   recordCount,
 } from '../../../src/model/batch/header.ts'
+import { FrameReader } from '../../../src/model/frame-reader.ts'
 import { topicId } from '../../../src/model/ids.ts'
 import type { RangeIssue } from '../../../src/model/metadata.ts'
 import { POLICY_DEFAULTS, type TopicPolicy } from '../../../src/model/policy.ts'
@@ -26,7 +27,6 @@ import { createTopic } from '../../../src/wire/native/create-topic.ts'
 import { deleteTopic } from '../../../src/wire/native/delete-topic.ts'
 import { describeCluster } from '../../../src/wire/native/describe-cluster.ts'
 import { describeTopics } from '../../../src/wire/native/describe-topics.ts'
-import { FrameReader } from '../../../src/wire/native/frame-reader.ts'
 import {
   errorFrame,
   operationOf,

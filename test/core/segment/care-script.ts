@@ -1,8 +1,12 @@
 // The coordinator's machine of one range, alone, with brokers that say exactly what a script has them say: what is heard and what
 // is done becomes lines of a dialogue. Times are milliseconds since the election of the coordinator.
 
-import { RangeCare } from '../../../src/core/segment/care.ts'
-import type { Candidates, CareEffect, CareView } from '../../../src/core/segment/care-types.ts'
+import { RangeReconciler } from '../../../src/core/segment/range-reconciler.ts'
+import type {
+  Candidates,
+  ReconcilerEffect,
+  ReconcilerView,
+} from '../../../src/core/segment/reconciler-types.ts'
 import {
   type EndReason,
   type FenceAnswer,
@@ -31,15 +35,15 @@ interface Setup {
 }
 
 /** Effects of one kind. */
-export type Of<K extends CareEffect['kind']> = Extract<CareEffect, { kind: K }>
+export type Of<K extends ReconcilerEffect['kind']> = Extract<ReconcilerEffect, { kind: K }>
 
 export class CareScript {
   readonly lines: string[] = []
   /** All that was ever wanted. */
-  readonly effects: CareEffect[] = []
+  readonly effects: ReconcilerEffect[] = []
   nowMs = 0
-  care: RangeCare
-  view: CareView
+  care: RangeReconciler
+  view: ReconcilerView
   private readonly names: string[]
   private readonly dead = new Set<NodeId>()
   private readonly leaving = new Set<NodeId>()
@@ -69,8 +73,8 @@ export class CareScript {
     this.care = this.elect()
   }
 
-  private elect(): RangeCare {
-    const care = new RangeCare({
+  private elect(): RangeReconciler {
+    const care = new RangeReconciler({
       view: this.view,
       timing: SEGMENT_TIMING,
       confirmedMs: this.nowMs,
@@ -228,7 +232,7 @@ export class CareScript {
     } else throw new Error('nothing was proposed')
   }
 
-  apply(segment: CareView['segment']): void {
+  apply(segment: ReconcilerView['segment']): void {
     this.view = { ...this.view, segment }
     this.care.applied(this.view, this.nowMs)
     this.tick()
@@ -242,13 +246,13 @@ export class CareScript {
 
   // ---- what was wanted
 
-  last<K extends CareEffect['kind']>(kind: K): Of<K> {
+  last<K extends ReconcilerEffect['kind']>(kind: K): Of<K> {
     const found = this.all(kind).at(-1)
     if (found === undefined) throw new Error(`no effect ${kind}`)
     return found
   }
 
-  all<K extends CareEffect['kind']>(kind: K): readonly Of<K>[] {
+  all<K extends ReconcilerEffect['kind']>(kind: K): readonly Of<K>[] {
     return this.effects.filter((one): one is Of<K> => one.kind === kind)
   }
 
@@ -280,7 +284,7 @@ export function named(text: string): string {
   return text.replaceAll(/[0-9a-f]{32}/g, (id) => nameOf(id as NodeId))
 }
 
-function tell(effect: CareEffect): string {
+function tell(effect: ReconcilerEffect): string {
   switch (effect.kind) {
     case 'ask-end':
       return `-> ${nameOf(effect.to)}: give an end under attempt ${effect.attempt}, ${effect.why}`

@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import type { CareEffect } from '../../../src/core/segment/care-types.ts'
+import type { ReconcilerEffect } from '../../../src/core/segment/reconciler-types.ts'
 import { SEGMENT_TIMING } from '../../../src/core/segment/types.ts'
 import { CareScript, idOf } from './care-script.ts'
 
@@ -67,7 +67,7 @@ class Judge {
   private staged = new Map<string, { end: number; tailFrom: number; replicas: readonly string[] }>()
   private stored = new Set<string>()
   /** A roll under the present attempt that may yet be applied. */
-  private open: Extract<CareEffect, { kind: 'roll' }> | undefined
+  private open: Extract<ReconcilerEffect, { kind: 'roll' }> | undefined
 
   get leader(): string {
     return BROKERS.find((name) => idOf(name) === this.script.view.segment.replicas[0]) ?? ''
@@ -209,7 +209,7 @@ class Judge {
     )
   }
 
-  private judge(roll: Extract<CareEffect, { kind: 'roll' }>): void {
+  private judge(roll: Extract<ReconcilerEffect, { kind: 'roll' }>): void {
     const { script } = this
     const { attempt, replicas } = script.view.segment
     const { token } = roll.placement

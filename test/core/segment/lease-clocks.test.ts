@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { LeaseBook } from '../../../src/core/segment/leases.ts'
+import { LeaseTable } from '../../../src/core/segment/lease-table.ts'
 import { SEGMENT_TIMING } from '../../../src/core/segment/types.ts'
 import { topicId } from '../../../src/model/ids.ts'
 
@@ -21,7 +21,7 @@ test('a lease ends at its broker before the coordinator counts it as ended, what
       fc.array(step, { maxLength: 60 }),
       fc.double({ min: 0.95, max: 1.05, noNaN: true }),
       (steps, pace) => {
-        const book = new LeaseBook(leaseTtlMs)
+        const book = new LeaseTable(leaseTtlMs)
         const asked: number[] = []
         const answers: number[] = []
         let confirmedMs = 0

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { LeaseDesk } from '../../../src/core/segment/lease-desk.ts'
-import { LeaseBook } from '../../../src/core/segment/leases.ts'
+import { LeaseGrantor } from '../../../src/core/segment/lease-grantor.ts'
+import { LeaseTable } from '../../../src/core/segment/lease-table.ts'
 import { SEGMENT_TIMING } from '../../../src/core/segment/types.ts'
 import { topicId } from '../../../src/model/ids.ts'
 import { idOf } from './care-script.ts'
@@ -21,8 +21,8 @@ test('a lease ends at its broker before the coordinator counts it as ended, what
       fc.array(step, { maxLength: 60 }),
       fc.double({ min: 0.95, max: 1.05, noNaN: true }),
       (steps, pace) => {
-        const desk = new LeaseDesk(SEGMENT_TIMING)
-        const leases = new LeaseBook(SEGMENT_TIMING.leaseTtlMs)
+        const desk = new LeaseGrantor(SEGMENT_TIMING)
+        const leases = new LeaseTable(SEGMENT_TIMING.leaseTtlMs)
         desk.leads(7, 0)
         const under: number[] = []
         const replies: { seq: number; shards: readonly number[] }[] = []
@@ -53,7 +53,7 @@ test('a lease ends at its broker before the coordinator counts it as ended, what
 })
 
 test('a coordinator counts from its election before it has confirmed anyone', () => {
-  const desk = new LeaseDesk(SEGMENT_TIMING)
+  const desk = new LeaseGrantor(SEGMENT_TIMING)
   assert.equal(desk.lastConfirmedMs(7, A), Number.POSITIVE_INFINITY)
   desk.leads(7, 500)
   assert.equal(desk.lastConfirmedMs(7, A), 500)
@@ -65,7 +65,7 @@ test('a coordinator counts from its election before it has confirmed anyone', ()
 })
 
 test('nothing is confirmed to an earlier start, or to a broker whose disk is stuck, or of a shard that is not led', () => {
-  const desk = new LeaseDesk(SEGMENT_TIMING)
+  const desk = new LeaseGrantor(SEGMENT_TIMING)
   desk.leads(7, 0)
   const ask = { from: A, boot: 3, oldestSyncMs: 0, shards: [7, 8] }
   assert.deepEqual(desk.request(ask, 10), { shards: [7], stuck: false })

@@ -1,7 +1,7 @@
 // A leader's book of leases and its coordinator's desk, in scripts: what they tell is compared with care-transcripts/<its name>.txt.
 
-import { LeaseDesk } from '../../../src/core/segment/lease-desk.ts'
-import { LeaseBook } from '../../../src/core/segment/leases.ts'
+import { LeaseGrantor } from '../../../src/core/segment/lease-grantor.ts'
+import { LeaseTable } from '../../../src/core/segment/lease-table.ts'
 import { SEGMENT_TIMING } from '../../../src/core/segment/types.ts'
 import { topicId } from '../../../src/model/ids.ts'
 import { idOf } from './care-script.ts'
@@ -13,8 +13,8 @@ const LINK_MS = 20
 
 class LeaseScript {
   readonly lines: string[]
-  private readonly book = new LeaseBook(SEGMENT_TIMING.leaseTtlMs)
-  private readonly desk = new LeaseDesk(SEGMENT_TIMING)
+  private readonly book = new LeaseTable(SEGMENT_TIMING.leaseTtlMs)
+  private readonly desk = new LeaseGrantor(SEGMENT_TIMING)
   private seq = 0
 
   constructor(note: string) {

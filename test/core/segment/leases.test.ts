@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { LeaseBook } from '../../../src/core/segment/leases.ts'
+import { LeaseTable } from '../../../src/core/segment/lease-table.ts'
 import { topicId } from '../../../src/model/ids.ts'
 import type { SegmentKey } from '../../../src/model/segment-key.ts'
 
@@ -10,7 +10,7 @@ const KEY: SegmentKey = { topicId: topicId('a'.repeat(32)), range: 0, segment: 3
 const OTHER: SegmentKey = { ...KEY, range: 1 }
 
 test('a lease is counted from when it was asked for, not from when the answer came', () => {
-  const book = new LeaseBook(TTL)
+  const book = new LeaseTable(TTL)
   assert.equal(book.leased(SHARD, KEY, 10, 0), false)
   book.requested(1, 100)
   book.answered(1, [{ shard: SHARD, index: 10 }], [])
@@ -20,7 +20,7 @@ test('a lease is counted from when it was asked for, not from when the answer ca
 })
 
 test('who has applied less than the coordinator had may lead less than it thinks', () => {
-  const book = new LeaseBook(TTL)
+  const book = new LeaseTable(TTL)
   book.requested(1, 0)
   book.answered(1, [{ shard: SHARD, index: 10 }], [])
   assert.equal(book.leased(SHARD, KEY, 9, 1), false)
@@ -28,7 +28,7 @@ test('who has applied less than the coordinator had may lead less than it thinks
 })
 
 test('the lease before the newest counts while its time lasts, so that a busy shard interrupts nobody', () => {
-  const book = new LeaseBook(TTL)
+  const book = new LeaseTable(TTL)
   book.requested(1, 0)
   book.answered(1, [{ shard: SHARD, index: 10 }], [])
   book.requested(2, 100)
@@ -39,7 +39,7 @@ test('the lease before the newest counts while its time lasts, so that a busy sh
 })
 
 test('of a segment that is fenced nothing is confirmed, whatever was before', () => {
-  const book = new LeaseBook(TTL)
+  const book = new LeaseTable(TTL)
   book.requested(1, 0)
   book.answered(1, [{ shard: SHARD, index: 10 }], [])
   book.requested(2, 100)
@@ -52,7 +52,7 @@ test('of a segment that is fenced nothing is confirmed, whatever was before', ()
 })
 
 test('an answer that withheld a segment does not give it when the next one is of an index not applied yet', () => {
-  const book = new LeaseBook(TTL)
+  const book = new LeaseTable(TTL)
   book.requested(1, 0)
   book.answered(1, [{ shard: SHARD, index: 10 }], [KEY])
   book.requested(2, 100)
@@ -63,7 +63,7 @@ test('an answer that withheld a segment does not give it when the next one is of
 })
 
 test('an answer that was overtaken, comes too late, or answers nothing that was asked, changes nothing', () => {
-  const book = new LeaseBook(TTL)
+  const book = new LeaseTable(TTL)
   book.requested(1, 0)
   book.requested(2, 100)
   book.answered(2, [{ shard: SHARD, index: 10 }], [KEY])
@@ -77,7 +77,7 @@ test('an answer that was overtaken, comes too late, or answers nothing that was 
 })
 
 test('who is steadily some answers behind a busy shard has a lease, but not of what a later answer withheld', () => {
-  const book = new LeaseBook(TTL)
+  const book = new LeaseTable(TTL)
   for (let seq = 1; seq <= 50; seq++) {
     const nowMs = 100 * seq
     book.requested(seq, nowMs)
@@ -89,7 +89,7 @@ test('who is steadily some answers behind a busy shard has a lease, but not of w
 })
 
 test('an answer that repeats the one before prolongs it, and one that withholds does not', () => {
-  const book = new LeaseBook(TTL)
+  const book = new LeaseTable(TTL)
   for (const [seq, withheld] of [[], [], [KEY], []].entries()) {
     const nowMs = 100 * seq
     book.requested(seq, nowMs)

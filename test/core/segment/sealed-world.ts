@@ -1,11 +1,11 @@
 // The coordinator's machine of one sealed segment, alone. What is said becomes lines of a dialogue.
 
-import type { Candidates } from '../../../src/core/segment/care-types.ts'
+import type { Candidates } from '../../../src/core/segment/reconciler-types.ts'
 import {
-  SealedCare,
   type SealedEffect,
+  SealedSegmentReconciler,
   type SealedView,
-} from '../../../src/core/segment/sealed-care.ts'
+} from '../../../src/core/segment/sealed-segment-reconciler.ts'
 import { type InspectAnswer, SEGMENT_TIMING } from '../../../src/core/segment/types.ts'
 import { type NodeId, topicId } from '../../../src/model/ids.ts'
 import { idOf, named, nameOf } from './care-script.ts'
@@ -19,7 +19,7 @@ type Change = Exclude<SealedEffect, { kind: 'inspect' | 'log' }>
 export class World {
   nowMs = 0
   view: SealedView
-  readonly care: SealedCare
+  readonly care: SealedSegmentReconciler
   readonly holds: Map<NodeId, InspectAnswer> = new Map()
   readonly dead: Set<NodeId> = new Set()
   readonly leaving: Set<NodeId> = new Set()
@@ -47,7 +47,7 @@ export class World {
       policy: { replicationFactor, minInsyncReplicas: 2 },
     }
     for (const id of ids(replicas)) this.holds.set(id, WHOLE)
-    this.care = new SealedCare(this.view, SEGMENT_TIMING)
+    this.care = new SealedSegmentReconciler(this.view, SEGMENT_TIMING)
   }
 
   candidates(): Candidates {

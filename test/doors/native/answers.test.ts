@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EastGuard } from '../../../src/app/connect.ts'
+import { EastGuard } from '../../../src/app/client.ts'
 import { NativeConnection } from '../../../src/doors/native/connection.ts'
 import { holeBatch } from '../../../src/model/batch/hole.ts'
 import type { Connection, ConnectionHandlers } from '../../../src/ports/streams.ts'

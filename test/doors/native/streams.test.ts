@@ -5,14 +5,14 @@ import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import type { Broker } from '../../../src/broker/broker.ts'
 import { readingClient } from '../../../src/broker/read/file-reads.ts'
-import type { Outbox } from '../../../src/doors/native/outbox.ts'
+import type { ResponseWriter } from '../../../src/doors/native/response-writer.ts'
 import { Streams } from '../../../src/doors/native/streams.ts'
 import { topicId } from '../../../src/model/ids.ts'
 
 test('one connection has no more partitions streamed than it may, and others again when it closes some', async () => {
   const unknown = new EastGuardError('UNKNOWN_TOPIC', 'there is no such topic')
   const broker = { cursor: () => unknown } as unknown as Broker
-  const outbox = { push: () => {}, blocked: false } as unknown as Outbox
+  const outbox = { push: () => {}, blocked: false } as unknown as ResponseWriter
   const streams = new Streams(broker, outbox, readingClient())
   const one = { topicId: topicId('ab'.repeat(16)), partition: 0, offset: 0 }
   const open = (requestId: number, count: number): Promise<void> => {

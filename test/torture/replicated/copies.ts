@@ -7,7 +7,7 @@
 import { createHash } from 'node:crypto'
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
-import { inspectFile } from '../../../src/app/inspect.ts'
+import { inspectFile } from '../../../src/app/offline/inspect.ts'
 import { fileDisk } from '../../../src/io/disk/file-disk.ts'
 import {
   ENVELOPE_BYTES,

@@ -2,7 +2,7 @@
 // it with all its brokers running; that they come to be well again is for the caller to see.
 
 import { cp, rm, stat } from 'node:fs/promises'
-import { EXIT_DATA_DIR } from '../../../src/app/exit-codes.ts'
+import { EXIT_DATA_DIR } from '../../../src/app/broker/exit-codes.ts'
 import type { Prng } from '../../../src/base/prng.ts'
 import type { ClusterInfo } from '../../../src/client/api.ts'
 import { EastGuard } from '../../../src/index.ts'

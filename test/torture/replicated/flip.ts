@@ -2,7 +2,7 @@
 
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
-import { inspectFile } from '../../../src/app/inspect.ts'
+import { inspectFile } from '../../../src/app/offline/inspect.ts'
 import type { Prng } from '../../../src/base/prng.ts'
 import { HEADER_PAGE_BYTES } from '../../../src/storage/segment/format.ts'
 import { rangeDir } from '../../../src/storage/segment/paths.ts'

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { it } from 'node:test'
 import fc from 'fast-check'
 import { EastGuardError, ERRORS, type ErrorCode } from '../../../src/base/errors.ts'
+import { LENGTH_BYTES } from '../../../src/model/frame-reader.ts'
 import { redirects } from '../../../src/model/redirect.ts'
 import {
   CONSUME_DATA_HEAD_BYTES,
@@ -9,7 +10,7 @@ import {
   consumeEndFrame,
   readConsumeData,
 } from '../../../src/wire/native/consume-data.ts'
-import { LENGTH_BYTES, operationOf } from '../../../src/wire/native/header.ts'
+import { operationOf } from '../../../src/wire/native/header.ts'
 import { OPERATION } from '../../../src/wire/native/operations.ts'
 import { plain, redirecting } from './messages.ts'
 

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { ByteWriter } from '../../../src/base/cursor.ts'
+import { LENGTH_BYTES } from '../../../src/model/frame-reader.ts'
 import type { TopicView } from '../../../src/model/metadata.ts'
 import {
   DESCRIBE_BYTES_MAX,
@@ -9,7 +10,6 @@ import {
   describeTopics,
 } from '../../../src/wire/native/describe-topics.ts'
 import {
-  LENGTH_BYTES,
   readRequest,
   readResponse,
   requestFrame,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
-import { FrameReader } from '../../../src/wire/native/frame-reader.ts'
+import { FrameReader } from '../../../src/model/frame-reader.ts'
 
 const LIMIT = 1 << 20
 

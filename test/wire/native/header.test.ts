@@ -2,10 +2,10 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { EastGuardError, ERRORS, type ErrorCode } from '../../../src/base/errors.ts'
+import { LENGTH_BYTES } from '../../../src/model/frame-reader.ts'
 import { allocateProducerId } from '../../../src/wire/native/allocate-producer-id.ts'
 import {
   errorFrame,
-  LENGTH_BYTES,
   operationOf,
   readError,
   readResponse,

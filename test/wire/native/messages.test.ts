@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { EastGuardError } from '../../../src/base/errors.ts'
+import { LENGTH_BYTES } from '../../../src/model/frame-reader.ts'
 import {
-  LENGTH_BYTES,
   operationOf,
   readRequest,
   readResponse,

@@ -3,14 +3,9 @@ import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { toHex } from '../../../src/base/bytes.ts'
 import { EastGuardError, ERRORS, type ErrorCode } from '../../../src/base/errors.ts'
+import { LENGTH_BYTES } from '../../../src/model/frame-reader.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
-import {
-  errorFrame,
-  LENGTH_BYTES,
-  operationOf,
-  requestIdOf,
-  versionOf,
-} from '../../../src/wire/native/header.ts'
+import { errorFrame, operationOf, requestIdOf, versionOf } from '../../../src/wire/native/header.ts'
 import { OPERATION } from '../../../src/wire/native/operations.ts'
 import {
   PRODUCE_ONE_BYTES,

@@ -7,6 +7,7 @@ import { describe, it } from 'node:test'
 import { ERRORS } from '../../../src/base/errors.ts'
 import { batchesIn, readRecords, type StoredRecord } from '../../../src/model/batch/decode.ts'
 import { batchFault } from '../../../src/model/batch/header.ts'
+import { FrameReader } from '../../../src/model/frame-reader.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
 import {
   FRAME_BYTES_MAX,
@@ -17,7 +18,6 @@ import { POLICY_KEYS } from '../../../src/model/policy-keys.ts'
 import { consumeDataHead, readConsumeData } from '../../../src/wire/native/consume-data.ts'
 import { DESCRIBE_TOPICS_MAX } from '../../../src/wire/native/describe-topics.ts'
 import type { FetchResponse } from '../../../src/wire/native/fetch.ts'
-import { FrameReader } from '../../../src/wire/native/frame-reader.ts'
 import {
   errorFrame,
   operationOf,

@@ -3,20 +3,20 @@
 
 import type { Command } from '../../../../src/core/metadata/commands.ts'
 import type { Segment } from '../../../../src/core/metadata/types.ts'
-import { RangeCare } from '../../../../src/core/segment/care.ts'
+import { LeaseGrantor } from '../../../../src/core/segment/lease-grantor.ts'
+import { RangeReconciler } from '../../../../src/core/segment/range-reconciler.ts'
 import type {
   Candidates,
-  CareEffect,
-  CareView,
   ProposalOutcome,
+  ReconcilerEffect,
+  ReconcilerView,
   ReplicaPolicy,
-} from '../../../../src/core/segment/care-types.ts'
-import { LeaseDesk } from '../../../../src/core/segment/lease-desk.ts'
+} from '../../../../src/core/segment/reconciler-types.ts'
 import {
-  SealedCare,
   type SealedEffect,
+  SealedSegmentReconciler,
   type SealedView,
-} from '../../../../src/core/segment/sealed-care.ts'
+} from '../../../../src/core/segment/sealed-segment-reconciler.ts'
 import type { EndReason, LeadersEnd } from '../../../../src/core/segment/types.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
 import { RANGE, SHARD, TIMING, TOPIC } from './place.ts'
@@ -43,10 +43,10 @@ export class Coordinator {
   applied = 0
   private readonly world: World
   private readonly electedAtMs: number
-  private care: RangeCare | undefined
-  private readonly desk = new LeaseDesk(TIMING)
+  private care: RangeReconciler | undefined
+  private readonly desk = new LeaseGrantor(TIMING)
   /** By segment. */
-  private readonly sealed = new Map<number, SealedCare>()
+  private readonly sealed = new Map<number, SealedSegmentReconciler>()
   private nextSealedMs = 0
   private tokens = 0
 
@@ -73,7 +73,7 @@ export class Coordinator {
     const view = this.view()
     if (view === undefined) return
     const leader = view.segment.replicas[0] as NodeId
-    this.care = new RangeCare({
+    this.care = new RangeReconciler({
       view,
       timing: TIMING,
       confirmedMs: this.desk.lastConfirmedMs(SHARD, leader),
@@ -101,7 +101,7 @@ export class Coordinator {
     return { replicationFactor, minInsyncReplicas }
   }
 
-  private view(): CareView | undefined {
+  private view(): ReconcilerView | undefined {
     const segment = this.segments.at(-1)
     if (segment === undefined) return undefined
     return { topicId: TOPIC, range: RANGE, segment, policy: this.policy }
@@ -154,7 +154,7 @@ export class Coordinator {
     const { segment: number } = segment
     let care = sealed.get(number)
     if (care === undefined) {
-      care = new SealedCare(this.sealedView(segment), TIMING)
+      care = new SealedSegmentReconciler(this.sealedView(segment), TIMING)
       sealed.set(number, care)
     }
     care.brokers(candidates, host.now)
@@ -199,7 +199,7 @@ export class Coordinator {
     })
   }
 
-  private does(effect: CareEffect): void {
+  private does(effect: ReconcilerEffect): void {
     const open = this.segments.at(-1)
     if (open === undefined) return
     const { segment: number } = open
@@ -236,7 +236,7 @@ export class Coordinator {
     })
   }
 
-  private stage(number: number, effect: CareEffect & { kind: 'stage' }): void {
+  private stage(number: number, effect: ReconcilerEffect & { kind: 'stage' }): void {
     const { host, world } = this
     const { token, end, tailFrom, replicas } = effect
     const order = { segment: number, token, end, tailFrom, replicas }
@@ -249,7 +249,7 @@ export class Coordinator {
     })
   }
 
-  private roll(number: number, effect: CareEffect & { kind: 'roll' }): void {
+  private roll(number: number, effect: ReconcilerEffect & { kind: 'roll' }): void {
     const { attempt, end, tailFrom, nextOffsets, placement } = effect
     this.say(
       `proposes to seal segment ${number} at ${end} under ${placement.token}, attempt ${attempt}`,

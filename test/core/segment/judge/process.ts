@@ -5,7 +5,7 @@
 import type { Segment } from '../../../../src/core/metadata/types.ts'
 import { SegmentFollower } from '../../../../src/core/segment/follower.ts'
 import { SegmentLeader } from '../../../../src/core/segment/leader.ts'
-import { LeaseBook } from '../../../../src/core/segment/leases.ts'
+import { LeaseTable } from '../../../../src/core/segment/lease-table.ts'
 import type { EndReason } from '../../../../src/core/segment/types.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
 import type { Broker } from './broker.ts'
@@ -25,7 +25,7 @@ export class Process {
   applied = 0
   readonly leading: Map<number, Leading> = new Map()
   readonly following: Map<number, Following> = new Map()
-  readonly leases: LeaseBook
+  readonly leases: LeaseTable
   readonly desk: StagingDesk
   readonly copying: Copying
   private leaseSeq = 0
@@ -38,7 +38,7 @@ export class Process {
     this.world = broker.world
     this.boot = boot
     this.id = broker.id
-    this.leases = new LeaseBook(TIMING.leaseTtlMs)
+    this.leases = new LeaseTable(TIMING.leaseTtlMs)
     this.desk = new StagingDesk(this)
     this.copying = new Copying(this)
   }

@@ -7,7 +7,7 @@
 import type { Command } from '../../../../src/core/metadata/commands.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import type { Segment, Topic } from '../../../../src/core/metadata/types.ts'
-import type { ProposalOutcome } from '../../../../src/core/segment/care-types.ts'
+import type { ProposalOutcome } from '../../../../src/core/segment/reconciler-types.ts'
 import { TOPIC } from './place.ts'
 import type { World } from './world.ts'
 

@@ -1,0 +1,91 @@
+// A broker in somebody else's process: nothing is logged but trouble, nothing is left behind.
+
+import { mkdtemp, rm } from 'node:fs/promises'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { invalidArgument, optionalObject } from '../../client/arguments.ts'
+import { unknownName } from '../../client/names.ts'
+import { pinoLog } from '../../io/log/pino-log.ts'
+import { streamWriter } from '../../io/log/stream-writer.ts'
+import { loadConfig } from '../config/load.ts'
+import { packageVersion } from '../version.ts'
+import { startLocalServer } from './start.ts'
+import type { TestBroker, TestBrokerOptions } from './types.ts'
+
+/** Small files and a short drain: a test's broker holds little and stops at once. */
+export const TEST_CONFIG: Readonly<Record<string, unknown>> = {
+  host: '127.0.0.1',
+  display_name: 'test',
+  wal_file_bytes: '4MiB',
+  reserve_bytes: '1MiB',
+  drain_timeout_ms: 1000,
+  metadata_shards: 8,
+  cluster_port: 0,
+  data_port: 0,
+}
+
+/**
+ * Starts a broker on 127.0.0.1. `stop()` (or `await using`) ends it and removes its temporary directory. Rejects with
+ * INVALID_CONFIG, DATA_DIR_IN_USE and the like, or an Error that names an address which is taken.
+ */
+export async function startBroker(brokerOptions?: TestBrokerOptions): Promise<TestBroker> {
+  const options = checkBrokerOptions(brokerOptions)
+  const temporary = options.dataDir === undefined
+  const dataDir = options.dataDir ?? (await mkdtemp(join(tmpdir(), 'eastguard-')))
+  const removeData = async (): Promise<void> => {
+    if (temporary) await rm(dataDir, { recursive: true, force: true })
+  }
+  try {
+    const given = {
+      ...TEST_CONFIG,
+      ...options.config,
+      data_dir: dataDir,
+      client_port: options.port ?? 0,
+      http_port: options.httpPort ?? 0,
+    }
+    const { config, clusterKeys } = loadConfig({ given })
+    const server = await startLocalServer({
+      config,
+      clusterKeys,
+      version: packageVersion(),
+      log: pinoLog({ level: 'error', text: true, write: streamWriter(process.stderr) }),
+      processMetrics: false,
+      hooks: { onFatal: (error) => options.onFatal?.(error) },
+    })
+    const stop = async (): Promise<void> => {
+      await server.stop()
+      await removeData()
+    }
+    return {
+      address: `${server.client.host}:${server.client.port}`,
+      host: server.client.host,
+      port: server.client.port,
+      httpPort: server.http?.port ?? 0,
+      dataDir,
+      stop,
+      [Symbol.asyncDispose]: stop,
+    }
+  } catch (error) {
+    await removeData()
+    throw error
+  }
+}
+
+const OPTION_NAMES: readonly string[] = ['dataDir', 'port', 'httpPort', 'config', 'onFatal']
+const warnedNames = new Set<string>()
+
+/** The directory and the ports are checked with the rest of the configuration. */
+function checkBrokerOptions(given: unknown): TestBrokerOptions {
+  const options = optionalObject('the options argument of startBroker', given)
+  for (const name of Object.keys(options)) {
+    if (OPTION_NAMES.includes(name) || warnedNames.has(name)) continue
+    warnedNames.add(name)
+    process.emitWarning(
+      `ignoring an unknown option: ${unknownName('startBroker', name, OPTION_NAMES).message}`,
+    )
+  }
+  const { onFatal = null, config } = options
+  if (onFatal !== null && typeof onFatal !== 'function')
+    throw invalidArgument('onFatal', onFatal, 'a function is needed')
+  return { ...options, config: optionalObject('config', config) }
+}

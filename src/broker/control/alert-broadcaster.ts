@@ -1,0 +1,83 @@
+// What coordinators cannot help, told to every broker, so that each describes the cluster alike. It is for people: nothing is
+// decided by it. A coordinator repeats it while there is something, says once that it is over, and is silent while all is well.
+
+import type { NodeId } from '../../model/ids.ts'
+import type { Timer } from '../../ports/clock.ts'
+import { msUntilAlignedTick } from '../common/aligned-tick.ts'
+import type { ControlOptions, RangeAlert } from '../coordinator/types.ts'
+import type { MessageBatcher } from './message-batcher.ts'
+
+const EVERY_MS = 1000
+/** What is not repeated for so long is over, or another coordinator's to tell. */
+const HOLDS_MS = 3 * EVERY_MS
+/** Of one coordinator. When there are more, brokers are missing, which everybody sees. */
+const TOLD_MAX = 256
+/** In characters: far more than a coordinator writes. */
+const TEXT_MAX = 1024
+
+interface Heard {
+  readonly troubles: readonly RangeAlert[]
+  readonly atMs: number
+}
+
+export class AlertBroadcaster {
+  private readonly options: ControlOptions
+  private readonly send: MessageBatcher['send']
+  private readonly own: () => readonly RangeAlert[]
+  private readonly byNode = new Map<NodeId, Heard>()
+  private toldSome = false
+  private timer: Timer
+
+  constructor(
+    options: ControlOptions,
+    send: MessageBatcher['send'],
+    own: () => readonly RangeAlert[],
+  ) {
+    this.options = options
+    this.send = send
+    this.own = own
+    this.timer = this.arm()
+  }
+
+  /** This broker's own first. */
+  all(): readonly RangeAlert[] {
+    this.forgetOld()
+    return [...this.own(), ...[...this.byNode.values()].flatMap(({ troubles }) => troubles)]
+  }
+
+  /** Without a cluster key anybody can open a link, under any number of ids. */
+  heard(from: NodeId, told: readonly RangeAlert[]): void {
+    if (!this.options.brokers().some(({ node }) => node === from)) return
+    const troubles = told.filter(({ text }) => text.length <= TEXT_MAX).slice(0, TOLD_MAX)
+    this.byNode.set(from, { troubles, atMs: this.options.ports.clock.monotonic() })
+  }
+
+  stop(): void {
+    this.timer.cancel()
+  }
+
+  private forgetOld(): void {
+    const now = this.options.ports.clock.monotonic()
+    for (const [node, { atMs }] of this.byNode) if (now - atMs >= HOLDS_MS) this.byNode.delete(node)
+  }
+
+  private arm(): Timer {
+    const { clock } = this.options.ports
+    return clock.after(msUntilAlignedTick(clock, EVERY_MS), () => {
+      this.timer = this.arm()
+      this.forgetOld()
+      this.tell()
+    })
+  }
+
+  private tell(): void {
+    const troubles = this.own()
+      .toSorted((a, b) => Number(b.stuck === true) - Number(a.stuck === true))
+      .slice(0, TOLD_MAX)
+    if (troubles.length === 0 && !this.toldSome) return
+    this.toldSome = troubles.length > 0
+    for (const { node, alive } of this.options.brokers()) {
+      if (alive && node !== this.options.nodeId) this.send(node, { kind: 'troubles', troubles })
+    }
+  }
+}

@@ -1,0 +1,163 @@
+// All that this broker says and hears about segments on the cluster port: as a broker that holds replicas, and as a coordinator.
+//
+//                     ┌─ lease-answer ──────────────> Leases       what may this broker accept?
+//   receive ──────────┼─ ask-end, fence, ... ───────> Errands ───> Replicas
+//                     ├─ troubles ──────────────────> Bulletin
+//                     └─ lease-request, give-end, ... > Coordinator
+//   all of them ──────> Post ──> peers, or this broker itself in a later turn
+
+import type { NodeId } from '../../model/ids.ts'
+import type { Forceable } from '../../model/segment-ends.ts'
+import type { SegmentKey } from '../../model/segment-key.ts'
+import { shardOfTopic } from '../../model/shards.ts'
+import type { PeerMessage } from '../../wire/peer/types.ts'
+import { Coordinator } from '../coordinator/coordinator.ts'
+import type { ControlOptions, RangeAlert } from '../coordinator/types.ts'
+import type { Elsewhere, ReplicaHooks } from '../range/types.ts'
+import { AlertBroadcaster } from './alert-broadcaster.ts'
+import { CoordinatorRequestHandler } from './coordinator-request-handler.ts'
+import { LeaseRenewer } from './lease-renewer.ts'
+import { MessageBatcher } from './message-batcher.ts'
+
+/** While it waits for others to take what this broker has. */
+const DRAIN_POLL_MS = 100
+/** Where too few others seem able to take anything, and none has for so long, nobody will. */
+const DRAIN_STALL_MS = 2000
+
+export class ControlPlane {
+  /** For this broker's replicas. */
+  readonly hooks: Required<ReplicaHooks>
+  private readonly options: ControlOptions
+  private readonly post: MessageBatcher
+  private readonly leases: LeaseRenewer
+  private readonly errands: CoordinatorRequestHandler
+  private readonly coordinator: Coordinator
+  private readonly bulletin: AlertBroadcaster
+  private stopped = false
+
+  constructor(options: ControlOptions) {
+    const { ports, nodeId } = options
+    this.options = options
+    this.post = new MessageBatcher({
+      clock: ports.clock,
+      nodeId,
+      send: (to, messages) => options.send(to, messages),
+      receive: (from, messages) => this.receive(from, messages),
+    })
+    const send: MessageBatcher['send'] = (to, message) => this.post.send(to, message)
+    this.leases = new LeaseRenewer(options, send)
+    this.errands = new CoordinatorRequestHandler(options, send)
+    this.coordinator = new Coordinator(options, send)
+    this.bulletin = new AlertBroadcaster(options, send, () => this.coordinator.troubles())
+    this.hooks = { ...this.errands.hooks, waits: () => this.leases.waits() }
+  }
+
+  /** Whether the leader here of an open segment may accept anything now. */
+  leased(key: SegmentKey): boolean {
+    return this.leases.leased(key)
+  }
+
+  /** Of the topics that this broker coordinates, and what other coordinators have told of theirs. */
+  troubles(): readonly RangeAlert[] {
+    return this.bulletin.all()
+  }
+
+  /** Only those that coordinate something are told. */
+  diskFull(node: NodeId): boolean {
+    return this.coordinator.diskFull(node)
+  }
+
+  /** Only those that coordinate something that it holds are told, and the broker itself knows. */
+  isStopping(node: NodeId): boolean {
+    if (node === this.options.nodeId) return this.leases.isDraining
+    return this.coordinator.isStopping(node)
+  }
+
+  forceEnd(key: SegmentKey, end: number | undefined): Forceable | Elsewhere {
+    const { shards, nodeId } = this.options
+    const known = this.coordinator.forceEnd(key, end)
+    if (known !== undefined) return known
+    const leader = shards.leaderOf(shardOfTopic(key.topicId, shards.count))
+    return { coordinator: leader?.node === nodeId ? undefined : leader?.node }
+  }
+
+  /** Messages of shards are passed over. */
+  receive(from: NodeId, messages: readonly PeerMessage[]): void {
+    for (const message of messages) {
+      if (this.stopped) return
+      if (!('shard' in message)) this.one(from, message)
+    }
+  }
+
+  private one(from: NodeId, message: Exclude<PeerMessage, { readonly shard: number }>): void {
+    switch (message.kind) {
+      case 'lease-answer':
+        return this.leases.answered(message)
+      case 'troubles':
+        return this.bulletin.heard(from, message.troubles)
+      case 'ask-end':
+      case 'end-refused':
+      case 'fence':
+      case 'stage-order':
+      case 'inspect':
+        return this.errands.receive(from, message)
+      case 'lease-request':
+      case 'give-end':
+      case 'fence-answer':
+      case 'stage-report':
+      case 'inspect-answer':
+        return this.coordinator.receive(from, message)
+    }
+  }
+
+  /** Has others hold the open segments that this broker holds, if they can; resolves when nothing is left, or nobody can take more. */
+  async drain(withinMs: number): Promise<void> {
+    const { clock } = this.options.ports
+    const began = clock.monotonic()
+    let left = this.countOpen()
+    let movedMs = began
+    this.leases.drain()
+    while (!this.stopped && left > 0 && this.hasOthers()) {
+      const now = clock.monotonic()
+      if (now - began >= withinMs) return
+      if (now - movedMs >= DRAIN_STALL_MS && this.countOpen(this.countTakers()) === 0) return
+      await new Promise<void>((resolve) => {
+        clock.after(DRAIN_POLL_MS, resolve)
+      })
+      const before = left
+      left = this.countOpen()
+      if (left < before) movedMs = clock.monotonic()
+    }
+  }
+
+  /** Open segments that it has a replica of, and that could go on with so many brokers. */
+  private countOpen(brokers: number = Number.POSITIVE_INFINITY): number {
+    const { metadata, nodeId } = this.options
+    let count = 0
+    for (const { active, policy } of metadata.state.topics.values()) {
+      if (policy.minInsyncReplicas > brokers) continue
+      for (const { segments } of active) if (segments.at(-1)?.replicas.includes(nodeId)) count++
+    }
+    return count
+  }
+
+  private countTakers(): number {
+    const { nodes } = this.options.metadata.state
+    const able = (node: NodeId): boolean =>
+      nodes.get(node)?.role === 'member' && !(this.isStopping(node) || this.diskFull(node))
+    return this.options.brokers().filter(({ node, alive }) => alive && able(node)).length
+  }
+
+  private hasOthers(): boolean {
+    const { nodeId } = this.options
+    return this.options.brokers().some(({ node, alive }) => node !== nodeId && alive)
+  }
+
+  stop(): void {
+    this.stopped = true
+    this.leases.stop()
+    this.coordinator.stop()
+    this.bulletin.stop()
+    this.post.stop()
+  }
+}

@@ -1,0 +1,100 @@
+// What other brokers say of shards and cannot be so. Raft and the metadata machine rest on what members promise one another, and
+// a message may be of somebody who has promised nothing, where there is no cluster key, or of a newer broker. Such a message is
+// dropped, as if it had been lost on the way: counted, and told now and then.
+
+import { Truncated } from '../../../base/cursor.ts'
+import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
+import { decodeCommand } from '../../../core/metadata/command-codec.ts'
+import { decodeSnapshot } from '../../../core/metadata/snapshot.ts'
+import type { Raft } from '../../../core/raft/raft.ts'
+import type { NodeId } from '../../../model/ids.ts'
+import type { Entry, Message } from '../../../model/raft.ts'
+import type { Counter } from '../../../ports/metrics.ts'
+import type { ShardsOptions } from './types.ts'
+
+/** Each election adds one: nobody is so far ahead. Terms that are used up would leave a shard without a leader for ever. */
+export const TERMS_AHEAD_MAX: number = 2 ** 20
+
+const TOLD_EVERY_MS = 60_000
+const TOLD_MAX = 256
+
+export class InvalidMessageReporter {
+  private readonly ports: Pick<ShardsOptions['ports'], 'clock' | 'log'>
+  private readonly count: Counter
+  private readonly seldom = new LogRateLimiter(TOLD_EVERY_MS, TOLD_MAX)
+
+  constructor(ports: ShardsOptions['ports']) {
+    this.ports = ports
+    this.count = ports.metrics.counter(
+      'eastguard_peer_doubted_messages_total',
+      'Messages of other brokers about metadata that were dropped because they cannot be so, or cannot be read',
+    )
+  }
+
+  dropped(from: NodeId, shard: number, why: string): void {
+    this.count.add(1)
+    const more = this.seldom.next(from, this.ports.clock.monotonic())
+    if (more === undefined) return
+    this.ports.log.warn(
+      'a message of another broker is dropped: it is of a newer version, or no broker of this cluster. Upgrade this one, or set cluster_key',
+      { node: from, shard, why, ...(more > 0 && { alsoSinceLastLine: more }) },
+    )
+  }
+}
+
+/** Why a member cannot be told this; undefined: it can. */
+export function raftFault(message: Message, raft: Raft): string | undefined {
+  const { kind, term } = message
+  if (term > raft.term + TERMS_AHEAD_MAX) return `term ${term} comes after ${raft.term}`
+  if (term !== raft.term || raft.role !== 'leader') {
+    return kind === 'append' ? entriesFault(message.entries, term) : undefined
+  }
+  switch (kind) {
+    case 'append':
+    case 'heartbeat':
+    case 'snapshot':
+    case 'timeout-now':
+      return `it says that it leads in term ${term}, in which this broker does`
+    case 'append-answer': {
+      const { result } = message
+      const match = result.ok ? (result.match ?? 0) : 0
+      const { lastIndex } = raft.log
+      return match > lastIndex ? `it has entry ${match}, the last is ${lastIndex}` : undefined
+    }
+    case 'snapshot-answer':
+    case 'vote':
+    case 'vote-answer':
+      return undefined
+  }
+}
+
+/** `term`: of who sends them. */
+export function entriesFault(
+  entries: readonly Entry[],
+  term: number = Number.POSITIVE_INFINITY,
+): string | undefined {
+  for (const entry of entries) {
+    if (entry.term > term) return `entry ${entry.index} is of the later term ${entry.term}`
+    const fault = entry.payload.kind === 'command' ? commandFault(entry.payload.data) : undefined
+    if (fault !== undefined) return fault
+  }
+  return undefined
+}
+
+export function commandFault(command: Uint8Array): string | undefined {
+  return faultOf(() => decodeCommand(command))
+}
+
+export function stateFault(state: Uint8Array): string | undefined {
+  return faultOf(() => decodeSnapshot(state))
+}
+
+function faultOf(decode: () => unknown): string | undefined {
+  try {
+    decode()
+    return undefined
+  } catch (error) {
+    if (error instanceof Truncated) return error.message
+    throw error
+  }
+}

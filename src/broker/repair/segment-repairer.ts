@@ -1,0 +1,349 @@
+// Sealed segments that should be whole here and are not: missing, short of their end, or damaged. What is missing is copied
+// from the other replicas, and the last entries also from those who keep the tail (PROTOCOLS §5).
+//
+//   topic changed, sealed, inspected ──> looked at ──> not whole ──> copying, two at a time ──> whole
+//                                                          ^            │
+//                                                          └── later ───┘ nobody had it, or the link broke
+
+import { EastGuardError } from '../../base/errors.ts'
+import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
+import type { Segment, Topic } from '../../core/metadata/types.ts'
+import type { Entry } from '../../model/entry.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { InspectAnswer } from '../../model/segment-ends.ts'
+import { keyText, type SegmentKey } from '../../model/segment-key.ts'
+import type { Timer } from '../../ports/clock.ts'
+import type { LogFields } from '../../ports/log.ts'
+import type { SegmentLog } from '../../storage/types.ts'
+import { changedSegments } from '../metadata/changed-segments.ts'
+import type { RangeContext } from '../range/context.ts'
+import { isOverruled } from '../range/segment-sealer.ts'
+import type { RepairClient } from './repair-transfer.ts'
+
+const COPIES_MAX = 2
+const CHUNK_BYTES = 4 * 1024 * 1024
+const RETRY_MS_LEAST = 500
+const RETRY_MS_MOST = 30_000
+
+interface Wanted {
+  readonly key: SegmentKey
+  /** For the log: what was wrong, and how many entries came from whom, over all tries. */
+  readonly why: string
+  copied: number
+  readonly sources: Set<NodeId>
+  retryMs: number
+  running: boolean
+  timer: Timer | undefined
+}
+
+interface Fetched {
+  readonly source: NodeId
+  readonly entries: readonly Entry[]
+}
+
+export class SegmentRepairer {
+  private readonly context: RangeContext
+  /** Undefined: this broker reaches no other. */
+  private readonly fetches: RepairClient | undefined
+  private readonly wanted = new Map<string, Wanted>()
+  private running = 0
+  /** Entries, of all segments. */
+  private copied = 0
+  /** Entries received from other replicas, whether to verify or to copy them. */
+  fetched = 0
+  private stopped = false
+
+  constructor(context: RangeContext, fetches: RepairClient | undefined) {
+    this.context = context
+    this.fetches = fetches
+  }
+
+  get underWay(): number {
+    return this.wanted.size
+  }
+
+  topicChanged(topic: Topic, before: Topic | undefined): void {
+    const { topicId } = topic
+    for (const { range, segment } of changedSegments(topic, before)) {
+      if (segment.endEntry === undefined) continue
+      this.look({ topicId, range: range.range, segment: segment.segment }, segment)
+    }
+  }
+
+  /** Something may have happened to the segment here. */
+  lookAt(key: SegmentKey): void {
+    const segment = this.segmentOf(key)
+    if (segment !== undefined) this.look(key, segment)
+  }
+
+  /** What a coordinator is told of a copy that has the entries below `end` only. */
+  part(key: SegmentKey, end: number): InspectAnswer {
+    const wanted = this.wanted.get(keyText(key))
+    const queued = wanted !== undefined && !wanted.running && wanted.timer === undefined
+    return queued ? { kind: 'part', end, ahead: this.copied } : { kind: 'part', end }
+  }
+
+  private segmentOf({ topicId, range, segment }: SegmentKey): Segment | undefined {
+    const topic = this.context.metadata.state.topics.get(topicId)
+    const found = topic === undefined ? undefined : rangeByNumber(topic, range)
+    return found === undefined ? undefined : segmentByNumber(found, segment)
+  }
+
+  private look(key: SegmentKey, segment: Segment): void {
+    const { nodeId, store, seals } = this.context
+    const { endEntry, replicas } = segment
+    if (endEntry === undefined || !replicas.includes(nodeId)) return
+    const log = store.find(key)
+    if (log !== undefined && !log.sealed && !isLost(log, endEntry)) {
+      // The seal comes back here when it is written.
+      if (!seals.has(key)) seals.seal(key, log, endEntry)
+      return
+    }
+    if (isWhole(log, endEntry) || this.sources(segment).length === 0) return
+    const text = keyText(key)
+    if (this.wanted.has(text)) return
+    this.wanted.set(text, {
+      key,
+      why: whatIsWrong(log, endEntry),
+      copied: 0,
+      sources: new Set(),
+      retryMs: RETRY_MS_LEAST,
+      running: false,
+      timer: undefined,
+    })
+    this.pump()
+  }
+
+  /** Others that may have entries of it, and this broker itself for a tail that it keeps. */
+  private sources({ replicas, tail }: Segment): readonly NodeId[] {
+    const { nodeId } = this.context
+    const others = replicas.filter((node) => node !== nodeId)
+    return this.fetches === undefined ? [] : [...others, ...(tail?.holders ?? [])]
+  }
+
+  private pump(): void {
+    for (const wanted of this.wanted.values()) {
+      if (this.running >= COPIES_MAX || this.stopped) return
+      if (wanted.running || wanted.timer !== undefined) continue
+      wanted.running = true
+      this.running++
+      void this.run(wanted)
+    }
+  }
+
+  private async run(wanted: Wanted): Promise<void> {
+    const { key } = wanted
+    const { log } = this.context
+    let done = false
+    try {
+      done = await this.copy(wanted)
+    } catch (error) {
+      log.warn('a segment could not be repaired and will be tried again', {
+        ...this.about(key),
+        err: error,
+      })
+    }
+    this.running--
+    wanted.running = false
+    if (done || this.stopped) this.wanted.delete(keyText(key))
+    else {
+      wanted.timer = this.context.clock.after(wanted.retryMs, () => {
+        wanted.timer = undefined
+        this.pump()
+      })
+      wanted.retryMs = Math.min(RETRY_MS_MOST, 2 * wanted.retryMs)
+    }
+    this.pump()
+  }
+
+  /** True: it is whole, or need not be. */
+  private async copy(wanted: Wanted): Promise<boolean> {
+    const { store } = this.context
+    const { key } = wanted
+    for (;;) {
+      const segment = this.segmentOf(key)
+      if (this.stopped || segment?.endEntry === undefined) return true
+      if (!segment.replicas.includes(this.context.nodeId)) return true
+      const { endEntry } = segment
+      const found = store.find(key)
+      if (found !== undefined && isLost(found, endEntry) && !(await this.hasOther(key, segment))) {
+        // An operator may have ended it where this copy is whole.
+        if (!(await mayBeWhole(found, endEntry)) || !(await store.acquit(key, endEntry)))
+          return false
+        this.context.log.info('a damaged segment is whole up to its end, and is served again', {
+          ...this.about(key),
+        })
+      }
+      const log = await this.openCopy(key, segment.endEntry)
+      if (log === undefined) continue
+      if (isWhole(log, segment.endEntry)) {
+        this.tellRepaired(wanted)
+        return true
+      }
+      const fetched = await this.fetch(key, segment, log.end)
+      if (fetched === undefined) return false
+      const { source, entries } = fetched
+      if (store.find(key) !== log) continue
+      await this.roomFor(entries)
+      await log.install(entries)
+      this.copied += entries.length
+      wanted.copied += entries.length
+      wanted.sources.add(source)
+    }
+  }
+
+  private about(key: SegmentKey): LogFields {
+    return { topic: this.context.metadata.state.topics.get(key.topicId)?.name, ...key }
+  }
+
+  private tellRepaired({ key, why, copied, sources }: Wanted): void {
+    if (copied === 0) return
+    const fields = { ...this.about(key), entries: copied, sources: [...sources] }
+    this.context.log.info(`a segment was repaired: ${why}`, fields)
+  }
+
+  /**
+   * True when another replica can serve every entry. Until then a damaged copy is kept: the others
+   * may be incomplete, or damaged in places where this copy is intact.
+   */
+  private async hasOther(key: SegmentKey, { endEntry = 0, replicas }: Segment): Promise<boolean> {
+    if (endEntry === 0) return true
+    for (const node of replicas) {
+      const last = await this.ask(node, key, undefined, endEntry - 1, endEntry)
+      if (last.length > 0 && (await this.servesAll(node, key, endEntry - 1))) return true
+    }
+    return false
+  }
+
+  private async servesAll(node: NodeId, key: SegmentKey, below: number): Promise<boolean> {
+    for (let from = 0; from < below; ) {
+      const { length } = await this.ask(node, key, undefined, from, below)
+      if (length === 0 || this.stopped) return false
+      from += length
+    }
+    return true
+  }
+
+  /** The copy that entries go to; a damaged one makes way for it, since others have all of it. Undefined: look again. */
+  private async openCopy(key: SegmentKey, end: number): Promise<SegmentLog | undefined> {
+    const { store, log } = this.context
+    const found = store.find(key)
+    if (found !== undefined && isLost(found, end)) {
+      log.warn('a damaged segment is copied anew from others', {
+        ...this.about(key),
+        damage: found.damage ?? 'it goes beyond the end',
+      })
+      await store.quarantine(key, end)
+      await store.replaceSegment(key)
+      return undefined
+    }
+    if (found !== undefined) {
+      if (!found.sealed) await found.seal(end)
+      return found
+    }
+    const made = store.create(key, { durable: () => {} })
+    await made.seal(end)
+    return made
+  }
+
+  /** The next entries from whoever has them first. */
+  private async fetch(
+    key: SegmentKey,
+    segment: Segment,
+    from: number,
+  ): Promise<Fetched | undefined> {
+    const { endEntry = 0, replicas, tail } = segment
+    const { nodeId } = this.context
+    if (tail !== undefined && from >= tail.from) {
+      const own = tail.holders.includes(nodeId) ? await this.ownTail(key, tail.token) : undefined
+      const wanted = own?.filter(({ entryNumber }) => entryNumber >= from) ?? []
+      // Each in memory of its own: they are views of the whole tail, which the last of them would keep alive.
+      const copies = wanted.map((one) => ({ ...one, batch: one.batch.slice() }))
+      if (copies.length > 0) return { source: nodeId, entries: copies }
+      for (const node of tail.holders) {
+        const entries = await this.ask(node, key, tail.token, from, endEntry)
+        if (entries.length > 0) return { source: node, entries }
+      }
+    }
+    for (const node of replicas) {
+      const entries = await this.ask(node, key, undefined, from, endEntry)
+      if (entries.length > 0) return { source: node, entries }
+    }
+    return undefined
+  }
+
+  /** A damaged one is as none: others keep it too. */
+  private async ownTail(key: SegmentKey, token: string): Promise<readonly Entry[] | undefined> {
+    const { store, log } = this.context
+    try {
+      return await store.loadTail(key, token)
+    } catch (error) {
+      if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
+      log.error('a tail that is kept for repair is damaged', {
+        ...this.about(key),
+        token,
+        err: error,
+      })
+      return undefined
+    }
+  }
+
+  private async ask(
+    node: NodeId,
+    key: SegmentKey,
+    token: string | undefined,
+    from: number,
+    below: number,
+  ): Promise<readonly Entry[]> {
+    if (node === this.context.nodeId || this.fetches === undefined) return []
+    try {
+      const entries = await this.fetches.fetch(node, key, token, from, below, CHUNK_BYTES)
+      const dense = entries.every((entry, i) => entry.entryNumber === from + i)
+      if (dense) this.fetched += entries.length
+      return dense ? entries : []
+    } catch (error) {
+      if (!(error instanceof EastGuardError)) throw error
+      return []
+    }
+  }
+
+  /** Waits until the store takes so much, as a leader's entries do. */
+  private async roomFor(entries: readonly Entry[]): Promise<void> {
+    let bytes = 0
+    for (const { batch } of entries) bytes += batch.length
+    for (;;) {
+      if (this.stopped || this.context.store.room(bytes) === 'ok') return
+      await new Promise<void>((resolve) => {
+        this.context.clock.after(RETRY_MS_LEAST, resolve)
+      })
+    }
+  }
+
+  stop(): void {
+    this.stopped = true
+    for (const { timer } of this.wanted.values()) timer?.cancel()
+  }
+}
+
+/** Nothing of it can be used when others have all. */
+function isLost(log: SegmentLog, end: number): boolean {
+  return log.damage !== undefined || isOverruled(log, end)
+}
+
+/** A fault in the file counts even while the cache or an open handle can still serve the entries. */
+async function mayBeWhole(log: SegmentLog, end: number): Promise<boolean> {
+  if (isOverruled(log, end) || log.durableEnd < end) return false
+  if (log.verifier.fault === undefined) await log.verifier.verify(async () => {})
+  return (log.verifier.fault?.validEntries ?? end) >= end
+}
+
+function whatIsWrong(log: SegmentLog | undefined, end: number): string {
+  if (log === undefined) return 'it was missing'
+  if (log.damage !== undefined) return 'it was damaged'
+  return isOverruled(log, end) ? 'it went beyond the end' : `it had ${log.end} of ${end} entries`
+}
+
+function isWhole(log: SegmentLog | undefined, end: number): boolean {
+  if (log === undefined) return end === 0
+  return log.damage === undefined && log.sealed && log.durableEnd >= end
+}

@@ -1,0 +1,264 @@
+// The holder's part in a roll: it makes the successor's range state, folded to exactly the end, and the tail, and sees that
+// every replica of the successor has both, durable, under the token. A staging costs nothing until it commits: it may fail, be
+// given up, or be ordered anew under another token. While it is under way the coordinator is told how much has moved, for that
+// alone says whether to wait. A fold with many producers is copied and written in steps, while the segment stands still.
+//
+//   stage-order ──> fold [committed, end) on a copy of the fold ──> state ─┬─> this broker's own disk
+//                   entries [tailFrom, end)                     ──> tail  ─┴─> the others, over the data port
+//                                                       all stored ──> staged: next offsets, digest
+
+import { EastGuardError, messageOf } from '../../base/errors.ts'
+import { inTurns, type Steps } from '../../base/steps.ts'
+import { RangeState } from '../../core/producers/range-state.ts'
+import { unseenMs } from '../../core/segment/staging.ts'
+import type { Entry } from '../../model/entry.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { FailedReplica, StageOutcome } from '../../model/segment-ends.ts'
+import { keyText, type SegmentKey } from '../../model/segment-key.ts'
+import type { Clock } from '../../ports/clock.ts'
+import { entriesBytes } from '../../wire/data/entries.ts'
+import type { StageOrder as StageOrderMessage } from '../../wire/peer/segments.ts'
+import type { RangeContext } from '../range/context.ts'
+import { RangeLeader } from '../range/leader.ts'
+import { stagedState } from '../range/load.ts'
+import type { RangeReplica } from '../range/range-replica.ts'
+import { SnapshotMemoryBudget } from './snapshot-memory-budget.ts'
+
+const ENTRIES_PER_STEP = 1000
+
+export type StageOrder = Omit<StageOrderMessage, 'kind'>
+
+/** What is staged with every replica of a successor. */
+export interface RangeSnapshot {
+  /** Of the successor. */
+  readonly key: SegmentKey
+  readonly token: string
+  readonly state: Uint8Array
+  /** Of the predecessor, from `tailFrom` on. */
+  readonly tailFrom: number
+  readonly tail: readonly Entry[]
+}
+
+/** A range state as it is handed on. */
+interface Fold {
+  readonly bytes: Uint8Array
+  readonly digest: string
+  readonly nextOffsets: readonly number[]
+}
+
+/** How packages get to replicas' disks. */
+export interface SnapshotTransport {
+  /** `moved`: so many bytes more are on their way. Rejects with why it is not stored. */
+  store(node: NodeId, pack: RangeSnapshot, moved: (bytes: number) => void): Promise<void>
+  /** Nobody waits for the packages under this token any more. */
+  giveUp(token: string): void
+}
+
+interface Job {
+  readonly copy: RangeReplica
+  readonly order: StageOrder
+  /** Bytes: of the package when there is one, then of all that was given to links. */
+  moved: number
+  outcome: StageOutcome | undefined
+}
+
+export class Stager {
+  private readonly context: RangeContext
+  private readonly roads: SnapshotTransport
+  private readonly jobs = new Map<string, Job>()
+  private readonly room = new SnapshotMemoryBudget()
+
+  constructor(context: RangeContext, roads: SnapshotTransport) {
+    this.context = context
+    this.roads = roads
+  }
+
+  /** Of the open segment that `copy` is of. */
+  stage(copy: RangeReplica, order: StageOrder): void {
+    const text = keyText(order.key)
+    const running = this.jobs.get(text)
+    if (running?.order.token === order.token) return this.report(running)
+    this.forget(order.key)
+    const job: Job = { copy, order, moved: 0, outcome: undefined }
+    this.jobs.set(text, job)
+    void this.run(job)
+  }
+
+  /** The segment has a successor, or its range has gone. */
+  forget(key: SegmentKey): void {
+    const text = keyText(key)
+    const job = this.jobs.get(text)
+    this.jobs.delete(text)
+    if (job === undefined) return
+    this.roads.giveUp(job.order.token)
+    this.room.next()
+  }
+
+  private report({ order: { key, token }, outcome, moved }: Job): void {
+    this.context.hooks.staged(key, token, outcome ?? { moved })
+  }
+
+  private async run(job: Job): Promise<void> {
+    job.outcome = await this.outcome(job)
+    if (this.wanted(job)) this.report(job)
+  }
+
+  /** No order under another token has taken its place, and the segment is open here. */
+  private wanted(job: Job): boolean {
+    return this.jobs.get(keyText(job.order.key)) === job
+  }
+
+  /** A leader that waits for its own staging must not take back the end meanwhile. */
+  private moved(job: Job, bytes: number): void {
+    job.moved += bytes
+    const { role } = job.copy
+    if (role instanceof RangeLeader) {
+      role.segment?.handsOn(this.context.clock.monotonic() + unseenMs(job.moved))
+    }
+  }
+
+  private async outcome(job: Job): Promise<StageOutcome> {
+    const { copy, order } = job
+    let leave = (): void => {}
+    try {
+      await copy.ensureLoaded()
+      const tail = await this.entries(order.key, order.tailFrom, order.end)
+      const bytes = (copy.state?.encodedBytesMost ?? 0) + entriesBytes(tail)
+      leave = await this.room.enter(bytes, () => this.wanted(job))
+      if (!this.wanted(job)) return { failed: [] }
+      return await this.handOn(job, await this.fold(copy, order), tail)
+    } catch (error) {
+      const why = messageOf(error)
+      const { nodeId, log } = this.context
+      log.warn('a successor could not be staged by this broker', { ...copy.fields, why })
+      return { failed: [{ node: nodeId, why }] }
+    } finally {
+      leave()
+    }
+  }
+
+  private async handOn(job: Job, fold: Fold, tail: readonly Entry[]): Promise<StageOutcome> {
+    const { order } = job
+    const { token, tailFrom } = order
+    const key = { ...order.key, segment: order.key.segment + 1 }
+    const pack = { key, token, state: fold.bytes, tailFrom, tail }
+    if (!this.wanted(job)) return { failed: [] }
+    this.moved(job, pack.state.length + entriesBytes(pack.tail))
+    const moved = (bytes: number): void => this.moved(job, bytes)
+    const stored = order.replicas.map((node) => this.storedAt(node, pack, moved))
+    const failed = (await Promise.all(stored)).filter((one) => one !== undefined)
+    if (failed.length > 0) return { failed }
+    return { nextOffsets: fold.nextOffsets, stateDigest: fold.digest }
+  }
+
+  private async storedAt(
+    node: NodeId,
+    pack: RangeSnapshot,
+    moved: (bytes: number) => void,
+  ): Promise<FailedReplica | undefined> {
+    try {
+      await this.roads.store(node, pack, moved)
+      return undefined
+    } catch (error) {
+      return { node, why: messageOf(error) }
+    }
+  }
+
+  /** The range state as it is with all entries below the end, and none above. */
+  private async fold(copy: RangeReplica, order: StageOrder): Promise<Fold> {
+    const { key, end } = order
+    const { clock } = this.context
+    if (copy.status === 'broken' && copy.key.segment === key.segment) {
+      return await encoded(await this.foldDamaged(copy, end), clock)
+    }
+    await copy.ensureLoaded()
+    const { state } = copy
+    if (state === undefined || copy.key.segment !== key.segment) {
+      throw new EastGuardError('METADATA_CONFLICT', 'the segment has a successor already')
+    }
+    const committed = state.nextEntry - state.pendingEntries
+    if (committed > end || state.nextEntry < end) {
+      const what = `${committed} entries are committed here and ${state.nextEntry} are there`
+      throw new EastGuardError('METADATA_CONFLICT', `the end is ${end}, but ${what}`)
+    }
+    const now = await encoded(state, clock)
+    // Of what was to end here more was committed meanwhile: there is less left to fold, or the end was taken back.
+    if (state.digest() !== now.digest) return await this.fold(copy, order)
+    if (committed === end) return now
+    const own = await inTurns(RangeState.decoding(now.bytes, state.expiryMs), clock)
+    own.begin(committed)
+    await inTurns(folding(own, await this.entries(key, committed, end)), clock)
+    return await encoded(own, clock)
+  }
+
+  /** An operator has said where it ends, though nobody is sure that this is all: a damaged copy is the best that there is. */
+  private async foldDamaged(copy: RangeReplica, end: number): Promise<RangeState> {
+    const { key } = copy
+    const state = await stagedState(copy)
+    const log = this.context.store.find(key)
+    let next = 0
+    if (log !== undefined && end > 0) {
+      for await (const entries of log.salvage(0)) {
+        for (const entry of entries) if (entry.entryNumber < end) state.fold(entry)
+        next = (entries.at(-1)?.entryNumber ?? -1) + 1
+        if (next >= end) break
+      }
+    }
+    if (next >= end) return state
+    const what = `the segment is to end at ${end}, and ${next} entries of it can be read here`
+    throw new EastGuardError('METADATA_CONFLICT', what)
+  }
+
+  private async entries(key: SegmentKey, from: number, end: number): Promise<readonly Entry[]> {
+    const found: Entry[] = []
+    if (from >= end) return found
+    const log = this.context.store.find(key)
+    if (log !== undefined) {
+      const here = log.damage === undefined ? log.scan(from) : log.salvage(from)
+      for await (const entries of here) {
+        for (const entry of entries) if (entry.entryNumber < end) found.push(entry)
+        if (found.length >= end - from) break
+      }
+    }
+    if (found.length === end - from) return found
+    const what = `entries ${from} to ${end - 1} are wanted, ${found.length} are durable here`
+    throw new EastGuardError('METADATA_CONFLICT', what)
+  }
+}
+
+async function encoded(state: RangeState, clock: Clock): Promise<Fold> {
+  const digest = state.digest()
+  const nextOffsets = state.committedOffsets()
+  return { digest, nextOffsets, bytes: await inTurns(state.encoding(), clock) }
+}
+
+function* folding(state: RangeState, entries: readonly Entry[]): Steps<void> {
+  for (const [i, entry] of entries.entries()) {
+    state.fold(entry)
+    if ((i + 1) % ENTRIES_PER_STEP === 0) yield
+  }
+}
+
+/** To this broker's own disk, and to no other. */
+export function storeHere(context: RangeContext): SnapshotTransport {
+  return {
+    store: async (node, pack) => {
+      if (node === context.nodeId) return await storePackage(context, pack)
+      throw new EastGuardError('NOT_READY', 'this broker reaches no other')
+    },
+    giveUp: () => {},
+  }
+}
+
+export async function storePackage(context: RangeContext, pack: RangeSnapshot): Promise<void> {
+  const { key, token, state, tail: entries } = pack
+  const of = { ...key, segment: key.segment - 1 }
+  const tail = entries.length === 0 ? {} : { tail: { of, entries } }
+  try {
+    await context.store.stagePackage(key, token, { state, ...tail })
+    context.staged.stored(key, token, state)
+  } finally {
+    // Whatever became of it, something may lie there.
+    context.stored(key, token)
+  }
+}

@@ -1,0 +1,172 @@
+// Large flows leave room for small ones. All take their turns (flow-scheduler.ts); while small ones use the connection, what the
+// large ones send counts against a window (window.ts), and when that is shut only small ones are asked. An entry that is
+// much longer than a turn goes in slices (fragmenter.ts).
+//
+// A flow is large by what it has sent of late, not by its backlog: that is in the operating system's buffer, where nobody sees
+// it. Without both kinds on a connection nothing is marked or held back.
+
+import type { Clock } from '../../../ports/clock.ts'
+import { wordFrame } from '../../../wire/data/word.ts'
+import { FlowScheduler, type Source, sizeOf, type Turn } from './flow-scheduler.ts'
+import { Fragmenter } from './fragmenter.ts'
+import { SendWindow } from './window.ts'
+
+/** A small flow's allowance: this rate and this share of what all flows send. It may be a burst ahead of that. */
+const SMALL_BYTES_PER_MS = 1024
+const SMALL_SHARE = 1 / 32
+const SMALL_BURST_BYTES: number = 64 * 1024
+/** So a large flow that rests is small again within a second. */
+const AHEAD_BYTES_MAX: number = 1000 * SMALL_BYTES_PER_MS
+/** For so long after something small more of it is expected. */
+const SHARED_MS = 10_000
+const SLICE_BYTES_MAX: number = 64 * 1024
+
+interface Metered {
+  readonly source: Source
+  /** The allowance that covers all that it has sent. */
+  usedBytes: number
+  /** Its last turn was. It does not pass then: nobody else has a turn until the slices run out. */
+  sliced: boolean
+  closed: boolean
+}
+
+export class PacedFlows {
+  private readonly clock: Clock
+  private readonly flows = new FlowScheduler()
+  /** Small and ready. They wait for a turn too, and take what comes first. */
+  private readonly passing = new Set<Metered>()
+  private window = new SendWindow()
+  private slices = new Fragmenter<Metered>()
+  private filled: Metered | undefined
+  /** How far small flows are ahead of slices that could have gone. Beyond a burst the two share the link evenly. */
+  private passedBytes = 0
+  private sentBytes = 0
+  /** Of the last call of `next`. */
+  private nowMs = 0
+  private sharedUntilMs = 0
+  private lastSmall: Metered | undefined
+  /** What `sharedUntilMs` would be without `lastSmall`. */
+  private othersUntilMs = 0
+
+  constructor(clock: Clock) {
+    this.clock = clock
+  }
+
+  add(source: Source): Turn {
+    const flow: Metered = { source, usedBytes: 0, sliced: false, closed: false }
+    const turn = this.flows.add({ bulk: source.bulk, fill: (budget) => this.fill(flow, budget) })
+    return {
+      ready: () => {
+        turn.ready()
+        if (source.bulk || flow.closed || flow.sliced) return
+        if (this.isSmall(flow)) this.passing.add(flow)
+      },
+      close: () => {
+        turn.close()
+        flow.closed = true
+        this.passing.delete(flow)
+        if (this.lastSmall === flow) this.lastSmall = undefined
+      },
+    }
+  }
+
+  /** What goes next; nothing when no flow has anything, or may send it. */
+  next(): readonly Uint8Array[] {
+    const { flows, window, slices } = this
+    this.nowMs = this.clock.monotonic()
+    const { shared } = this
+    const open = !shared || window.isOpen(this.nowMs)
+    if (open && slices.empty) return this.paced(flows.next(shared ? window.turnBytes : undefined))
+    for (const flow of this.passing) {
+      if (slices.has(flow)) continue
+      if (open && this.passedBytes > SMALL_BURST_BYTES) break
+      const buffers = this.paced(this.fill(flow, SMALL_BURST_BYTES))
+      if (open) this.passedBytes += sizeOf(buffers)
+      if (buffers.length > 0) return buffers
+    }
+    if (!open) return []
+    this.passedBytes = Math.max(0, this.passedBytes - this.sliceBytes)
+    return this.marked(slices.next(this.sliceBytes))
+  }
+
+  /** All that wait, whatever the window says. */
+  takeSlices(): readonly Uint8Array[] {
+    const all: Uint8Array[] = []
+    while (!this.slices.empty) all.push(...this.slices.next(SLICE_BYTES_MAX))
+    return all
+  }
+
+  /** Something that is no flow is as urgent as a small one. */
+  leaveRoom(): void {
+    this.sharedUntilMs = this.clock.monotonic() + SHARED_MS
+  }
+
+  receipted(bytes: number): void {
+    this.window.receipted(bytes, this.clock.monotonic())
+  }
+
+  /** No receipt comes for what was sent until now, and nobody waits for the rest of it. */
+  reset(): void {
+    this.slices = new Fragmenter()
+    this.window = new SendWindow()
+  }
+
+  private fill(flow: Metered, budgetBytes: number): readonly Uint8Array[] {
+    const { source } = flow
+    const { nowMs, allowedBytes } = this
+    this.passing.delete(flow)
+    const buffers = source.fill(budgetBytes)
+    const bytes = sizeOf(buffers)
+    if (bytes === 0) return buffers
+    this.filled = flow
+    flow.sliced = false
+    const aheadBytes = Math.max(0, flow.usedBytes - allowedBytes) + bytes
+    flow.usedBytes = allowedBytes + Math.min(aheadBytes, AHEAD_BYTES_MAX)
+    this.sentBytes += bytes
+    if (this.isSmall(flow)) {
+      if (source.bulk || flow.closed) return buffers
+      this.passing.add(flow)
+      if (this.lastSmall !== flow) this.othersUntilMs = this.sharedUntilMs
+      this.lastSmall = flow
+      this.sharedUntilMs = nowMs + SHARED_MS
+      return buffers
+    }
+    // Every flow begins small, and need not leave room for itself.
+    if (this.lastSmall === flow) this.sharedUntilMs = this.othersUntilMs
+    return buffers
+  }
+
+  /** Of the turn that was filled last. */
+  private paced(buffers: readonly Uint8Array[]): readonly Uint8Array[] {
+    const flow = this.filled
+    this.filled = undefined
+    if (flow === undefined || !this.shared || this.isSmall(flow)) return buffers
+    const { slices, sliceBytes } = this
+    if (sizeOf(buffers) <= 2 * sliceBytes) return this.marked(buffers)
+    flow.sliced = true
+    slices.add(flow, buffers)
+    return this.marked(slices.next(sliceBytes))
+  }
+
+  private marked(buffers: readonly Uint8Array[]): readonly Uint8Array[] {
+    const mark = this.window.sent(sizeOf(buffers), this.nowMs)
+    return mark === undefined ? buffers : [...buffers, wordFrame({ kind: 'mark', bytes: mark })]
+  }
+
+  private get shared(): boolean {
+    return this.nowMs < this.sharedUntilMs
+  }
+
+  private get sliceBytes(): number {
+    return Math.min(this.window.turnBytes, SLICE_BYTES_MAX)
+  }
+
+  /** Only grows. */
+  private get allowedBytes(): number {
+    return this.nowMs * SMALL_BYTES_PER_MS + this.sentBytes * SMALL_SHARE
+  }
+
+  private isSmall(flow: Metered): boolean {
+    return flow.usedBytes - this.allowedBytes <= SMALL_BURST_BYTES
+  }
+}

@@ -1,0 +1,43 @@
+// A member that leaves pings all others, again and again, until each has answered: what it has left stands in the ping. One that
+// does not answer is waited for as long as `leaveMs`.
+
+import type { NodeId } from '../../model/ids.ts'
+import { type SwimHost, shuffled } from './host.ts'
+import type { Known } from './table.ts'
+
+/** Pinged at a time; of a large cluster many hear it from others first. */
+const PINGS_MAX = 32
+
+export class GracefulLeave {
+  /** When nobody is waited for any longer. */
+  readonly ends: number
+  private readonly host: SwimHost
+  private readonly sequence: number
+  private readonly heard = new Set<NodeId>()
+
+  constructor(host: SwimHost) {
+    this.host = host
+    this.sequence = host.below(0x1_0000_0000)
+    this.ends = host.now + host.options.settings.leaveMs
+  }
+
+  private unaware(): Known[] {
+    return this.host.table.live().filter(({ member }) => !this.heard.has(member.node))
+  }
+
+  say(): void {
+    const { host, sequence } = this
+    for (const { member } of shuffled(host, this.unaware()).slice(0, PINGS_MAX)) {
+      const { node, profile } = member
+      host.send(profile.cluster, node, { kind: 'ping', sequence, to: node })
+    }
+  }
+
+  onAck(from: NodeId, sequence: number): void {
+    if (sequence === this.sequence) this.heard.add(from)
+  }
+
+  get isOver(): boolean {
+    return this.host.now >= this.ends || this.unaware().length === 0
+  }
+}

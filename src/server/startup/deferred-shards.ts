@@ -1,0 +1,39 @@
+// Finishes the start-up of metadata shards that had no quorum when the broker started. Each goes
+// through the same steps as at start-up: catch up, apply segment ends, serve, remove deleted data.
+
+import type { Broker } from '../../broker/broker.ts'
+import type { BrokerParts } from '../../broker/common/options.ts'
+import { settleRecovered, sweepStrays } from '../../broker/maintenance/recovery.ts'
+import type { ShardedLog } from '../../broker/metadata/sharded-log.ts'
+
+/** Returns a function that stops the work and waits for storage changes in progress. */
+export function activateDeferredShards(
+  metadata: ShardedLog,
+  parts: BrokerParts,
+  broker: Broker,
+  onFailed: (error: Error) => void,
+): () => Promise<void> {
+  let stopped = false
+  let queue = Promise.resolve()
+  const activate = async (shard: number): Promise<void> => {
+    if (stopped) return
+    await settleRecovered(parts, undefined, metadata.shards.copyOf(shard).state.topics)
+    if (stopped) return
+    broker.whileRecovering(() => metadata.activate(shard))
+    parts.ports.log.info('a metadata shard has a quorum again; its topics are served', { shard })
+    await sweepStrays(parts, (topicId) => metadata.shardOf(topicId) === shard)
+  }
+  for (const shard of metadata.deferred) {
+    metadata.catchUp(shard).then(
+      () => {
+        queue = queue.then(() => activate(shard)).catch(onFailed)
+      },
+      // The metadata log was closed, or it failed and has reported that itself.
+      () => {},
+    )
+  }
+  return () => {
+    stopped = true
+    return queue
+  }
+}

@@ -1,0 +1,169 @@
+// How many replicas a topic gets, on which brokers, and when there are too few of these.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { TopicService } from '../../../src/broker/admin/topic-service.ts'
+import type { BrokerOptions, BrokerParts, PeerInfo } from '../../../src/broker/common/options.ts'
+import { type NodeId, nodeId } from '../../../src/model/ids.ts'
+import type { NodeRole } from '../../../src/model/metadata.ts'
+import { minInsyncDefault, POLICY_DEFAULTS, type TopicPolicy } from '../../../src/model/policy.ts'
+import { MemoryMetadata } from '../support/harness.ts'
+
+const NODES = [1, 2, 3, 4].map((number) => nodeId(String(number).padStart(32, '0')))
+const [OWN, SECOND, THIRD, FOURTH] = NODES as [NodeId, NodeId, NodeId, NodeId]
+
+interface Cluster {
+  readonly others: readonly (readonly [NodeId, PeerInfo['state'], NodeRole])[]
+  readonly minInsync?: number
+  /** About to stop, or without room. */
+  readonly unfit?: readonly NodeId[]
+}
+
+function cluster({ others, minInsync, unfit = [] }: Cluster) {
+  const metadata = new MemoryMetadata()
+  for (const [node, , role] of others) {
+    metadata.state.nodes.set(node, { number: NODES.indexOf(node) + 1, role })
+  }
+  const address = { host: '10.0.0.1', port: 2921 }
+  const options = {
+    nodeId: OWN,
+    hostLabel: OWN,
+    rackLabel: '',
+    others: () =>
+      others.map(([node, state]) => ({
+        nodeId: node,
+        displayName: node,
+        hostLabel: node,
+        rackLabel: '',
+        state,
+        boot: 1,
+        cluster: address,
+        client: address,
+        data: address,
+      })),
+    defaultPolicy: (replicationFactor: number) => ({
+      ...POLICY_DEFAULTS,
+      replicationFactor,
+      minInsyncReplicas: Math.min(
+        minInsync ?? minInsyncDefault(replicationFactor),
+        replicationFactor,
+      ),
+    }),
+    defaultReplicationFactor: 3,
+  } as Partial<BrokerOptions> as BrokerOptions
+  let drawn = 0
+  const ports = {
+    random: { bytes: (count: number) => new Uint8Array(count).fill(++drawn) },
+    clock: { wall: () => 1 },
+  }
+  const wallClocks = { latest: () => ports.clock.wall() }
+  const parts = {
+    metadata,
+    ports,
+    wallClocks,
+    store: { room: () => 'free' },
+  } as unknown as BrokerParts
+  return { metadata, topics: new TopicService(options, parts, (node) => unfit.includes(node)) }
+}
+
+let names = 0
+async function create(topics: TopicService, policy: Partial<TopicPolicy> = {}) {
+  const name = `topic-${++names}`
+  const { topic } = await topics.create({ name, policy, creationToken: '', ifNotExists: false })
+  return topic
+}
+
+const THREE: Cluster['others'] = [
+  [SECOND, 'alive', 'member'],
+  [THIRD, 'alive', 'member'],
+]
+
+test('a topic whose creator names no number gets the default, or as many as there are brokers', async () => {
+  const cases: readonly (readonly [Cluster['others'], number, number])[] = [
+    [[], 1, 1],
+    [[[SECOND, 'alive', 'member']], 2, 1],
+    [THREE, 3, 2],
+    [[...THREE, [FOURTH, 'alive', 'member']], 3, 2],
+  ]
+  for (const [others, replicas, minInsync] of cases) {
+    const { policy, active } = await create(cluster({ others }).topics)
+    assert.deepEqual([policy.replicationFactor, policy.minInsyncReplicas], [replicas, minInsync])
+    assert.equal(active[0]?.segments[0]?.replicas.length, replicas)
+  }
+})
+
+test('what an operator set as the fewest copies holds, but not for a topic that got fewer replicas', async () => {
+  const full = await create(cluster({ others: THREE, minInsync: 3 }).topics)
+  assert.equal(full.policy.minInsyncReplicas, 3)
+  const two = cluster({ others: [[SECOND, 'alive', 'member']], minInsync: 3 })
+  assert.equal((await create(two.topics)).policy.minInsyncReplicas, 1)
+})
+
+test('who is away is given nothing, but counts: its replica comes later', async () => {
+  const { topics } = cluster({
+    others: [
+      [SECOND, 'dead', 'member'],
+      [THIRD, 'alive', 'draining'],
+      [FOURTH, 'alive', 'member'],
+    ],
+  })
+  const { active, policy } = await create(topics)
+  assert.deepEqual([policy.replicationFactor, policy.minInsyncReplicas], [3, 2])
+  assert.deepEqual(new Set(active[0]?.segments[0]?.replicas), new Set([OWN, FOURTH]))
+  const tooMany = { code: 'NOT_ENOUGH_BROKERS', message: /^4 replicas .* 3 brokers to hold them$/ }
+  await assert.rejects(create(topics, { replicationFactor: 4 }), tooMany)
+  const { topicId } = await create(topics)
+  await assert.rejects(topics.alter({ topicId }, { replicationFactor: 4 }), tooMany)
+})
+
+test('a topic is not made where too few are there to write to it, but one that was made is found', async () => {
+  const others: [NodeId, PeerInfo['state'], NodeRole][] = [
+    [SECOND, 'alive', 'member'],
+    [THIRD, 'suspect', 'member'],
+  ]
+  const { topics } = cluster({ others })
+  const request = { name: 'made', policy: {}, creationToken: 'a1', ifNotExists: false }
+  const { topic } = await topics.create(request)
+  others[0] = [SECOND, 'dead', 'member']
+  await assert.rejects(create(topics), {
+    code: 'NOT_ENOUGH_REPLICAS',
+    message: 'a segment would open on 1 of at least 2 replicas',
+  })
+  // The answer to the first attempt was lost.
+  assert.equal((await topics.create(request)).topic.topicId, topic.topicId)
+})
+
+test('what is about to stop or has no room is given nothing new, unless too few are left to write to', async () => {
+  const few = cluster({ others: THREE, unfit: [OWN] })
+  const { policy, active } = await create(few.topics)
+  assert.deepEqual([policy.replicationFactor, policy.minInsyncReplicas], [3, 2])
+  assert.deepEqual(new Set(active[0]?.segments[0]?.replicas), new Set([SECOND, THIRD]))
+  const tooFew = cluster({ others: THREE, unfit: [OWN, SECOND] })
+  assert.equal((await create(tooFew.topics)).active[0]?.segments[0]?.replicas.length, 3)
+})
+
+test('topics spread over the brokers, and count as load until they are deleted', async () => {
+  const { topics } = cluster({ others: THREE })
+  const led = new Map<NodeId, number>()
+  let last = await create(topics, { replicationFactor: 1 })
+  for (let i = 0; i < 8; i++) {
+    const [leader = OWN] = last.active[0]?.segments[0]?.replicas ?? []
+    led.set(leader, (led.get(leader) ?? 0) + 1)
+    last = await create(topics, { replicationFactor: 1 })
+  }
+  assert.deepEqual(
+    [...led.values()].map((count) => count >= 2 && count <= 3),
+    [true, true, true],
+  )
+  const [leader] = last.active[0]?.segments[0]?.replicas ?? []
+  await topics.delete({ topicId: last.topicId })
+  const again = await create(topics, { replicationFactor: 1 })
+  assert.equal(again.active[0]?.segments[0]?.replicas[0], leader)
+})
+
+test('added partitions have replicas of their own', async () => {
+  const { topics } = cluster({ others: THREE })
+  const { topicId, policy } = await create(topics)
+  const { active } = await topics.addPartitions({ topicId }, policy.partitions + 1)
+  assert.equal(active[1]?.segments[0]?.replicas.length, 3)
+})

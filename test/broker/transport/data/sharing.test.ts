@@ -1,0 +1,235 @@
+// A small flow and one that saturates the link: what the first waits, and what the second gets.
+
+import assert from 'node:assert/strict'
+import { describe, it } from 'node:test'
+import { placeOfKey } from '../../../../src/model/segment-key.ts'
+import { encodeEntries } from '../../../../src/wire/data/entries.ts'
+import { fetchedFrame } from '../../../../src/wire/data/load.ts'
+import { entryOf } from '../../../wire/data/arbitraries.ts'
+import { DataNet, type DataNode, keyOf, quantile, type Sender } from './support.ts'
+
+const KIB = 1024
+const GIGABIT = 125_000
+/** Of the simulated network. */
+const WINDOW_BYTES = 256 * KIB
+/** Many times what a connection holds: it never runs out, and whatever queued behind it would show. */
+const BACKLOG_BYTES = 24 * WINDOW_BYTES
+const STEPS = 30
+
+interface Link {
+  readonly bytesPerMs: number
+  /** Each way. */
+  readonly latencyMs: number
+  /** What the follower takes before it acknowledges. */
+  readonly syncMs: number
+  /** Of the large flow. */
+  readonly entryBytes: number
+}
+
+interface Pair {
+  readonly net: DataNet
+  readonly a: DataNode
+  readonly b: DataNode
+  readonly small: Sender
+  readonly large: Sender
+  readonly link: Link
+}
+
+function shape({ world }: DataNet, { bytesPerMs, latencyMs, syncMs }: Link, jitterMs = 0): void {
+  const backMs = latencyMs + syncMs
+  world.network.change('a', 'b', { latencyMs: [latencyMs, latencyMs], bytesPerMs })
+  world.network.change('b', 'a', { latencyMs: [backMs, backMs + jitterMs], bytesPerMs })
+}
+
+async function pairOn(link: Link, bulk = false): Promise<Pair> {
+  const net = new DataNet(5)
+  const a = await net.start('a')
+  const b = await net.start('b')
+  shape(net, link)
+  const small = a.lead(b)
+  const large = a.lead(b, { bulk, batchBytes: link.entryBytes })
+  await net.run(100)
+  return { net, a, b, small, large, link }
+}
+
+/** The small flow's p99, and the large one's share of what the link, or its window, carries. */
+async function saturate(
+  { net, a, b, small, large, link }: Pair,
+  meanwhile?: (step: number) => void,
+): Promise<{ readonly p99Ms: number; readonly share: number }> {
+  const stepMs = WINDOW_BYTES / link.bytesPerMs
+  const stepBytes = stepMs * Math.min(link.bytesPerMs, WINDOW_BYTES / link.latencyMs)
+  const first = small.end
+  const had = b.haveOf(large, a)
+  for (let step = 0; step < STEPS; step++) {
+    large.append(Math.ceil(BACKLOG_BYTES / link.entryBytes) - (large.end - large.acked))
+    small.append(1)
+    meanwhile?.(step)
+    await net.run(stepMs)
+  }
+  const share = ((b.haveOf(large, a) - had) * link.entryBytes) / (STEPS * stepBytes)
+  await net.until('the small flow gets its turn', () => small.acked === small.end, 750)
+  return { p99Ms: quantile(small.tookMs.slice(first), 0.99), share }
+}
+
+/** The small flow's p99 alone, and beside the large one: on a link that needs the window, once that has been measured. */
+async function waits(link: Link, bulk: boolean): Promise<readonly [number, number]> {
+  const pair = await pairOn(link, bulk)
+  pair.small.append(1)
+  await pair.net.run(100)
+  const aloneMs = quantile(pair.small.tookMs, 0.99)
+  // What is queued, a turn more, and the network's window.
+  const aheadMs = ((256 + 128) * KIB + WINDOW_BYTES) / link.bytesPerMs
+  if (aheadMs > aloneMs) {
+    const first = await saturate(pair)
+    assert.ok(first.p99Ms <= aloneMs + aheadMs, `p99 ${first.p99Ms} ms at first`)
+  }
+  const { p99Ms, share } = await saturate(pair)
+  assert.ok(share > 0.8, `the large flow gets ${share} of the link`)
+  return [aloneMs, p99Ms]
+}
+
+const FAR: Link = { bytesPerMs: GIGABIT, latencyMs: 0.5, syncMs: 0, entryBytes: 60 * KIB }
+const NEAR: Link = { ...FAR, latencyMs: 0.1, syncMs: 0.5 }
+
+for (const bulk of [false, true]) {
+  describe(`a small flow beside a ${bulk ? 'bulk' : 'plain'} one with a standing backlog`, () => {
+    for (const [what, link] of [
+      ['the window', { ...FAR, bytesPerMs: 10 * GIGABIT }],
+      ['a link of 10 Gbit/s', { ...NEAR, bytesPerMs: 10 * GIGABIT }],
+      ['a link of 1 Gbit/s', FAR],
+      ['a short link of 1 Gbit/s', NEAR],
+      ['a link of 1 Gbit/s with entries of 1 MiB', { ...FAR, entryBytes: 1024 * KIB }],
+      [
+        'a long link of 100 Mbit/s',
+        { ...FAR, bytesPerMs: GIGABIT / 10, latencyMs: 5, entryBytes: 30 * KIB },
+      ],
+    ] as const) {
+      it(`waits at most twice as long when that fills ${what}`, async () => {
+        const [alone, beside] = await waits(link, bulk)
+        assert.ok(beside <= 2 * alone, `p99 ${beside} ms beside, ${alone} ms alone`)
+      })
+    }
+  })
+}
+
+describe('a large flow that leaves room for a small one', () => {
+  const link: Link = { ...FAR, bytesPerMs: GIGABIT / 50, entryBytes: 20 * KIB }
+  const troubles: Record<string, (pair: Pair, step: number) => void> = {
+    'the round trip grows thirtyfold': ({ net }) => shape(net, { ...link, latencyMs: 15 }),
+    'the round trip grows to 100 ms': ({ net }) => shape(net, { ...link, latencyMs: 50 }),
+    'the round trip varies': ({ net }) => shape(net, link, 30),
+    'the peer pauses a third of the time': ({ b }, step) => {
+      if (step % 3 === 1) b.process.pause()
+      if (step % 3 === 2) b.process.resume()
+    },
+    'the connection breaks while receipts are owed': ({ net }, step) => {
+      if (step === 5) net.world.network.resetConnections('b')
+    },
+  }
+  for (const [what, trouble] of Object.entries(troubles)) {
+    it(`keeps most of the link when ${what}`, async () => {
+      const pair = await pairOn(link)
+      const acked: number[] = []
+      const { share } = await saturate(pair, (step) => {
+        if (step >= 4) trouble(pair, step)
+        acked.push(pair.large.acked)
+        // Four steps are about half of what a follower may be silent.
+        assert.notEqual(acked[step], acked[step - 4], `nothing is acknowledged before step ${step}`)
+      })
+      assert.ok(share > 0.8, `it gets ${share} of the link`)
+    })
+  }
+})
+
+describe('nothing is marked', () => {
+  for (const [what, send] of [
+    [
+      'of small flows',
+      ({ small, large }: Pair) => {
+        small.append(1)
+        large.append(1)
+      },
+    ],
+    ['of a large flow by itself', ({ large }: Pair) => large.append(20)],
+  ] as const) {
+    it(what, async () => {
+      const pair = await pairOn({ ...FAR, entryBytes: 8 * KIB })
+      const before = await pair.a.metric('sent_bytes_total')
+      for (let i = 0; i < 20; i++) {
+        send(pair)
+        await pair.net.run(10)
+      }
+      const sent = (await pair.a.metric('sent_bytes_total')) - before
+      assert.equal(sent, pair.small.givenBytes + pair.large.givenBytes)
+    })
+  }
+})
+
+describe('acknowledgements beside a copy that saturates the way back', () => {
+  it('take at most twice as long', async () => {
+    const { net, a, b, small } = await pairOn(FAR)
+    const entries = encodeEntries(placeOfKey(keyOf(9)), [entryOf(0, 16 * KIB)])
+    const frame = fetchedFrame({ id: 1, failed: undefined, last: false }, entries)
+    const copy = b.links.flow(a.id, { way: 'in', bulk: true, fill: () => frame })
+    for (let step = 0; step < 2 * STEPS; step++) {
+      small.append(1)
+      await net.run(1.7)
+      copy.ready()
+    }
+    const beside = quantile(small.tookMs.slice(STEPS), 0.99)
+    assert.ok(beside <= 2 * (small.tookMs[0] as number), `p99 ${beside} ms`)
+  })
+})
+
+describe('an entry that goes in slices', () => {
+  /** Of one large entry a part is sent. */
+  async function midway(): Promise<Pair> {
+    const pair = await pairOn({ ...FAR, entryBytes: 2048 * KIB })
+    pair.small.append(1)
+    await pair.net.run(10)
+    pair.large.append(1)
+    await pair.net.run(2)
+    return pair
+  }
+
+  it('is overtaken by a small flow', async () => {
+    const { net, a, b, small, large } = await midway()
+    small.append(1)
+    await net.run(8)
+    assert.deepEqual([b.haveOf(small, a), b.haveOf(large, a)], [2, 0])
+  })
+
+  it('is not overtaken by a word that may speak of it', async () => {
+    const { net, a, b, large } = await midway()
+    assert.ok(a.links.send(b.id, { kind: 'stage-dropped', order: 1 }))
+    while (!b.words.includes('stage-dropped')) await net.run(1)
+    assert.equal(b.haveOf(large, a), 1)
+  })
+
+  it('leaves nothing for the next connection', async () => {
+    const { net, a, b, large } = await midway()
+    net.world.network.resetConnections('b')
+    await net.until('it comes whole', () => large.acked === 1, 5000)
+    assert.equal(b.haveOf(large, a), 1)
+    assert.equal(a.events.filter((event) => event.includes('out down')).length, 1)
+  })
+})
+
+describe('flows that are small by their rate and together fill the link', () => {
+  for (const batchBytes of [30 * KIB, 140 * KIB]) {
+    it(`do not starve a copy with their entries of ${batchBytes} bytes`, async () => {
+      const link = { ...FAR, bytesPerMs: 2000, latencyMs: 30, entryBytes: 140 * KIB }
+      const { net, a, b, small, large } = await pairOn(link, true)
+      const length = Math.ceil((1200 * KIB) / batchBytes)
+      const others = [small, ...Array.from({ length }, () => a.lead(b, { batchBytes }))]
+      await net.run(400)
+      large.append(3)
+      for (let step = 0; step < 100 && large.acked < 3; step++) {
+        for (const one of others) if (one.acked === one.end) one.append(1)
+        await net.run(40)
+      }
+      assert.equal(large.acked, 3)
+    })
+  }
+})
