@@ -1,5 +1,5 @@
-// What a broker does by the clock: deadlines of produces that wait, age of open segments, retention. Each pass over the
-// topics goes a few at a time, with other work in between.
+// Periodic tasks: produce request time-outs, segment rolls by age, and retention. A pass over the
+// topics yields to the event loop between batches.
 
 import type { Timer } from '../../ports/clock.ts'
 import type { Broker } from '../broker.ts'
@@ -28,7 +28,7 @@ export class MaintenanceScheduler {
     this.schedulePass()
   }
 
-  /** Runs while somebody waits. */
+  /** Checks deadlines periodically for as long as any produce request is queued. */
   private checkHeld(): void {
     if (this.stopped) return
     this.heldTimer ??= this.context.clock.after(HELD_CHECK_MS, () => {
@@ -59,7 +59,9 @@ export class MaintenanceScheduler {
     }
   }
 
-  /** Others that are dead count: they may only be out of reach. */
+  /**
+   * True if the cluster has no other broker. Dead brokers count, as they may only be unreachable.
+   */
   private isAlone(): boolean {
     const { metadata, nodeId } = this.context
     for (const [node, { role }] of metadata.state.nodes) {

@@ -1,5 +1,5 @@
-// What a starting broker makes of the data it finds, by what the metadata says: the rest of deletions that a crash cut
-// short is removed, and recovered segments take their ends.
+// Reconciles recovered data with the metadata at start-up: finishes interrupted deletions, restores
+// high watermarks and writes missing seals.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
@@ -9,7 +9,7 @@ import type { SegmentKey } from '../../model/segment-key.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { BrokerParts } from '../common/options.ts'
 
-/** Segments that the metadata has dropped, and all that is left of topics it has deleted: a crash came in between. */
+/** Removes the dropped segments and deleted topics that a crash left on disk. */
 export async function sweepStrays(
   parts: BrokerParts,
   includes: (topicId: TopicId) => boolean = () => true,
@@ -29,7 +29,7 @@ export async function sweepStrays(
   if (dropped.length > 0) await store.dropSegments(dropped)
 }
 
-/** Positive evidence only: a segment number that the range has not reached yet is left alone. */
+/** True only if the metadata proves the drop. A segment that it does not list yet is kept. */
 function isDropped(topic: Topic, key: SegmentKey): boolean {
   if (key.range >= topic.nextRange) return false
   const range = rangeByNumber(topic, key.range)
@@ -39,8 +39,9 @@ function isDropped(topic: Topic, key: SegmentKey): boolean {
 }
 
 /**
- * Recovered segments take the ends that the metadata knows. Sealed ones theirs. Of an open one with no other replica all that
- * was found is committed; with others only what an envelope tells was: the rest waits for what becomes of the segment.
+ * Restores the high watermark of each recovered segment and seals it if the metadata has. An open
+ * segment without other replicas commits all durable entries. A replicated one commits only up to
+ * the high watermark recorded in its entries; the rest waits for the seal.
  */
 export async function settleRecovered(
   parts: BrokerParts,
@@ -72,5 +73,5 @@ async function settle(store: LogStore, key: SegmentKey, segment: Segment): Promi
   }
 }
 
-/** Damage is marked, and told to whoever reads the segment; a seal for which there is no room is written when there is some. */
+/** Seal errors that do not stop start-up. Readers see the damage; a full disk is retried later. */
 const KEEPS_NOTHING_ELSE: ReadonlySet<string> = new Set(['DAMAGED', 'STORAGE_FULL'])

@@ -1,7 +1,7 @@
-// What is past its retention goes, a whole sealed segment at a time: first DropSegments commits, which raises the log
-// start offsets, then the files go. Age is counted from the moment a segment was sealed, which is when its successor
-// opened: no file is read for it. Bytes are those of the topic's entries, one copy of each: of a settled segment as the
-// metadata says, of any other what this broker has of it.
+// Retention by age and size, in whole sealed segments. DropSegments commits first and raises the
+// log start offsets; the files are deleted afterwards. Age counts from the opening of the
+// successor, so no file is read. Size counts one copy of each segment, as recorded in the metadata
+// once the segment is settled and as stored locally before that.
 
 import { rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
@@ -13,7 +13,7 @@ interface Drop {
   readonly belowSegment: number
 }
 
-/** What retention drops of a topic at the time `now`, which is that of WallClocks. */
+/** Selects the segments to drop. `now` must come from WallClocks. */
 export function dropsOf(
   topic: Topic,
   now: number,
@@ -50,7 +50,7 @@ function sealedAtMs(topic: Topic, range: Range, segment: Segment): number | unde
   return segment.openedAtMs
 }
 
-/** The oldest sealed segments go until the rest fits. */
+/** Drops the oldest sealed segments until the topic is within its size limit. */
 function dropLarge(
   topic: Topic,
   bytesOf: (range: number, segment: number) => number,
@@ -76,7 +76,9 @@ function dropLarge(
   }
 }
 
-/** Of the ranges that this broker leads. */
+/**
+ * Applies retention to the ranges that this broker leads. Returns the number of dropped segments.
+ */
 export async function retain(
   { store, metadata }: BrokerParts,
   topic: Topic,
@@ -90,14 +92,14 @@ export async function retain(
   for (const { range, belowSegment } of dropsOf(topic, now, bytesOf)) {
     if (!leadsRange(topic, range, nodeId)) continue
     const result = await metadata.propose({ kind: 'DropSegments', topicId, range, belowSegment })
-    // Refused: the topic is gone or changed meanwhile; the next sweep sees what is.
+    // The topic was changed or deleted meanwhile. The next pass uses the new metadata.
     if (!result.ok) continue
     dropped += result.answer.dropped.length
   }
   return dropped
 }
 
-/** Of a sealed range, whoever led it last. */
+/** For a sealed range, the last leader counts. */
 function leadsRange(topic: Topic, number: number, nodeId: NodeId): boolean {
   return rangeByNumber(topic, number)?.segments.at(-1)?.replicas[0] === nodeId
 }

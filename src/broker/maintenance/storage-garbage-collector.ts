@@ -1,8 +1,9 @@
-// What lies here and is not needed any more, by what the metadata says: states and tails that were staged under tokens that did
-// not commit, or have done their part; segments that were dropped; copies that others have been given instead.
+// Garbage collection of local data: obsolete staged states and tails, dropped segments, and copies
+// that were reassigned to other brokers.
 //
-// Only positive evidence counts, from what is committed (PROTOCOLS §5): a segment that the metadata does not know yet may be
-// about to commit, and what is not known to be elsewhere stays. A copy is given up only after a fresh read.
+// Data is deleted only when committed metadata proves it unnecessary (docs/internals/protocols.md
+// §5). An unknown segment is kept, because its roll may be about to commit. A reassigned copy is
+// deleted only after a linearizable metadata read.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { openOf, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
@@ -20,18 +21,18 @@ interface Staged {
 
 export class StorageGarbageCollector {
   private readonly context: RangeContext
-  /** By topic; tails by the segment that they end. */
+  /** Staged files by topic. A state has the successor's key and a tail the predecessor's. */
   private readonly states = new Map<TopicId, Staged[]>()
   private readonly tails = new Map<TopicId, Staged[]>()
   private readonly giving = new Set<string>()
-  /** Topics of which nobody could say whether a copy is needed. */
+  /** Topics to check in full on their next change, because an earlier check failed. */
   private readonly again = new Set<TopicId>()
 
   constructor(context: RangeContext) {
     this.context = context
   }
 
-  /** What earlier starts have left. */
+  /** Collects the garbage left by earlier boots. */
   async look(): Promise<void> {
     const { states, tails } = await this.context.store.staged()
     for (const { key, token } of states) note(this.states, key, token)
@@ -40,7 +41,7 @@ export class StorageGarbageCollector {
       this.topicChanged(topic, undefined)
   }
 
-  /** A package for the segment `key` is stored here, or some of it. */
+  /** Tracks a snapshot that was written, perhaps partly, for segment `key`. */
   staged(key: SegmentKey, token: string): void {
     note(this.states, key, token)
     note(this.tails, { ...key, segment: key.segment - 1 }, token)
@@ -49,7 +50,7 @@ export class StorageGarbageCollector {
     const range = rangeByNumber(topic, key.range)
     const open = range === undefined ? undefined : openOf(range)
     if (open === undefined || open.segment < key.segment) return
-    // Which one committed was known before this was written.
+    // The roll committed before this write finished, so collect now.
     this.dropStates(topic)
     this.dropTails(topic)
   }
@@ -82,7 +83,7 @@ export class StorageGarbageCollector {
       if (open === undefined || open.segment < one.key.segment) left.push(one)
       else {
         passed.set(one.key.range, open)
-        // Whoever goes on with it has done so by now, or asks the disk.
+        // The replica has already used the cached state or will read it from disk.
         this.context.staged.forget(one.key)
       }
     }
@@ -103,7 +104,7 @@ export class StorageGarbageCollector {
     else this.tails.delete(topic.topicId)
     for (const one of all) {
       if (left.includes(one)) continue
-      this.done(this.context.store.dropTail(one.key, one.token), 'the tail of a segment')
+      this.done(this.context.store.dropTail(one.key, one.token), 'a segment tail')
     }
   }
 
@@ -113,11 +114,11 @@ export class StorageGarbageCollector {
     const first = range.segments[0]?.segment ?? 0
     const segment = segmentByNumber(range, key.segment)
     if (segment === undefined) return key.segment >= first
-    // Open: the proposal that names it may still commit.
+    // While the segment is open, a roll that refers to this tail may still commit.
     return segment.state === 'open' || segment.tail?.token === token
   }
 
-  /** Retention has dropped segments, on every replica. */
+  /** Deletes the local copies of segments that retention has dropped. */
   private dropDropped(topic: Topic, before: Topic): void {
     const { topicId } = topic
     const fell = before.ranges.some((old) => {
@@ -134,7 +135,7 @@ export class StorageGarbageCollector {
     if (dropped.length > 0) this.done(this.context.store.dropSegments(dropped), 'dropped segments')
   }
 
-  /** A sealed segment whose replicas are all proven, without this broker. */
+  /** Deletes the local copy of a sealed segment that is verified on other brokers only. */
   private giveUp(topic: Topic, { range }: Range, segment: Segment): void {
     const { topicId } = topic
     const key = { topicId, range, segment: segment.segment }
@@ -156,7 +157,7 @@ export class StorageGarbageCollector {
       await store.quarantine(key, end)
       await metadata.readBarrier({ topicId })
     } catch (error) {
-      // Looked at again with the next change of the topic, or at the next start.
+      // Retried on the topic's next change or at the next boot.
       if (!(error instanceof EastGuardError || error instanceof DiskError)) throw error
       this.again.add(topicId)
       return
@@ -165,14 +166,14 @@ export class StorageGarbageCollector {
     const range = topic === undefined ? undefined : rangeByNumber(topic, key.range)
     const segment = range === undefined ? undefined : segmentByNumber(range, key.segment)
     if (segment === undefined || !this.isElsewhere(segment)) return
-    log.info('a segment that other brokers hold is removed here', { ...key })
-    this.done(store.dropSegments([key]), 'a segment that others hold')
+    log.info('removing the local copy of a reassigned segment', { ...key })
+    this.done(store.dropSegments([key]), 'a reassigned segment')
   }
 
   private done(work: Promise<void>, what: string): void {
     work.catch((error: unknown) => {
-      // A deleted topic has none. What stays otherwise is found at the next start.
-      this.context.log.info(`${what} that is needed no more could not be removed`, { err: error })
+      // Expected if the topic was deleted. Other leftovers are found at the next boot.
+      this.context.log.info(`garbage collection could not remove ${what}`, { err: error })
     })
   }
 }

@@ -1,5 +1,6 @@
-// Batches that a range has had before (PROTOCOLS §8): answered at once when they are committed or refused, and with the
-// entry's own outcome while that is open.
+// Answers idempotent batches that are not appended (docs/internals/protocols.md §8). Rejected
+// batches and duplicates of committed entries are answered at once. A duplicate of an uncommitted
+// entry waits for that entry's outcome.
 
 import { unreachable } from '../../base/assert.ts'
 import type { RangeState } from '../../core/producers/range-state.ts'
@@ -15,7 +16,7 @@ interface Retry {
 export class DuplicateBatchWaiters {
   private waiting: Retry[] = []
 
-  /** `state` holds the facts of the verdict. */
+  /** Call directly after `state.check`, which leaves the original offset and entry in `state`. */
   answer(
     verdict: Exclude<ReturnType<RangeState['check']>, 'accept'>,
     state: RangeState,
@@ -32,23 +33,23 @@ export class DuplicateBatchWaiters {
         this.waiting.push({ entryNumber, baseOffset, sink, slot })
         return
       case 'DUPLICATE_SEQUENCE':
-        sink.refused(slot, verdict, 'the batch was stored earlier, before the last five')
+        sink.refused(slot, verdict, "the batch is a duplicate older than the producer's last five batches")
         return
       case 'OUT_OF_ORDER_SEQUENCE':
-        sink.refused(slot, verdict, 'the sequence does not follow the last batch of its producer')
+        sink.refused(slot, verdict, "the sequence number does not follow the producer's last batch")
         return
       case 'UNKNOWN_PRODUCER_ID':
-        sink.refused(slot, verdict, 'the producer was idle for too long and is forgotten here')
+        sink.refused(slot, verdict, 'the producer id expired because it was idle for too long')
         return
       case 'PRODUCER_FENCED':
-        sink.refused(slot, verdict, 'a newer epoch of this producer has written here')
+        sink.refused(slot, verdict, 'the producer was fenced by a newer epoch')
         return
       default:
         unreachable(verdict)
     }
   }
 
-  /** Entries below `end` are committed. */
+  /** Answers the duplicates of entries below `end`, which are now committed. */
   committed(end: number, logTimeMs: number): void {
     if (this.waiting.length === 0) return
     const { waiting } = this

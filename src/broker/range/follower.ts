@@ -1,10 +1,10 @@
-// A follower of one active range: takes the entries that the segment's leader has numbered, in their order and no other, folds
-// them, and tells the leader how far they are durable.
+// Follower role of an active range. Appends the leader's entries in order, applies them to the
+// range state and acknowledges them once they are durable.
 //
-//   append from the leader ──> checked: my leader, my next entry, the partition's next offset ──> WAL, fold
-//     durable ──> acknowledged, once per sync       high watermark heard ──> readers here see more
+//   append ──> check leader, entry number and offset ──> WAL, range state
+//   sync ──> one acknowledgement          high watermark ──> entries become readable
 //
-// What may be taken and acknowledged is core/segment's to say (SegmentFollower).
+// SegmentFollower in core/segment decides what may be appended and acknowledged.
 
 import { SegmentFollower } from '../../core/segment/follower.ts'
 import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../../model/entry.ts'
@@ -16,11 +16,11 @@ import type { RangeReplica, RangeRole } from './range-replica.ts'
 
 /** The connection on which the leader's stream is open. */
 export interface FollowerEnds {
-  /** When the leader last said that nothing is new, but what it told, in any of its segments. */
+  /** Monotonic time of the leader's last heartbeat, which covers all streams on the connection. */
   readonly heardAtMs: number
-  /** More may be acknowledged than before. */
+  /** The follower has more durable entries to acknowledge. */
   acked(follower: RangeFollower): void
-  /** What still comes on its stream is of a segment that has ended, or of nobody's concern any more. */
+  /** The follower has left the segment. Further messages on its stream are ignored. */
   left(follower: RangeFollower): void
 }
 
@@ -28,15 +28,18 @@ export class RangeFollower implements RangeRole {
   readonly copy: RangeReplica
   readonly context: RangeContext
   segment: SegmentFollower
-  /** Of the segment. */
+  /** Identifies the open segment in entry envelopes. */
   place: SegmentPlace
-  /** While the leader's stream is open. */
+  /** Undefined unless the leader's stream is open. */
   private ends: FollowerEnds | undefined
-  /** When the leader last spoke of this segment, or was heard of on a stream that is over; undefined: not since this broker's start. */
+  /**
+   * Monotonic time of the last high watermark update, or of the last heartbeat on a stream that has
+   * since closed. Undefined if there was none in this boot.
+   */
   private toldAtMs: number | undefined
-  /** Of the broker that leads, when it first opened its stream. */
+  /** The leader's boot count when it first opened the stream. */
   leaderBoot: number | undefined
-  /** Came, and there was no room for it yet. */
+  /** Received entries that wait for capacity in the log store. */
   private parked: Entry[] = []
 
   constructor(copy: RangeReplica) {
@@ -44,7 +47,7 @@ export class RangeFollower implements RangeRole {
     this.context = copy.context
     this.segment = this.makeSegment()
     this.place = placeOfKey(copy.key)
-    // Where the segment begins all before it is committed: that is news, too.
+    // Everything before a new segment is committed, so the high watermark is current.
     if (!copy.fenced) this.toldAtMs = copy.context.clock.monotonic()
   }
 
@@ -59,7 +62,7 @@ export class RangeFollower implements RangeRole {
     })
   }
 
-  /** The copy's open segment is one that this broker follows, and it was not followed before. */
+  /** Starts following the replica's new open segment. */
   opened(): void {
     this.leave()
     this.leaderBoot = undefined
@@ -69,20 +72,20 @@ export class RangeFollower implements RangeRole {
 
   loaded(): void {}
 
-  /** When the leader was last heard of; undefined: not since this broker's start. */
+  /** Monotonic time of the last contact with the leader; undefined if none in this boot. */
   get heardAtMs(): number | undefined {
     const { ends, toldAtMs } = this
     return ends === undefined ? toldAtMs : Math.max(ends.heardAtMs, toldAtMs ?? 0)
   }
 
-  /** The leader's stream begins, or begins anew, at the next entry. */
+  /** Opens or reopens the leader's stream at the next expected entry. */
   begin(ends: FollowerEnds): SegmentFollower {
     this.ends = ends
     this.parked = []
     return this.segment
   }
 
-  /** Entries of an append, in order. Answers why they are refused, which ends the stream. */
+  /** Appends entries in order. Returns the first rejection, if any, which closes the stream. */
   take(from: NodeId, entries: readonly Entry[]): { entryNumber: number; why: string } | undefined {
     let taken = false
     for (const [i, entry] of entries.entries()) {
@@ -106,7 +109,7 @@ export class RangeFollower implements RangeRole {
     return undefined
   }
 
-  /** There is room again. */
+  /** Appends the parked entries once the log store has capacity. */
   resume(): void {
     const { parked } = this
     this.parked = []
@@ -114,7 +117,7 @@ export class RangeFollower implements RangeRole {
     if (refused !== undefined) this.onRefused(refused.entryNumber, refused.why)
   }
 
-  /** Something that had been parked is refused. */
+  /** Called when a parked entry is rejected. */
   onRefused: (entryNumber: number, why: string) => void = () => {}
 
   private takeOne(from: NodeId, entry: Entry): string | undefined {
@@ -129,7 +132,7 @@ export class RangeFollower implements RangeRole {
     }
     const next = state.nextOffset(partition)
     if (baseOffset !== next) {
-      return `offset ${baseOffset} of partition ${partition} came, ${next} would be next`
+      return `expected offset ${next} for partition ${partition}, got ${baseOffset}`
     }
     const room = this.context.store.room(entry.batch.length + ENVELOPE_BYTES)
     if (room === 'wait') return 'wait'
@@ -148,13 +151,13 @@ export class RangeFollower implements RangeRole {
     copy.commitTo(segment.highWatermark)
   }
 
-  /** The leader says by itself how far it is, not with an entry. */
+  /** Handles a high watermark update that was sent without entries. */
   told(highWatermark: number): void {
     this.toldAtMs = this.context.clock.monotonic()
     this.heard(highWatermark)
   }
 
-  /** What the leader says of its high watermark. */
+  /** Commits up to the leader's high watermark. */
   heard(highWatermark: number): void {
     this.segment.heard(highWatermark)
     this.copy.commitTo(this.segment.highWatermark)
@@ -171,7 +174,6 @@ export class RangeFollower implements RangeRole {
     this.parked = []
   }
 
-  /** The stream is over. */
   over(ends: FollowerEnds): void {
     if (this.ends !== ends) return
     this.toldAtMs = this.heardAtMs

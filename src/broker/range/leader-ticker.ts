@@ -1,13 +1,13 @@
-// Leaders that wait for something which may never come: a follower's acknowledgement, the outcome of an end that was given.
-// The clock runs only while there are some. When it is late the whole broker was: what had come for it meanwhile is not read yet,
-// and nobody is to blame for that time.
+// Shared time-out timer for leaders that wait for follower acknowledgements or for a roll. It runs
+// only while a leader waits. A late tick means that this process stalled and has unread input, so
+// the delay does not count against followers.
 
 import type { Clock, Timer } from '../../ports/clock.ts'
 
 const TICK_MS = 25
 
 export interface Ticked {
-  /** `stalledMs`: before now, in which this broker did nothing. False: nothing more to wait for. */
+  /** `stalledMs` is how long the process stalled before this tick. Return false to unregister. */
   tick(nowMs: number, stalledMs: number): boolean
 }
 

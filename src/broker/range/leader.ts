@@ -1,15 +1,15 @@
-// The leader of one active range: numbers entries, sends them to the followers, answers producers as the high watermark moves.
-// What may be done to the open segment is core/segment's to say (SegmentLeader); this does it.
+// Leader role of an active range. Assigns offsets, replicates entries and answers producers as the
+// high watermark advances. SegmentLeader in core/segment makes the decisions.
 //
-//   produce ── numbered ──> WAL + followers ── durable everywhere ──> answered
-//        └── held: loading, no lease, an end on its way, no room
+//   produce ──> assign offsets ──> WAL + followers ──> durable on all replicas ──> response
+//       └──> queued while loading, rolling, without a lease or out of capacity
 //
-//   limits reached, a follower failed, asked by the coordinator ──> an end is given ──> the coordinator rolls
-//        ──applied──> the successor is open: led here still, and what is held goes on; or elsewhere, and it is told so
+//   segment full, follower failed or coordinator request ──> propose an end ──> roll commits
+//       ──> queued requests continue here, or are redirected to the new leader
 //
-// One group commit calls `durable` once: the high watermark becomes the least durable end over the replicas, producers
-// are answered in entry order, and whoever waits for a partition wakes once. Nothing here makes a promise, a closure or
-// a map entry for a produce; the entry itself is the only object.
+// Each group commit raises the high watermark to the lowest durable end among the replicas, answers
+// producers in entry order and wakes each waiting reader once. The hot path allocates only the
+// entry: no promise, closure or map entry per request.
 
 import { pauseMs } from '../../core/segment/broker-backoff.ts'
 import { SegmentLeader } from '../../core/segment/leader.ts'
@@ -28,17 +28,19 @@ import { ProduceQueue, type QueuedProduce } from './produce-queue.ts'
 import type { Fault, RangeReplica, RangeRole } from './range-replica.ts'
 import type { Replicator } from './replicator.ts'
 
-/** The coordinator says so again while it is so. */
+/** How long a rejected roll makes requests fail fast. The coordinator repeats the rejection. */
 const REFUSED_FOR_MS = 1000
-/** Without a lease for so long, somebody else may well lead: producers should look. */
+/** After this long without a lease, assume that another broker may be the leader. */
 const UNLEASED_PATIENCE_MS = 2000
-/** A full segment whose end led to nothing takes more for so long, and for longer each time. */
+/**
+ * Initial back-off before retrying a cancelled roll. The segment may exceed its limits meanwhile.
+ */
 const ROLL_AGAIN_LEAST_MS = 1000
 
 export class RangeLeader implements RangeRole {
   readonly copy: RangeReplica
   readonly context: RangeContext
-  /** Undefined: the segment is from before this broker's start, and never continued. */
+  /** Undefined if the segment predates this boot. Such a segment is never appended to. */
   segment: SegmentLeader | undefined
   private readonly held: ProduceQueue
   private readonly retries = new DuplicateBatchWaiters()
@@ -46,9 +48,9 @@ export class RangeLeader implements RangeRole {
   private readonly sending: Replicator
   private logTimeBase = 0
   private logTimeAnchor = 0
-  /** When that was last seen, or the segment opened. */
+  /** Monotonic time at which the lease was last found valid, or the segment opened. */
   private leasedAtMs = 0
-  /** Ends of this segment that were taken back. */
+  /** Number of cancelled rolls of this segment. */
   private takenBack = 0
   private rollAfterMs = 0
   private refusal: { readonly fault: Fault; readonly untilMs: number } | undefined
@@ -67,7 +69,7 @@ export class RangeLeader implements RangeRole {
     return this.copy.open.replicas.slice(1)
   }
 
-  /** The copy's open segment is one that this broker leads, and it was not led before. */
+  /** Starts leading the replica's new open segment. */
   opened(): void {
     const { copy } = this
     this.ends.clear()
@@ -84,10 +86,10 @@ export class RangeLeader implements RangeRole {
     this.resumeHeld()
   }
 
-  /** Log time goes on from where the fold says that it stood. */
+  /** Resumes log time from the loaded range state. */
   loaded(): void {
     const { state, open } = this.copy
-    // A wall clock that somebody set forward must not make every producer look idle: it counts for the first entry only.
+    // Only the first entry uses the wall clock, so that a clock jump cannot expire producers.
     this.logTimeBase =
       state !== undefined && state.logTimeMs > 0 ? state.logTimeMs : open.openedAtMs
     this.logTimeAnchor = this.context.clock.monotonic()
@@ -118,7 +120,7 @@ export class RangeLeader implements RangeRole {
     this.hold({ partition, batch, leastKeyHash, greatestKeyHash, acks, deadline, sink, slot })
   }
 
-  /** Numbers and appends a checked batch, or answers it. False: it must wait. */
+  /** Appends or answers a validated batch. Returns false if the batch must be queued. */
   private take(
     partition: number,
     batch: Uint8Array,
@@ -130,7 +132,7 @@ export class RangeLeader implements RangeRole {
   ): boolean {
     const { copy, segment, context } = this
     const { state } = copy
-    // A segment of this boot that has no fold yet is one whose state is loaded from what was staged.
+    // The range state may still be loading from the staged snapshot.
     if (state === undefined || segment === undefined || !segment.mayAppend) return false
     if (acks === ACKS_ALL && this.tooFew()) {
       sink.refused(slot, 'NOT_ENOUGH_REPLICAS', this.tooFewText())
@@ -196,12 +198,12 @@ export class RangeLeader implements RangeRole {
     )
   }
 
-  /** Whole milliseconds of the range's log time: only the monotonic clock moves it on. */
+  /** The range's log time in whole milliseconds. Only the monotonic clock advances it. */
   private logTime(now: number = this.context.clock.monotonic()): number {
     return this.logTimeBase + Math.floor(now - this.logTimeAnchor)
   }
 
-  // What comes of entries.
+  // Replication progress.
 
   durable(): void {
     const { segment, copy } = this
@@ -222,7 +224,7 @@ export class RangeLeader implements RangeRole {
     this.moved()
   }
 
-  /** Something about the segment has changed. */
+  /** Acts on a new high watermark or roll state of the segment. */
   moved(): void {
     const { segment, copy } = this
     if (segment === undefined) return
@@ -236,22 +238,22 @@ export class RangeLeader implements RangeRole {
     this.ends.moved()
   }
 
-  // The end of the segment.
+  // Segment rolls.
 
-  /** From now on produces wait. */
+  /** Starts a roll. Produce requests are queued until it commits or is cancelled. */
   roll(why: EndReason): void {
     this.segment?.roll(why)
     this.moved()
   }
 
-  /** Rolls a segment that nobody writes to any more when it is older than its topic allows. */
+  /** Rolls an idle segment that has exceeded the topic's segment age limit. */
   rollWhenOld(): void {
     const { log } = this.copy
     if (this.segment?.mayAppend !== true || log === undefined || log.end === 0) return
     if (this.isFull(log, this.context.clock.monotonic())) this.roll('old')
   }
 
-  /** The metadata has changed, and the segment is open still. */
+  /** Handles a metadata change that left the segment open, such as a cancelled roll. */
   learned(): void {
     const given = this.segment?.given
     this.segment?.learned({ state: 'open', attempt: this.copy.open.attempt })
@@ -263,14 +265,17 @@ export class RangeLeader implements RangeRole {
     this.resumeHeld()
   }
 
-  /** The end that was given, or would be, leads to nothing now: for a while whoever would wait is told so. */
+  /** The coordinator cannot roll the segment. Fails waiting requests, and briefly new ones too. */
   endRefused(fault: Fault): void {
     if (this.segment?.mayAppend === true) return
     this.refusal = { fault, untilMs: this.context.clock.monotonic() + REFUSED_FOR_MS }
     this.refuseWaiting(fault)
   }
 
-  /** Those in flight too: their entries stay, and a retry of one waits for its outcome or is answered with it. */
+  /**
+   * Fails queued and in-flight requests. Appended entries may still commit; an idempotent retry
+   * gets the original entry's outcome.
+   */
   private refuseWaiting(fault: Fault): void {
     const { code, message, redirect } = fault
     const tell = (sink: ProduceSink, slot: number): void => {
@@ -288,12 +293,12 @@ export class RangeLeader implements RangeRole {
     this.context.holding.delete(this)
   }
 
-  /** What was fenced here, as far as this broker knows, had so many entries. */
+  /** Stops appends and returns the number of entries in the local segment. */
   fence(): number {
     return this.segment?.fence() ?? this.copy.end
   }
 
-  // Produces that wait.
+  // Queued produce requests.
 
   private hold(held: QueuedProduce): void {
     const fault = this.copy.fault ?? this.refusedEnd()
@@ -302,7 +307,7 @@ export class RangeLeader implements RangeRole {
       return
     }
     if (!this.held.push(held)) {
-      const message = 'too many produces wait in this broker for its disk'
+      const message = "the broker's produce queue is full"
       held.sink.refused(held.slot, 'TOO_MANY_REQUESTS', message)
       return
     }
@@ -315,18 +320,18 @@ export class RangeLeader implements RangeRole {
     return this.context.clock.monotonic() < this.refusal.untilMs ? this.refusal.fault : undefined
   }
 
-  /** A held produce starts what it waits for. */
+  /** Requests what queued batches need: a lease, a new segment or the range state. */
   private wakeUp(): void {
     const { context, copy } = this
     if (this.segment === undefined || !context.leased(copy.key)) context.hooks.waits?.(copy.key)
-    // Failing leaves the range broken or to be tried by the next produce; either way it tells the held itself.
+    // A damaged range fails the queue itself. Other load errors are retried by the next request.
     this.copy.ensureLoaded()?.then(
       () => this.resumeHeld(),
       () => {},
     )
   }
 
-  /** Something has changed: take as many of the waiting produces as may go on. */
+  /** Appends queued batches in order until one has to wait. */
   resumeHeld(): void {
     let taken = false
     for (;;) {
@@ -342,26 +347,29 @@ export class RangeLeader implements RangeRole {
     if (taken) this.context.store.commit()
   }
 
-  /** Every few tens of milliseconds while something is held. */
+  /** Times out queued requests. Called periodically while the queue is not empty. */
   expireHeld(now: number): void {
     this.held.expire(now, (held) => {
       this.context.counters.heldTimeouts.add(1)
-      held.sink.refused(held.slot, 'TIMEOUT', `the range was ${this.waitsFor()} for too long`)
+      held.sink.refused(held.slot, 'TIMEOUT', `timed out while the range was ${this.waitsFor()}`)
     })
     this.lookForLease(now)
     this.resumeHeld()
     if (this.held.size > 0 && this.segment === undefined) this.wakeUp()
   }
 
-  /** While somebody waits: nobody should for a leader that is none any more. */
+  /**
+   * Fails waiting requests with NOT_LEADER when the lease has been missing for too long, so that
+   * clients look up the leader again.
+   */
   lookForLease(now: number): void {
     const { copy } = this
     if (this.segment === undefined || this.unleasedForMs(now) < UNLEASED_PATIENCE_MS) return
-    const message = `${copy.name}: its coordinator does not confirm to this broker that it leads; it cannot be reached, or another broker leads now`
+    const message = `${copy.name}: this broker has no leader lease; the coordinator is unreachable or another broker is the leader`
     this.refuseWaiting({ code: 'NOT_LEADER', message })
   }
 
-  /** 0: it has a lease now. */
+  /** Time since the lease was last found valid; 0 while it is valid. */
   unleasedForMs(now: number): number {
     if (this.segment !== undefined && this.context.leased(this.copy.key)) this.leasedAtMs = now
     return now - this.leasedAtMs
@@ -370,10 +378,10 @@ export class RangeLeader implements RangeRole {
   private waitsFor(): string {
     if (this.copy.state === undefined) return 'loading'
     if (this.segment?.mayAppend !== true) return 'rolling'
-    return this.context.leased(this.copy.key) ? 'waiting for room' : 'without a lease'
+    return this.context.leased(this.copy.key) ? 'waiting for write capacity' : 'without a lease'
   }
 
-  /** The broker does not lead the range any more, or the range is gone. */
+  /** Fails waiting requests after this broker lost leadership or the range was closed. */
   ended(fault: Fault): void {
     const { code, message, redirect } = fault
     this.ends.clear()
@@ -382,12 +390,15 @@ export class RangeLeader implements RangeRole {
     this.refuseHeld(fault)
   }
 
-  /** What was sealed at this end acknowledges all below. Undefined: it was dropped already, and nobody knows here where that was. */
+  /**
+   * A seal commits all entries below `end`. `end` is undefined if retention has already dropped the
+   * segment.
+   */
   sealed(end: number | undefined): void {
     if (end !== undefined) this.segment?.learned({ state: 'sealed', endEntry: end })
     this.ends.clear()
     this.retries.committed(end ?? 0, this.logTime())
-    // Entries of the next segment bear the same numbers.
+    // Entry numbers restart in the next segment, so the remaining waiters cannot carry over.
     const message = `${this.copy.name} was sealed before the batch had been replicated`
     this.retries.clear((sink, slot) => sink.refused(slot, 'NOT_LEADER', message))
   }

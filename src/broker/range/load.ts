@@ -1,9 +1,7 @@
-// How a range gets its fold when it is not in memory:
+// Loads the range state by replaying the open segment on top of its staged snapshot.
 //
-//   staged state of the open segment  +  every recovered entry of it  =  the fold
-//
-// Of these entries only those below the high watermark that recovery knows are committed. What lies above waits for the
-// outcome of the segment, as before the restart.
+// Only entries below the recovered high watermark are committed. The rest stay pending until the
+// segment is sealed.
 
 import { Truncated } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -12,10 +10,10 @@ import { RangeState } from '../../core/producers/range-state.ts'
 import { DiskError } from '../../ports/disk.ts'
 import type { RangeReplica } from './range-replica.ts'
 
-/** What the disk could not read it may read yet; what it cannot read so often is as good as damaged. */
+/** Read errors may be transient. After this many attempts the replica counts as damaged. */
 const LOAD_TRIES = 5
 
-/** Rejects with DAMAGED, after which the range is broken, or with what the disk said, after which it may be tried again. */
+/** Rejects and marks the replica broken on damage. After a disk error the call may be retried. */
 export async function load(copy: RangeReplica): Promise<void> {
   const { key } = copy
   try {
@@ -25,9 +23,9 @@ export async function load(copy: RangeReplica): Promise<void> {
     if (!damaged || copy.fault !== undefined) throw error
     const unreadable = error.cause instanceof DiskError
     if (unreadable && ++copy.loadFailures < LOAD_TRIES) throw error
-    // What is damaged is sealed by now, and nobody's open segment.
+    // The damaged segment was sealed meanwhile. Load its successor.
     if (copy.key !== key) return await load(copy)
-    // Whoever waits for the range is told now, not when its patience is over.
+    // Fail waiting requests now instead of letting them time out.
     throw copy.break(error.message)
   }
 }
@@ -48,15 +46,15 @@ async function loadFold(copy: RangeReplica): Promise<void> {
       }
     }
     if (copy.status === 'gone') throw goneError(copy)
-    // Meanwhile the segment may have got a successor.
+    // The segment may have rolled during the scan.
     if (copy.key !== key) continue
-    // A fence may have made one that is empty.
+    // A fence may have created an empty log during the load.
     copy.begin(state, log ?? store.find(key))
     return
   }
 }
 
-/** As it is where the open segment begins. Rejects with DAMAGED. */
+/** Returns the range state at the start of the open segment. Rejects with DAMAGED. */
 export async function stagedState(copy: RangeReplica): Promise<RangeState> {
   const { range, context, open, key } = copy
   const { token, firstOffsets } = open
@@ -66,13 +64,13 @@ export async function stagedState(copy: RangeReplica): Promise<RangeState> {
   }
   const bytes = context.staged.recall(key, token) ?? (await context.store.loadState(key, token))
   if (bytes === undefined) {
-    throw new EastGuardError('DAMAGED', 'the range state at its start is not on this disk')
+    throw new EastGuardError('DAMAGED', 'the range state snapshot is missing')
   }
   try {
     return await inTurns(RangeState.decoding(bytes, expiryMs), context.clock)
   } catch (error) {
     if (!(error instanceof Truncated)) throw error
-    const what = `the range state at its start is damaged: ${error.message}`
+    const what = `the range state snapshot is damaged: ${error.message}`
     throw new EastGuardError('DAMAGED', what)
   }
 }

@@ -1,5 +1,6 @@
-// What a leader does about an end that it has given: it tells the coordinator until it knows what became of it, and when that
-// takes too long it asks for CancelEnd. It never goes on by itself (PROTOCOLS §5).
+// Leader side of a segment roll. Resends the proposed end to the coordinator until the outcome is
+// known, and proposes CancelEnd after a time-out. The leader never resumes appends without a
+// committed decision (docs/internals/protocols.md §5).
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { LeadersEnd } from '../../core/segment/types.ts'
@@ -26,7 +27,7 @@ export class PendingRoll implements Ticked {
       this.tell()
     }
     if (segment.given === undefined) this.toldAtMs = undefined
-    // A lone broker's own disk is its only replica: nothing but an end needs the clock.
+    // Without followers, only a roll can time out.
     const follows = copy.pending.size > 0 && copy.open.replicas.length > 1
     if (segment.given !== undefined || follows) context.ticking.add(this)
   }
@@ -35,7 +36,7 @@ export class PendingRoll implements Ticked {
     if (failed.length === 0) return
     const { context, copy } = this.leader
     context.counters.endsWithoutFollowers.add(1)
-    const what = 'a segment ends because followers have failed'
+    const what = 'rolling a segment because followers have failed'
     context.log.warn(what, { ...copy.fields, end, highWatermark, failed })
   }
 
@@ -65,7 +66,7 @@ export class PendingRoll implements Ticked {
     this.cancelling = true
     this.cancelAgainAtMs = nowMs + CANCEL_RETRY_MS
     context.counters.endsTakenBack.add(1)
-    context.log.warn('nothing became of the end of a segment: it is taken back', copy.fields)
+    context.log.warn('cancelling a segment roll that timed out', copy.fields)
     const { topicId, range, segment } = copy.key
     context.metadata.propose({ kind: 'CancelEnd', topicId, range, segment, attempt }).then(
       () => {

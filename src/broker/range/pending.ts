@@ -1,11 +1,11 @@
-// The entries of one open segment that have a number but no answer yet, in entry order: a ring of parallel arrays, so
-// that a produce on its way costs no object of its own.
+// Ring buffer of the open segment's uncommitted entries, in entry order. Parallel arrays avoid
+// allocating an object per produce request.
 //
-//        head                leaderAnswered              head + count
-//   ...   │ numbered, durable here │ numbered, in the WAL's queue │
+//   head                                   head + count
+//    │ durable locally │ queued for the WAL │
 //
-// Answers leave at the head as the high watermark passes; answers with acks=1 leave earlier, as the leader's own disk has
-// the entry, and their place stays until the entry commits.
+// Entries leave at the head as the high watermark passes them. A request with acks=1 is answered
+// once its entry is durable locally, but keeps its slot until the entry commits.
 
 import { assert } from '../../base/assert.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../model/entry.ts'
@@ -18,7 +18,7 @@ export class PendingRing {
   private acks = new Uint8Array(64)
   private head = 0
   private count = 0
-  /** Of the entries, as they are stored. */
+  /** Stored size of the entries, envelopes included. */
   bytes = 0
 
   get size(): number {
@@ -41,14 +41,14 @@ export class PendingRing {
     return this.count === 0 ? undefined : this.entries[this.head]
   }
 
-  /** Answers the oldest entry's producer, unless that was done, and forgets it. */
+  /** Removes the oldest entry and answers its request if that is still waiting. */
   commitFirst(): void {
     const at = this.take()
     const entry = this.entries[at]
     const sink = this.sinks[at]
     this.entries[at] = undefined
     this.sinks[at] = undefined
-    assert(entry !== undefined, 'a pending place holds an entry')
+    assert(entry !== undefined, 'a pending slot holds an entry')
     sink?.produced(this.slots[at] as number, entry.baseOffset, entry.logTimeMs)
   }
 
@@ -65,7 +65,7 @@ export class PendingRing {
     }
   }
 
-  /** Gives every producer without an answer to `tell`: its entry stays, and may commit all the same. */
+  /** Passes every unanswered request to `fail`. The entries stay and may still commit. */
   giveUpWaiting(tell: (sink: ProduceSink, slot: number) => void): void {
     for (let i = 0; i < this.count; i++) {
       const at = (this.head + i) & (this.entries.length - 1)
@@ -75,7 +75,7 @@ export class PendingRing {
     }
   }
 
-  /** Gives every producer without an answer to `tell` and forgets all entries. */
+  /** Passes every unanswered request to `fail` and removes all entries. */
   clear(tell: (sink: ProduceSink, slot: number) => void): void {
     while (this.count > 0) {
       const at = this.take()

@@ -1,6 +1,6 @@
-// Produces that wait without a number: the range is loading or rolling, or the store has no room at the moment. They wait
-// in the order they came and leave in that order. Bounded twice: by the time their producer allows, and by the bytes that
-// one broker holds in all its ranges together, so that a stuck disk cannot take the memory.
+// FIFO queue of produce requests that cannot be appended yet, because the range is loading or
+// rolling or the store has no capacity. Request deadlines and a broker-wide byte budget bound it,
+// so that a stalled disk cannot exhaust memory.
 
 import { Fifo } from '../../base/fifo.ts'
 import type { ProduceSink } from '../common/sinks.ts'
@@ -12,13 +12,13 @@ export interface QueuedProduce {
   readonly leastKeyHash: number
   readonly greatestKeyHash: number
   readonly acks: number
-  /** On clock.monotonic. */
+  /** Monotonic time in milliseconds. */
   readonly deadline: number
   readonly sink: ProduceSink
   readonly slot: number
 }
 
-/** What all ranges of a broker hold together. */
+/** Byte budget shared by all produce queues of a broker. */
 export class ProduceQueueBudget {
   bytes = 0
   readonly bytesMax: number
@@ -28,10 +28,10 @@ export class ProduceQueueBudget {
   }
 }
 
-/** The ranges with produces that wait. */
+/** Leaders with queued produce requests. */
 export class BlockedLeaders {
   private readonly leaders = new Set<RangeLeader>()
-  /** Called when there were none and now there is one: whoever looks at deadlines has nothing to do before. */
+  /** Called when the set becomes non-empty, to start the deadline timer. */
   onFirst: () => void = () => {}
 
   get size(): number {
@@ -47,14 +47,14 @@ export class BlockedLeaders {
     this.leaders.delete(leader)
   }
 
-  /** A copy: they come and go while they are walked. */
+  /** Returns a copy, because callers change the set while iterating. */
   all(): readonly RangeLeader[] {
     return [...this.leaders]
   }
 }
 
 export class ProduceQueue {
-  /** The budget is its bound. */
+  /** Bounded by the byte budget. */
   private readonly queue = new Fifo<QueuedProduce>(Number.POSITIVE_INFINITY)
   private readonly budget: ProduceQueueBudget
 
@@ -66,10 +66,10 @@ export class ProduceQueue {
     return this.queue.size
   }
 
-  /** False when the broker holds too much already. */
+  /** Returns false if the request would exceed the budget. */
   push(held: QueuedProduce): boolean {
     const { bytes, bytesMax } = this.budget
-    // With nothing held one batch is taken whatever its size: it would be refused for ever otherwise.
+    // An unused budget admits a batch of any size, which could otherwise never be queued.
     if (bytes > 0 && bytes + held.batch.length > bytesMax) return false
     this.budget.bytes += held.batch.length
     this.queue.push(held)
@@ -86,7 +86,7 @@ export class ProduceQueue {
     return held
   }
 
-  /** Takes out those whose deadline has passed, keeping the order of the others. */
+  /** Removes expired requests and keeps the order of the rest. */
   expire(now: number, tell: (held: QueuedProduce) => void): void {
     const late: QueuedProduce[] = []
     for (let left = this.queue.size; left > 0; left--) {

@@ -1,14 +1,14 @@
-// One active range as this broker has it, whatever its part: the fold, the log of the open segment, what is not committed yet,
-// and who waits for more. It stays while the broker's part changes, from roll to roll and from follower to leader:
+// Local replica of an active range: range state, open segment log, uncommitted entries and waiting
+// readers. It outlives segment rolls and changes of role.
 //
-//   metadata ──> TopicRuntime ──> RangeReplica ── fold, log, watchers ──> Cursor
-//                                     └── role: RangeLeader (numbers entries) or RangeFollower (takes them)
+//   metadata ──> TopicRuntime ──> RangeReplica ── state, log, watchers ──> Cursor
+//                                     └── role: RangeLeader or RangeFollower
 //
-//   segment k  ── sealed at end ──>  segment k + 1
-//     fold is exactly at end, and its digest the one
-//     that was committed for k + 1: it goes on      else: the fold is loaded from the state staged for k + 1
+// After a roll the in-memory state is reused if it stands exactly at the sealed end and matches the
+// committed digest. Otherwise it is reloaded from the successor's staged snapshot.
 //
-// A segment from before this broker's start is fenced: readable, never continued (PROTOCOLS §5).
+// A segment that predates this boot is fenced: readable, but never appended to
+// (docs/internals/protocols.md §5).
 
 import { assert } from '../../base/assert.ts'
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
@@ -25,20 +25,20 @@ import { load } from './load.ts'
 import { PendingRing } from './pending.ts'
 import { Watchers } from './watchers.ts'
 
-/** What whoever waits is told instead of an answer. */
+/** An error returned to waiting requests. */
 export interface Fault {
   readonly code: ErrorCode
   readonly message: string
   readonly redirect?: Redirect
 }
 
-/** What the broker does with its copy. */
+/** Leader or follower behaviour of a replica. */
 export interface RangeRole {
-  /** The open segment's log is durable further than before. */
+  /** More entries of the open segment are durable. */
   durable(): void
-  /** The fold is there. */
+  /** The range state has been loaded. */
   loaded(): void
-  /** The copy serves no more: whoever waits is told. */
+  /** The role has ended and must fail its waiting requests. */
   ended(fault: Fault): void
 }
 
@@ -47,30 +47,30 @@ const NO_ROLE: RangeRole = { durable: () => {}, loaded: () => {}, ended: () => {
 export class RangeReplica implements SegmentListener {
   readonly context: RangeContext
   readonly watchers: Watchers = new Watchers()
-  /** Numbered and not committed. */
+  /** Entries that are appended but not committed. */
   readonly pending: PendingRing = new PendingRing()
   role: RangeRole = NO_ROLE
   topic: Topic
   range: Range
-  /** The one that fold and log are of. */
+  /** The open segment, to which `state` and `log` belong. */
   open: Segment
   key: SegmentKey
-  /** What folds out of the entries; undefined until it is loaded. */
+  /** Offsets and producer state derived from the entries; undefined until loaded. */
   state: RangeState | undefined
-  /** The open segment's; undefined until its first entry. */
+  /** Log of the open segment; undefined until its first entry. */
   log: SegmentLog | undefined
-  /** The open segment is from before this broker's start. */
+  /** True if the open segment predates this boot. */
   fenced: boolean
-  /** A coordinator has fenced it in this start: whichever coordinates the range now has to know. */
+  /** True if a coordinator fenced the segment in this boot. Reported to later coordinators too. */
   fencedHere = false
   status: 'live' | 'gone' | 'broken' = 'live'
-  /** Why one that is not live serves nothing. */
+  /** The error that requests get while `status` is not 'live'. */
   fault: Fault | undefined
-  /** How often the disk could not read what the fold is made of. */
+  /** Number of range state loads that failed with a read error. */
   loadFailures = 0
   private loading: Promise<void> | undefined
 
-  /** `fenced`: the segment may be one from before this broker's start. */
+  /** Pass `fenced` if the open segment may predate this boot. */
   constructor(context: RangeContext, topic: Topic, range: Range, fenced: boolean) {
     this.context = context
     this.topic = topic
@@ -84,17 +84,19 @@ export class RangeReplica implements SegmentListener {
     return `topic ${this.topic.name}, range ${this.range.range}, segment ${this.open.segment}`
   }
 
-  /** For logs. */
+  /** Log fields that identify the open segment. */
   get fields(): { readonly topic: string; readonly range: number; readonly segment: number } {
     return { topic: this.topic.name, range: this.range.range, segment: this.open.segment }
   }
 
-  /** Entries of the open segment that are here. */
+  /** Number of entries in the local copy of the open segment. */
   get end(): number {
     return this.log?.end ?? this.context.store.find(this.key)?.end ?? 0
   }
 
-  /** Resolves when the fold is there; undefined when it is already. Rejects when the range is broken. */
+  /**
+   * Loads the range state. Returns undefined if it is already loaded or the replica is not live.
+   */
   ensureLoaded(): Promise<void> | undefined {
     if (this.state !== undefined || this.status !== 'live') return undefined
     this.loading ??= load(this).finally(() => {
@@ -103,7 +105,7 @@ export class RangeReplica implements SegmentListener {
     return this.loading
   }
 
-  /** With the log of what recovery found, if it found something. */
+  /** Installs the loaded range state and the recovered log, if any. */
   begin(state: RangeState, log: SegmentLog | undefined): void {
     this.state = state
     this.log = log
@@ -112,8 +114,8 @@ export class RangeReplica implements SegmentListener {
   }
 
   /**
-   * Offsets below it are committed and may be read. The fold must be loaded, or the range broken: then its sealed segments can
-   * still be read.
+   * The partition's high watermark offset. Requires a loaded or broken replica. A broken replica
+   * exposes only its sealed segments.
    */
   committedEnd(partition: number): number {
     if (this.status === 'broken') {
@@ -128,9 +130,9 @@ export class RangeReplica implements SegmentListener {
     return this.log
   }
 
-  /** The next entry; who produced it is told when it is committed, if somebody waits. */
+  /** Appends the next entry. `sink`, if given, receives the produce response. */
   append(entry: Entry, sink: ProduceSink | undefined, slot: number, acks: number): void {
-    assert(this.state !== undefined, 'entries are appended to a loaded fold')
+    assert(this.state !== undefined, 'the range state is loaded before an append')
     this.openLog().append(entry)
     this.state.append(entry)
     this.pending.push(entry, sink, slot, acks)
@@ -140,7 +142,7 @@ export class RangeReplica implements SegmentListener {
     if (log === this.log && this.status === 'live') this.role.durable()
   }
 
-  /** Everything below is committed: at most what is durable here. */
+  /** Commits the entries below `highWatermark`, which must be durable locally. */
   commitTo(highWatermark: number): void {
     const { log } = this
     if (log === undefined || highWatermark <= log.highWatermark) return
@@ -148,9 +150,9 @@ export class RangeReplica implements SegmentListener {
     this.settle(highWatermark)
   }
 
-  /** Producers are answered in entry order, and whoever waits for a partition wakes once. */
+  /** Answers producers in entry order and wakes the readers of each affected partition once. */
   private settle(end: number): void {
-    assert(this.state !== undefined, 'entries are committed to a loaded fold')
+    assert(this.state !== undefined, 'the range state is loaded before a commit')
     this.state.commit(end)
     const watched = !this.watchers.none
     for (;;) {
@@ -162,7 +164,7 @@ export class RangeReplica implements SegmentListener {
     if (watched) this.watchers.wakeTouched()
   }
 
-  /** The metadata changed; the same range. True: another segment is open now. */
+  /** Applies new metadata for this range. Returns true if the segment rolled. */
   update(topic: Topic, range: Range): boolean {
     this.topic = topic
     this.range = range
@@ -170,7 +172,7 @@ export class RangeReplica implements SegmentListener {
     const moved = open.segment !== this.open.segment
     if (moved) this.succeed(open)
     this.open = open
-    // What was fenced had entries whose outcome nobody could wait for one by one. Whoever wakes has what is open now loaded.
+    // The seal may commit recovered entries that `pending` does not track, so wake all readers.
     if (moved) this.watchers.wakeAll()
     return moved
   }
@@ -179,7 +181,7 @@ export class RangeReplica implements SegmentListener {
     const { state, context, key } = this
     const log = this.log ?? context.store.find(key)
     const end = segmentByNumber(this.range, key.segment)?.endEntry
-    // Whatever has become of the successor meanwhile.
+    // Commit up to the sealed end even if the successor has rolled as well.
     const whole = this.status === 'live' && this.sealedAt(end)
     const goesOn = whole && open.segment === key.segment + 1 && this.foldedAlike(open)
     if (end !== undefined) context.seals.seal(key, log, end)
@@ -196,7 +198,7 @@ export class RangeReplica implements SegmentListener {
     if (this.status === 'broken') this.mend()
   }
 
-  /** The commit of an end acknowledges all below it. False: the fold cannot go on from there. */
+  /** Commits the entries below the sealed end. Returns true if the state stands exactly there. */
   private sealedAt(end: number | undefined): boolean {
     const { state, log } = this
     if (state === undefined || end === undefined) return false
@@ -206,16 +208,16 @@ export class RangeReplica implements SegmentListener {
     return state.nextEntry === end
   }
 
-  /** Everybody folds the same as who staged the successor. A fold that differs is wrong by what was committed: the staged one is not. */
+  /** Compares the state with the committed digest. On a mismatch the staged snapshot is used. */
   private foldedAlike(open: Segment): boolean {
     const { state, context, fields } = this
     const alike = state !== undefined && state.digest() === open.stateDigest
-    const what = 'a range folded to another state than its holder, and goes on from the one staged'
+    const what = 'range state differs from the committed digest; reloading the staged snapshot'
     if (!alike) context.log.error(what, fields)
     return alike
   }
 
-  /** `end` undefined: the segment was dropped already, and nobody knows here any more where it ended. */
+  /** Fails uncommitted requests. `end` is undefined if the segment has already been dropped. */
   private refusePending(end: number | undefined): void {
     const message =
       end === undefined
@@ -226,7 +228,7 @@ export class RangeReplica implements SegmentListener {
     this.pending.clear((sink, slot) => sink.refused(slot, 'NOT_LEADER', message, redirect))
   }
 
-  /** What was damaged is sealed and for repair to mend: the successor begins from what was staged for it. */
+  /** Returns to service after a roll. The damaged segment is now sealed and left to repair. */
   private mend(): void {
     this.status = 'live'
     this.fault = undefined
@@ -243,7 +245,7 @@ export class RangeReplica implements SegmentListener {
     return new EastGuardError('DAMAGED', message)
   }
 
-  /** The topic was deleted, the broker has no part in the range any more, it stops, or damage was found. */
+  /** Stops serving after topic deletion, reassignment, shutdown or damage. */
   stop(status: 'gone' | 'broken', fault: Fault): void {
     if (this.status === 'gone') return
     if (status === 'gone') this.context.over(this.key)

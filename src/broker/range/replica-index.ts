@@ -1,5 +1,5 @@
-// Which segments this broker leads, by shard, and which it cannot go on with: kept as it changes, since it is asked for all the
-// time and most brokers have many ranges in which nothing happens.
+// Index of the replicas that this broker leads, by shard, and of those that are fenced or damaged.
+// It is updated incrementally so that lease renewals need not scan idle ranges.
 
 import type { TopicId } from '../../model/ids.ts'
 import type { RangeReplica } from './range-replica.ts'
@@ -17,7 +17,7 @@ export class ReplicaIndex {
     return this.byShard.keys()
   }
 
-  /** What the copy is now. */
+  /** Records the replica's current role and status. */
   note(copy: RangeReplica, leads: boolean): void {
     const shard = this.shardOf(copy.key.topicId)
     const led = this.byShard.get(shard)

@@ -1,13 +1,13 @@
-// Entries on their way from a segment's leader to its followers.
+// The interface through which a leader replicates entries. Implemented in ../replication.
 
 import type { SegmentLeader } from '../../core/segment/leader.ts'
 import type { RangeLeader } from './leader.ts'
 
-/** Of one range that is led here. */
+/** Replicates one range that this broker leads. */
 export interface Replicator {
-  /** Another segment is open; undefined: one that is never continued. */
+  /** Switches to a new open segment; undefined if that segment is fenced. */
   open(segment: SegmentLeader | undefined): void
-  /** The log has an entry more. */
+  /** An entry was appended to the log. */
   appended(): void
   /** The high watermark has moved. */
   committed(): void

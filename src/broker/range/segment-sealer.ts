@@ -1,5 +1,5 @@
-// Sealing what the metadata has sealed. The successor is open for everyone by then, so there is no going back: a seal that
-// cannot be written, as the disk is full, is tried again until there is room.
+// Writes seal records for segments that the metadata has sealed. The roll is already committed, so
+// a failed write, for example on a full disk, is retried with back-off.
 
 import { keyText, type SegmentKey } from '../../model/segment-key.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
@@ -9,7 +9,10 @@ import type { SegmentLog } from '../../storage/types.ts'
 const RETRY_MS_LEAST = 500
 const RETRY_MS_MOST = 30_000
 
-/** Nothing but an operator ends a segment so. It must not be served: its last records are not those of the range any more. */
+/**
+ * True if an operator forced the end below the local high watermark. Such a copy must not be
+ * served, because its last records no longer belong to the range.
+ */
 export function isOverruled(segment: SegmentLog, end: number): boolean {
   return !segment.sealed && segment.highWatermark > end
 }
@@ -18,10 +21,10 @@ export class SegmentSealer {
   private readonly log: Log
   private readonly clock: Clock
   private readonly running = new Map<string, Promise<void>>()
-  /** Those that are tried again. */
+  /** Retry timers by segment. */
   private readonly waiting = new Map<string, Timer>()
   private stopped = false
-  /** Called when one is done, or cannot be for what is damaged. */
+  /** Called when a seal is written, or is skipped because the copy is missing or unusable. */
   onSealed: (key: SegmentKey) => void = () => {}
 
   constructor(clock: Clock, log: Log) {
@@ -29,13 +32,13 @@ export class SegmentSealer {
     this.log = log
   }
 
-  /** One is being written, or will be. */
+  /** True while a seal is being written or waits for a retry. */
   has(key: SegmentKey): boolean {
     const text = keyText(key)
     return this.running.has(text) || this.waiting.has(text)
   }
 
-  /** `segment`: undefined when nothing of it is here. */
+  /** `segment` is undefined if this broker has no copy. */
   seal(
     key: SegmentKey,
     segment: SegmentLog | undefined,
@@ -49,7 +52,7 @@ export class SegmentSealer {
     if (isOverruled(segment, end)) {
       const { highWatermark } = segment
       const what =
-        'a segment ends below what was readable here: an operator has forced its end, and the copy is made anew'
+        'an operator forced a segment end below the local high watermark; replacing the local copy'
       this.log.error(what, { ...key, end, highWatermark })
       this.onSealed(key)
       return
@@ -63,7 +66,7 @@ export class SegmentSealer {
       (error: unknown) => {
         this.running.delete(text)
         if (segment.damage !== undefined) return this.onSealed(key)
-        // A disk that failed stops the broker.
+        // A fatal disk error stops the broker, so any error may be retried here.
         this.log.error('a segment could not be sealed', { ...key, err: error })
         this.again(text, retryMs, () =>
           this.seal(key, segment, end, Math.min(RETRY_MS_MOST, 2 * retryMs)),
@@ -82,7 +85,7 @@ export class SegmentSealer {
     this.waiting.set(text, timer)
   }
 
-  /** Resolves when none is under way, and none will be tried again. */
+  /** Cancels retries and waits for the writes in flight. */
   async stop(): Promise<void> {
     this.stopped = true
     for (const timer of this.waiting.values()) timer.cancel()

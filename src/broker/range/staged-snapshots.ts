@@ -1,16 +1,16 @@
-// The range states that this start of the broker has stored for successors, by segment and token. A state that was staged
-// before a restart counts as an open segment that is fenced: it is not in here. What is in memory spares its reader the disk.
+// Registry and bounded cache of the range snapshots staged in this boot. A snapshot from an earlier
+// boot is not listed, so its segment starts fenced.
 
 import { keyText, type SegmentKey } from '../../model/segment-key.ts'
 
 const KEPT_BYTES_MAX = 16 * 1024 * 1024
 
 export class StagedSnapshots {
-  /** By segment, then by token; undefined: on the disk only. */
+  /** Encoded states by segment and token. An undefined state is on disk only. */
   private readonly states = new Map<string, Map<string, Uint8Array | undefined>>()
   private bytes = 0
 
-  /** It is durable here. */
+  /** Registers a snapshot that is durable locally. */
   stored(key: SegmentKey, token: string, state: Uint8Array): void {
     const text = keyText(key)
     const tokens = this.states.get(text) ?? new Map<string, Uint8Array | undefined>()
@@ -25,12 +25,12 @@ export class StagedSnapshots {
     return this.states.get(keyText(key))?.has(token) ?? false
   }
 
-  /** Undefined: ask the disk. */
+  /** Returns the cached state, or undefined if it must be read from disk. */
   recall(key: SegmentKey, token: string): Uint8Array | undefined {
     return this.states.get(keyText(key))?.get(token)
   }
 
-  /** It is known which one committed, or that none will be asked for any more. */
+  /** Drops a segment's snapshots once its roll has committed or they are obsolete. */
   forget(key: SegmentKey): void {
     const text = keyText(key)
     for (const state of this.states.get(text)?.values() ?? []) this.bytes -= state?.length ?? 0

@@ -1,5 +1,5 @@
-// What this broker keeps running for one topic: a copy of each active range that it has a replica of, and its part in it, found
-// by partition. Both follow from the metadata and from nothing else.
+// The local replicas of one topic's active ranges, indexed by partition. Replicas and their roles
+// are derived from applied metadata only.
 
 import { fromHex } from '../../base/bytes.ts'
 import { activeRange, openOf, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
@@ -13,16 +13,16 @@ import { type Fault, RangeReplica } from './range-replica.ts'
 export class TopicRuntime {
   topic: Topic
   readonly idBytes: Uint8Array
-  /** Written by the broker itself only. */
+  /** True for internal topics, to which clients may not produce. */
   readonly system: boolean
   deleted = false
   private readonly copies = new Map<number, RangeReplica>()
   private readonly context: RangeContext
-  /** The leader of each partition: the produce path's one lookup. */
+  /** Local leaders by partition, so that a produce request needs a single lookup. */
   private leaderBy: (RangeLeader | undefined)[] = []
   private copyBy: (RangeReplica | undefined)[] = []
 
-  /** `restarted`: the topic was there before this broker's start, so that its open segments are fenced. */
+  /** Pass `restarted` if the topic predates this boot. Its open segments then start fenced. */
   constructor(context: RangeContext, topic: Topic, restarted: boolean) {
     this.context = context
     this.topic = topic
@@ -79,12 +79,12 @@ export class TopicRuntime {
     return true
   }
 
-  /** A range that this broker has had no part in until now: what it staged for it in this start goes on. */
+  /** A newly assigned segment is writable only if it has no log and was staged in this boot. */
   private isOld({ key }: RangeReplica, { token }: Segment): boolean {
     return this.context.store.find(key) !== undefined || !this.context.staged.has(key, token)
   }
 
-  /** The same range as before; perhaps another segment is open now. */
+  /** Applies new metadata to a replica. Returns true if it was removed or changed role. */
   private follow(copy: RangeReplica, range: Range, open: Segment): boolean {
     const before = copy.open.segment
     if (!copy.update(this.topic, range)) {
@@ -102,7 +102,7 @@ export class TopicRuntime {
     return this.takePart(copy)
   }
 
-  /** True: it is another part than before. */
+  /** Assigns the leader or follower role. Returns true if the role changed. */
   private takePart(copy: RangeReplica): boolean {
     const { role, open } = copy
     const leads = open.replicas[0] === this.context.nodeId
@@ -117,12 +117,12 @@ export class TopicRuntime {
     }
     role.ended(this.notLedHere(copy.range, open))
     copy.role = leads ? new RangeLeader(copy) : new RangeFollower(copy)
-    // What a follower has folded is what the leader's first entry is checked against.
+    // A follower needs the range state to validate the leader's first entry.
     if (!leads && !copy.fenced) copy.ensureLoaded()?.catch(() => {})
     return true
   }
 
-  /** The range is active no more: split, merged. */
+  /** Closes the replica of a range that was split or merged. */
   private leave(copy: RangeReplica, range: Range | undefined): void {
     const end = range === undefined ? undefined : segmentByNumber(range, copy.key.segment)?.endEntry
     if (end !== undefined) copy.context.seals.seal(copy.key, copy.log, end)
@@ -151,7 +151,7 @@ export class TopicRuntime {
     return range === undefined ? undefined : openOf(range)
   }
 
-  /** Everybody who waits here is told that the topic is gone. */
+  /** Closes all replicas and fails waiting requests with UNKNOWN_TOPIC. */
   delete(): void {
     this.deleted = true
     const message = `the topic ${this.topic.name} was deleted`

@@ -1,5 +1,6 @@
-// What this broker runs for each topic, found by the sixteen bytes of its id as they lie in a request: no string is made for
-// a produce. An id begins with the hash of the name (model/shards.ts), which serves here too; topics that share it form a chain.
+// Hash table of topic runtimes. Produce requests look up the raw 16-byte topic id, which avoids
+// allocating a string. The id starts with a hash of the name (model/shards.ts), which serves as the
+// key; collisions are chained.
 
 import { getU32 } from '../../base/bytes.ts'
 import type { TopicId } from '../../model/ids.ts'
@@ -17,7 +18,7 @@ export class TopicRuntimes {
     return this.byId.values()
   }
 
-  /** The topic whose id lies at `at` in `bytes`. */
+  /** Finds the topic whose id starts at `bytes[at]`. */
   find(bytes: Uint8Array, at: number): TopicRuntime | undefined {
     const chain = this.byHead.get(getU32(bytes, at) | 0)
     if (chain === undefined) return undefined

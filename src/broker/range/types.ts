@@ -1,8 +1,7 @@
-// What this broker holds, as coordinators see it: they ask, order and are told, over a link or, when the coordinator is this
-// broker itself, by a call.
+// Interfaces between this broker's replicas and their coordinators, local or remote.
 //
 //   coordinator ── ask-end, fence, stage-order, inspect ──> Replicas
-//   coordinator <── give-end, stage-report ── ReplicaHooks       (told again and again, while it is so)
+//   coordinator <── give-end, stage-report ── ReplicaHooks
 
 import type { ErrorCode } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -20,55 +19,58 @@ import type { RangeAlert } from '../coordinator/types.ts'
 
 export interface Replicas {
   /**
-   * Nothing more is taken of the segment, for ever; resolves with what this replica has when the fence is durable. Asked
-   * again, it answers anew. Rejects with an EastGuardError when it holds no such segment, or is not to say anything of it yet.
+   * Permanently stops appends to the segment and reports its contents once the fence is durable.
+   * May be repeated. Rejects with an EastGuardError if the segment is unknown or not ready.
    */
   fence(key: SegmentKey): Promise<FenceAnswer>
-  /** To the leader here of the open segment; nothing happens when there is none. The end comes through `gave`. */
+  /** Asks the local leader, if any, to roll. It proposes the end through `ReplicaHooks`. */
   giveEndAsked(key: SegmentKey, attempt: number, why: EndReason): void
-  /** The end that was given, or would be, leads to nothing now: produces are to be told. */
+  /** The coordinator cannot roll the segment. Waiting produce requests fail with this error. */
   endRefused(key: SegmentKey, code: ErrorCode, text: string): void
-  /** Ordered again, nothing is begun twice: it is reported how it stands. Under another token, what was under way is given up. */
+  /** Starts staging. A repeated order reports progress; a new token cancels the previous order. */
   stage(order: Omit<StageOrder, 'kind'>): void
-  /** Rejects like `fence`. */
+  /** Reports the state of the local copy of a sealed segment. Rejects like `fence`. */
   inspect(key: SegmentKey): Promise<InspectAnswer>
-  /** How many blocks this start has digested: while that grows, an inspection comes nearer to its answer. */
+  /** Number of blocks hashed in this boot. Growth shows that inspections are making progress. */
   digested(): number
-  /** Open segments of which this broker has a replica that cannot go on: from before its start, fenced, damaged. Those that a producer waits for come first; the caller takes as many as it can use. */
+  /**
+   * Open segments whose local replica is fenced, damaged or from an earlier boot. Those with
+   * waiting producers come first, so the caller may stop early.
+   */
   unfit(): Iterable<UnfitSegment>
-  /** Shards in which this broker leads open segments, with what it has applied of each. */
+  /** Shards in which this broker leads open segments, each with its applied index. */
   ledShards(): readonly ShardAt[]
 }
 
-/** What replicas have to tell the coordinator of their topic. Repeated by who tells it, every `retryMs` or so: it may be lost. */
+/** Reports from replicas to the topic's coordinator. They may be lost, so callers repeat them. */
 export interface ReplicaHooks {
   gave(key: SegmentKey, given: LeadersEnd): void
   staged(key: SegmentKey, token: string, report: StageReport): void
-  /** A producer waits for an open segment that cannot go on (`unfit`): it should be seen to first. */
+  /** A producer is blocked on this segment, so its lease or roll should be prioritised. */
   waits?(key: SegmentKey): void
 }
 
 /** Another broker coordinates the topic. */
 export interface Elsewhere {
-  /** Undefined: nobody is known, or this broker itself, which is not ready for it yet. */
+  /** Undefined if the coordinator is unknown, or is this broker but not ready yet. */
   readonly coordinator: NodeId | undefined
 }
 
-/** What decides over this broker's replicas, here and elsewhere. */
+/** The replicas' view of the control plane. */
 export interface CoordinatorClient {
   readonly hooks: ReplicaHooks
-  /** Whether this broker has a lease of the open segment that it leads. */
+  /** True if this broker holds a valid leader lease for the segment. */
   leased(key: SegmentKey): boolean
   /**
-   * What is known of an open segment that nobody but an operator can end; with an end, that is where the operator ends it.
-   * Throws END_NOT_FORCED. Absent: this broker coordinates nothing.
+   * Describes an open segment that only an operator can seal. With `end`, also seals it there.
+   * Throws END_NOT_FORCED.
    */
   forceEnd?(key: SegmentKey, end: number | undefined): Forceable | Elsewhere
-  /** Ranges that their coordinators cannot help. Absent: there are none. */
+  /** Range faults that coordinators cannot resolve. */
   troubles?(): readonly RangeAlert[]
-  /** The broker has said here that its disk is full. Absent: nobody says so here. */
+  /** True if `node` has reported a full disk to this broker. */
   diskFull?(node: NodeId): boolean
-  /** The broker has said here that it is about to stop. Absent: nobody says so here. */
+  /** True if `node` has announced its shutdown to this broker. */
   isStopping?(node: NodeId): boolean
   stop(): void
 }

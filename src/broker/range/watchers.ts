@@ -1,5 +1,5 @@
-// Who waits for which partition of one range. A group commit marks the partitions it touched and wakes each of them
-// once, whatever the number of its entries. With nobody waiting, the cost per entry is one comparison.
+// Readers waiting for new records, by partition. A group commit marks the partitions it wrote and
+// wakes each reader once. Without readers the cost is one comparison per entry.
 
 import type { Watcher } from '../common/sinks.ts'
 
@@ -25,7 +25,7 @@ export class Watchers {
     if (list.length === 0) this.lists.delete(partition)
   }
 
-  /** The partition has something new; its watchers wake with the next `wakeTouched`. */
+  /** Marks the partition so that the next `wakeTouched` wakes its watchers. */
   touch(partition: number): void {
     if (this.touched[this.touched.length - 1] !== partition) this.touched.push(partition)
   }
@@ -44,7 +44,7 @@ export class Watchers {
   private wake(partition: number): void {
     const list = this.lists.get(partition)
     if (list === undefined) return
-    // Taken out first: a watcher may register again while it wakes.
+    // Remove the list first, because a watcher may register again while it wakes.
     this.lists.delete(partition)
     for (const watcher of list) watcher.wake()
   }

@@ -1,5 +1,5 @@
-// Entries that a copy of a sealed segment lacks, from a broker that has them: its own copy, or a tail that it keeps under a
-// token. Only what is sealed is given away: what lies above the end of a segment was acknowledged to nobody.
+// Client and server for copying entries of a sealed segment between brokers, from a replica or a
+// staged tail. Entries beyond the sealed end were never committed and are not served.
 
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
@@ -14,13 +14,13 @@ import type { RangeContext } from '../range/context.ts'
 import type { DataLinks, Flow } from '../transport/data/types.ts'
 
 const PART_BYTES = 256 * 1024
-/** What one peer may have asked for at a time. */
+/** Maximum number of concurrent requests per peer. */
 const FETCHES_MAX = 16
-/** Nothing came for so long: over a slow link one part may take as long as that. */
+/** Idle time-out, long enough for one part to cross a slow link. */
 const FETCH_TIMEOUT_MS = 10_000
 const NO_FRAMES: readonly Uint8Array[] = []
 
-/** Answers others. */
+/** Serves repair requests from other brokers. */
 export class RepairServer {
   private readonly context: RangeContext
   private readonly links: DataLinks
@@ -41,7 +41,7 @@ export class RepairServer {
     this.running.set(from, ofPeer)
     const serving = new Serving(this.links, from, fetch, () => ofPeer.delete(serving))
     ofPeer.add(serving)
-    if (ofPeer.size > FETCHES_MAX) return serving.end('too much is asked for at a time')
+    if (ofPeer.size > FETCHES_MAX) return serving.end('too many concurrent repair requests')
     this.read(fetch).then(
       (entries) => serving.give(entries),
       (error: unknown) => serving.end(messageOf(error)),
@@ -55,7 +55,7 @@ export class RepairServer {
     const segment = range === undefined ? undefined : segmentByNumber(range, key.segment)
     const end = segment?.endEntry
     if (end === undefined)
-      throw new EastGuardError('NOT_READY', 'it is not known to be sealed here')
+      throw new EastGuardError('NOT_READY', 'the segment is not sealed on the source broker')
     const found: Entry[] = []
     let bytes = 0
     const take = (entries: readonly Entry[]): boolean => {
@@ -142,7 +142,7 @@ interface Asked {
   readonly settle: (entries: readonly Entry[] | Error) => void
 }
 
-/** Asks others. */
+/** Requests entries from other brokers. */
 export class RepairClient {
   private readonly context: RangeContext
   private readonly links: DataLinks
@@ -154,7 +154,9 @@ export class RepairClient {
     this.links = links
   }
 
-  /** Entries from `from` on, as many as there are and fit. Rejects when the broker cannot be asked, or cannot answer. */
+  /**
+   * Fetches about `bytesMax` of the entries in [from, below). Rejects with NOT_READY on failure.
+   */
   fetch(
     node: NodeId,
     key: SegmentKey,
@@ -176,20 +178,20 @@ export class RepairClient {
       const timer = this.patience(id)
       this.asked.set(id, { node, place: placeOfKey(key), entries: [], timer, settle })
       const sent = this.links.send(node, { kind: 'fetch', id, key, token, from, below, bytesMax })
-      if (!sent) settle(notReady('it cannot be reached'))
+      if (!sent) settle(notReady('the source broker cannot be reached'))
     })
   }
 
   private patience(id: number): Timer {
     return this.context.clock.after(FETCH_TIMEOUT_MS, () => {
-      this.asked.get(id)?.settle(notReady('it does not answer'))
+      this.asked.get(id)?.settle(notReady('the repair request timed out'))
     })
   }
 
   link(node: NodeId, up: boolean): void {
     if (up) return
     for (const one of Array.from(this.asked.values())) {
-      if (one.node === node) one.settle(notReady('the link to it broke'))
+      if (one.node === node) one.settle(notReady('the connection to the source broker was lost'))
     }
   }
 
@@ -197,7 +199,7 @@ export class RepairClient {
     const one = this.asked.get(id)
     if (one === undefined || one.node !== from) return
     if (place !== undefined && !samePlace(place, one.place)) {
-      one.settle(notReady('it gave entries of another segment'))
+      one.settle(notReady('the source broker sent entries of another segment'))
       return
     }
     one.entries.push(...entries)

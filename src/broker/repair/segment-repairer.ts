@@ -1,9 +1,9 @@
-// Sealed segments that should be whole here and are not: missing, short of their end, or damaged. What is missing is copied
-// from the other replicas, and the last entries also from those who keep the tail (PROTOCOLS §5).
+// Repairs local copies of sealed segments that are missing, incomplete or damaged. Entries are
+// copied from other replicas or from the holders of the tail (docs/internals/protocols.md §5).
 //
-//   topic changed, sealed, inspected ──> looked at ──> not whole ──> copying, two at a time ──> whole
-//                                                          ^            │
-//                                                          └── later ───┘ nobody had it, or the link broke
+//   topic change, seal or inspection ──> check ──> copy, two segments at a time ──> complete
+//                                                    ^               │
+//                                                    └── back-off ───┘ no source available
 
 import { EastGuardError } from '../../base/errors.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
@@ -27,7 +27,7 @@ const RETRY_MS_MOST = 30_000
 
 interface Wanted {
   readonly key: SegmentKey
-  /** For the log: what was wrong, and how many entries came from whom, over all tries. */
+  /** The cause. Logged on completion with `copied` and `sources`, which span all attempts. */
   readonly why: string
   copied: number
   readonly sources: Set<NodeId>
@@ -43,11 +43,10 @@ interface Fetched {
 
 export class SegmentRepairer {
   private readonly context: RangeContext
-  /** Undefined: this broker reaches no other. */
   private readonly fetches: RepairClient | undefined
   private readonly wanted = new Map<string, Wanted>()
   private running = 0
-  /** Entries, of all segments. */
+  /** Total number of entries copied in this boot. */
   private copied = 0
   /** Entries received from other replicas, whether to verify or to copy them. */
   fetched = 0
@@ -70,13 +69,13 @@ export class SegmentRepairer {
     }
   }
 
-  /** Something may have happened to the segment here. */
+  /** Checks the local copy and queues a repair if it needs one. */
   lookAt(key: SegmentKey): void {
     const segment = this.segmentOf(key)
     if (segment !== undefined) this.look(key, segment)
   }
 
-  /** What a coordinator is told of a copy that has the entries below `end` only. */
+  /** The inspection result for a copy that has only the entries below `end`. */
   part(key: SegmentKey, end: number): InspectAnswer {
     const wanted = this.wanted.get(keyText(key))
     const queued = wanted !== undefined && !wanted.running && wanted.timer === undefined
@@ -95,7 +94,7 @@ export class SegmentRepairer {
     if (endEntry === undefined || !replicas.includes(nodeId)) return
     const log = store.find(key)
     if (log !== undefined && !log.sealed && !isLost(log, endEntry)) {
-      // The seal comes back here when it is written.
+      // The sealer triggers another check when it finishes.
       if (!seals.has(key)) seals.seal(key, log, endEntry)
       return
     }
@@ -114,7 +113,7 @@ export class SegmentRepairer {
     this.pump()
   }
 
-  /** Others that may have entries of it, and this broker itself for a tail that it keeps. */
+  /** The other replicas and the tail holders, which may include this broker. */
   private sources({ replicas, tail }: Segment): readonly NodeId[] {
     const { nodeId } = this.context
     const others = replicas.filter((node) => node !== nodeId)
@@ -156,7 +155,7 @@ export class SegmentRepairer {
     this.pump()
   }
 
-  /** True: it is whole, or need not be. */
+  /** Returns true if the copy is complete or no longer needed, and false to retry later. */
   private async copy(wanted: Wanted): Promise<boolean> {
     const { store } = this.context
     const { key } = wanted
@@ -167,10 +166,10 @@ export class SegmentRepairer {
       const { endEntry } = segment
       const found = store.find(key)
       if (found !== undefined && isLost(found, endEntry) && !(await this.hasOther(key, segment))) {
-        // An operator may have ended it where this copy is whole.
+        // An operator may have forced the end to a point before the damage.
         if (!(await mayBeWhole(found, endEntry)) || !(await store.acquit(key, endEntry)))
           return false
-        this.context.log.info('a damaged segment is whole up to its end, and is served again', {
+        this.context.log.info('a damaged segment is intact up to its end, and is served again', {
           ...this.about(key),
         })
       }
@@ -224,14 +223,17 @@ export class SegmentRepairer {
     return true
   }
 
-  /** The copy that entries go to; a damaged one makes way for it, since others have all of it. Undefined: look again. */
+  /**
+   * Returns the sealed log to copy into. A damaged copy is discarded instead and undefined is
+   * returned; the caller must have verified that another replica is complete.
+   */
   private async openCopy(key: SegmentKey, end: number): Promise<SegmentLog | undefined> {
     const { store, log } = this.context
     const found = store.find(key)
     if (found !== undefined && isLost(found, end)) {
-      log.warn('a damaged segment is copied anew from others', {
+      log.warn('replacing a damaged segment from other replicas', {
         ...this.about(key),
-        damage: found.damage ?? 'it goes beyond the end',
+        damage: found.damage ?? 'the copy extends past the sealed end',
       })
       await store.quarantine(key, end)
       await store.replaceSegment(key)
@@ -246,7 +248,7 @@ export class SegmentRepairer {
     return made
   }
 
-  /** The next entries from whoever has them first. */
+  /** Fetches the next entries from the first source that has them. */
   private async fetch(
     key: SegmentKey,
     segment: Segment,
@@ -257,7 +259,7 @@ export class SegmentRepairer {
     if (tail !== undefined && from >= tail.from) {
       const own = tail.holders.includes(nodeId) ? await this.ownTail(key, tail.token) : undefined
       const wanted = own?.filter(({ entryNumber }) => entryNumber >= from) ?? []
-      // Each in memory of its own: they are views of the whole tail, which the last of them would keep alive.
+      // Copy the batches: as views, they would keep the whole tail buffer alive.
       const copies = wanted.map((one) => ({ ...one, batch: one.batch.slice() }))
       if (copies.length > 0) return { source: nodeId, entries: copies }
       for (const node of tail.holders) {
@@ -272,7 +274,7 @@ export class SegmentRepairer {
     return undefined
   }
 
-  /** A damaged one is as none: others keep it too. */
+  /** Loads the local tail. A damaged one counts as missing, so that other holders are tried. */
   private async ownTail(key: SegmentKey, token: string): Promise<readonly Entry[] | undefined> {
     const { store, log } = this.context
     try {
@@ -307,7 +309,9 @@ export class SegmentRepairer {
     }
   }
 
-  /** Waits until the store takes so much, as a leader's entries do. */
+  /**
+   * Waits for capacity in the log store, so that repair obeys the same back-pressure as produce.
+   */
   private async roomFor(entries: readonly Entry[]): Promise<void> {
     let bytes = 0
     for (const { batch } of entries) bytes += batch.length
@@ -325,7 +329,7 @@ export class SegmentRepairer {
   }
 }
 
-/** Nothing of it can be used when others have all. */
+/** True if the copy must be replaced rather than completed. */
 function isLost(log: SegmentLog, end: number): boolean {
   return log.damage !== undefined || isOverruled(log, end)
 }

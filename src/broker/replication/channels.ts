@@ -1,6 +1,6 @@
-// The streams to followers, by the channel numbers that they are told, and what high watermarks are told beside appends: news
-// with the next entries for the same peer, or by themselves after a few milliseconds, all of one peer in one message; and now and
-// then that nothing is new, so that a follower of an idle segment knows that it lags behind nobody.
+// Registry of replication streams by channel number. Also batches high watermark updates per peer:
+// they go out with the next append or after a short delay. Periodic heartbeats let the followers of
+// idle segments know that they are up to date.
 
 import type { NodeId } from '../../model/ids.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
@@ -12,9 +12,9 @@ import type { DataLinks } from '../transport/data/types.ts'
 import { type FollowerStream, ReplicationSender } from './replication-sender.ts'
 
 const NEWS_MS = 3
-/** Parts of the time after which a follower without news counts as stale. */
+/** Heartbeats sent per `hwStaleMs`. */
 const CALM_PARTS = 4
-/** Channels in one message. */
+/** Maximum number of high watermarks in one message. */
 const NEWS_MAX = 4096
 
 export class Channels implements Replicators {
@@ -23,7 +23,7 @@ export class Channels implements Replicators {
   private readonly calmMs: number
   private readonly streams = new Map<number, FollowerStream>()
   private readonly byNode = new Map<NodeId, Set<FollowerStream>>()
-  /** Of the peers whose links are up. */
+  /** Boot counts of connected peers. */
   private readonly boots = new Map<NodeId, number>()
   private readonly news = new Map<NodeId, Set<FollowerStream>>()
   private newsTimer: Timer | undefined
@@ -40,7 +40,7 @@ export class Channels implements Replicators {
     return new ReplicationSender(leader, this)
   }
 
-  /** Undefined: the link is down. */
+  /** Returns the peer's boot count, or undefined while its link is down. */
   bootOf(node: NodeId): number | undefined {
     return this.boots.get(node)
   }
@@ -69,7 +69,7 @@ export class Channels implements Replicators {
     }
   }
 
-  // What followers say.
+  // Responses from followers.
 
   opened(from: NodeId, boot: number, { channel, result }: Opened): void {
     this.streamOf(from, channel)?.opened(boot, result)
@@ -103,7 +103,9 @@ export class Channels implements Replicators {
     for (const node of Array.from(this.news.keys())) this.tellNode(node)
   }
 
-  /** Something leaves for it in any case: the news go with that and wake it no second time. */
+  /**
+   * Sends the peer's pending high watermarks now, so that they can share a write with an append.
+   */
   tellNode(node: NodeId): void {
     const news = this.news.get(node)
     if (news === undefined) return
@@ -127,7 +129,7 @@ export class Channels implements Replicators {
     }
   }
 
-  /** What has been told is what there is. Who has no lease does not know that: another may lead by now. */
+  /** Sends heartbeats. Streams without a lease are left out, as another broker may lead them. */
   private calm(): void {
     this.calmTimer = undefined
     for (const [node, streams] of this.byNode) {

@@ -1,21 +1,20 @@
-// The entries of one segment as its followers are sent them: mostly the same to all, so an encoding is kept for those who have
-// not had it.
+// Cache of encoded entries, so that a run of entries is encoded once for all followers.
 //
-//   follower B asks ──┐                 ┌── follower C asks
-//                     v                 v
-//   log    ...│ 300 ... 610 │ 611 ... 920 │ 921 ... end           each once, and forgotten when all have had it
+//   follower B reads ──┐             ┌── follower C reads
+//                      v             v
+//   log      ...│ 300 ... 610 │ 611 ... 920 │ 921 ... end
 //
-// One link takes several before the next link is asked, so more than one is kept; a follower that lags further behind has
-// its own made. When all that there is has been committed nobody needs any more, and nothing is kept: it would hold memory for as
-// long as nobody writes.
+// One link sends several runs before the next link's turn, so several are cached. A follower that
+// lags further gets its own encoding. A run is evicted when all followers have read it, and the
+// cache is cleared once everything is committed, so that idle segments hold no memory.
 
 import type { Entry, SegmentPlace } from '../../model/entry.ts'
 import { type EncodedEntries, encodeEntries } from '../../wire/data/entries.ts'
 
-/** As much as a link takes at once, about. */
+/** Maximum number of cached runs: roughly what a link sends in one turn. */
 const KEPT_MAX = 4
 
-/** Of the log of an open segment. */
+/** The part of an open segment's log that replication reads. */
 export interface SourceLog {
   readonly end: number
   readEntries(fromEntry: number, maxBytes: number): readonly Entry[] | undefined
@@ -24,9 +23,9 @@ export interface SourceLog {
 interface Kept {
   readonly from: number
   readonly encoded: EncodedEntries
-  /** There were more entries than found room. */
+  /** True if the byte budget ended this run before the end of the log. */
   readonly full: boolean
-  /** Followers that have not had it. */
+  /** Number of followers that have not read this run. */
   wanted: number
 }
 
@@ -42,7 +41,7 @@ export class EntrySource {
     this.followers = followers
   }
 
-  /** For one of the followers. Undefined: memory does not reach back so far. */
+  /** Returns one follower's next run, or undefined if entry `from` is no longer in memory. */
   read(from: number, budgetBytes: number): EncodedEntries | undefined {
     const log = this.log()
     const kept = this.kept.find((one) => one.from === from)
@@ -62,7 +61,7 @@ export class EntrySource {
     return encoded
   }
 
-  /** All that there is has been committed. */
+  /** Clears the cache. Called when all entries are committed. */
   forget(): void {
     if (this.kept.length > 0) this.kept = []
   }
@@ -72,7 +71,7 @@ export class EntrySource {
   }
 }
 
-/** Whether as much would be encoded now, about. */
+/** True if a fresh encoding would cover about the same entries as the cached run. */
 function serves({ from, encoded, full }: Kept, budgetBytes: number, end: number): boolean {
   const { count, bytes } = encoded
   if (count > 1 && bytes > budgetBytes) return false

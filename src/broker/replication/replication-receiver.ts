@@ -1,5 +1,6 @@
-// Entries from segments' leaders, on their way to the followers here. A channel is known as long as the connection on which it
-// was opened; acknowledgements of all channels of a connection that a sync has brought go back in one message.
+// Follower side of replication. Routes appends to local followers by channel. A channel is valid
+// only on the connection that opened it. After a sync, one message per connection carries the
+// acknowledgements of all its channels.
 
 import { openOf, rangeByNumber } from '../../core/metadata/lookup.ts'
 import { samePlace } from '../../model/entry.ts'
@@ -10,7 +11,7 @@ import { type FollowerEnds, RangeFollower } from '../range/follower.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import type { DataLinks } from '../transport/data/types.ts'
 
-/** The link has no room for answers. */
+/** Delay before resending a response when the link's send buffer is full. */
 const AGAIN_MS = 10
 
 export class ReplicationReceiver {
@@ -53,7 +54,7 @@ export class ReplicationReceiver {
     if (!(role instanceof RangeFollower) || copy.open.replicas[0] !== from) {
       return { kind: 'refused', why: 'the sender does not lead the segment' }
     }
-    if (copy.open.token !== token) return { kind: 'refused', why: 'it was staged otherwise' }
+    if (copy.open.token !== token) return { kind: 'refused', why: 'the staging token does not match' }
     if (copy.status !== 'live') return { kind: 'refused', why: copy.fault?.message ?? 'damaged' }
     if (role.segment.fenced) return { kind: 'refused', why: 'the segment is fenced here' }
     role.leaderBoot ??= boot
@@ -84,7 +85,10 @@ class IncomingPeer implements FollowerEnds {
   private readonly channels = new Map<RangeFollower, number>()
   private due = new Set<RangeFollower>()
   private flushing = false
-  /** Found no room: nobody asks again for them on this connection. At most one for each `open` and each channel. */
+  /**
+   * Responses that did not fit the send buffer. They are queued because the leader does not ask
+   * again on this connection. At most one per `open` and one per channel.
+   */
   private unsaid: (() => DataWord)[] = []
   private closed = false
 
@@ -95,7 +99,7 @@ class IncomingPeer implements FollowerEnds {
     this.heardAtMs = context.clock.monotonic()
   }
 
-  /** As it is when there is room for it. */
+  /** Sends or queues a response. The message is built at send time, so that it is current. */
   say(message: () => DataWord): void {
     if (this.unsaid.length === 0 && this.send(message())) return
     if (this.unsaid.push(message) === 1) this.sayAgain()
@@ -132,7 +136,7 @@ class IncomingPeer implements FollowerEnds {
     if (follower === undefined) return
     const [first] = entries
     if (first !== undefined && (place === undefined || !samePlace(place, follower.place))) {
-      this.refuse(channel, first.entryNumber, 'it is of another segment')
+      this.refuse(channel, first.entryNumber, 'the entry belongs to another segment')
       return
     }
     const refused = follower.take(this.node, entries)
@@ -150,7 +154,8 @@ class IncomingPeer implements FollowerEnds {
   }
 
   private refuse(channel: number, entryNumber: number, why: string): void {
-    // What was parked may be refused later than its connection lasts; another start of the leader numbers channels anew.
+    // A parked entry may be rejected after the connection closed, and a restarted leader reuses
+    // channel numbers.
     if (this.closed) return
     this.end(channel)
     this.say(() => ({ kind: 'refuse', channel, entryNumber, why }))
@@ -172,7 +177,7 @@ class IncomingPeer implements FollowerEnds {
     this.context.clock.nextTurn(() => this.flush())
   }
 
-  /** All that the syncs of this turn have made durable. */
+  /** Acknowledges everything that became durable in this event loop turn. */
   private flush(): void {
     this.flushing = false
     if (this.closed || this.due.size === 0) return

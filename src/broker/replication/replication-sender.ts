@@ -1,11 +1,11 @@
-// Entries on their way from a segment's leader to its followers: for each follower one flow on the link to its broker.
+// Leader side of replication: one stream per follower, each a flow on the link to its broker.
 //
-//   link up ──> open ──> ready(next) ──> append append append ...          acks ──> SegmentLeader
-//      ^          │ not-yet: again in a while                                │
-//      └── link down: the stream begins anew where the follower is           └── the boot is another: it has failed
+//   link up ──> open ──> ready(next) ──> append, append, ...      acks ──> SegmentLeader
+//      ^          └── not-yet: retry with back-off
+//      └── link down: reopen at the follower's position; a restarted follower has failed
 //
-// What a follower lacks lies above the high watermark, and so in memory. Nothing is queued here: the flow asks for the next
-// entries when the link takes more, so that a slow link holds no memory but its own.
+// Entries that a follower lacks are above the high watermark and therefore in memory. The link
+// pulls entries when it has capacity, so a slow link queues nothing here.
 
 import type { SegmentLeader } from '../../core/segment/leader.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -73,7 +73,7 @@ export class FollowerStream {
   private readonly channels: Channels
   private readonly flow: Flow
   private state: StreamState = 'down'
-  /** Of the follower's broker, when the stream was first opened. */
+  /** The follower's boot count when the stream was first opened. */
   private boot: number | undefined
   /** The next entry to be sent. */
   private next = 0
@@ -109,13 +109,13 @@ export class FollowerStream {
     return this.leader.copy.log?.end ?? 0
   }
 
-  /** Asked now and then: so the leader of an idle range knows, too, since when it has none. */
+  /** Polled on each heartbeat, which also keeps an idle leader's lease timestamp current. */
   get leased(): boolean {
     const { leader } = this
     return leader.unleasedForMs(leader.context.clock.monotonic()) === 0
   }
 
-  /** Whether the follower has not been told yet. */
+  /** True if the current high watermark has not been sent to the follower. */
   get hasNews(): boolean {
     return this.state === 'streaming' && this.toldHighWatermark < this.highWatermark
   }
@@ -156,12 +156,12 @@ export class FollowerStream {
   opened(boot: number, result: OpenedResult): void {
     if (this.state !== 'opening') return
     if (result.kind === 'not-yet') return this.openAgain()
-    if (result.kind === 'refused') return this.fail(`it refuses the segment: ${result.why}`)
+    if (result.kind === 'refused') return this.fail(`the follower rejected the segment: ${result.why}`)
     this.boot ??= boot
-    if (this.boot !== boot) return this.fail('it has restarted')
+    if (this.boot !== boot) return this.fail('the follower has restarted')
     const { next, durableEnd } = result
     const { end } = this
-    if (next > end) return this.fail(`it has ${next} entries, there are ${end}`)
+    if (next > end) return this.fail(`the follower has ${next} entries but the leader has ${end}`)
     this.state = 'streaming'
     this.notYetMs = NOT_YET_MS_LEAST
     this.next = next
@@ -176,7 +176,7 @@ export class FollowerStream {
   }
 
   refused(entryNumber: number, why: string): void {
-    if (this.state !== 'over') this.fail(`it refuses entry ${entryNumber}: ${why}`)
+    if (this.state !== 'over') this.fail(`the follower rejected entry ${entryNumber}: ${why}`)
   }
 
   private fail(why: string): void {

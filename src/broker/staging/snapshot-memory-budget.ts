@@ -1,18 +1,15 @@
-// Memory for packages: how much of it there may be, on either side of the links. Who makes packages waits for room before it
-// makes one, and so holds nothing of it meanwhile but entries that its log keeps anyway:
-//
-//   enter ── there is room, nobody was here before ──> made, sent, stored everywhere ──> left ──> the next
-//
-// Small ones have room of their own, and a queue: those that take long never keep them out.
+// Memory limits for range snapshots in transit. A sender reserves memory before it builds a
+// snapshot and releases it when all replicas have stored it. Reservations are granted in order.
+// Small snapshots have their own queue and reserve, so that large ones cannot starve them.
 
 import { Fifo } from '../../base/fifo.ts'
 import { MIB } from '../../model/policy.ts'
 
-/** One that is larger is sent in several. */
+/** A snapshot larger than this is sent in several parts. */
 export const PART_BYTES: number = 256 * 1024
-/** Of all packages that a broker takes, or sends, at a time. */
+/** Limit for all snapshots that a broker is sending, and again for all it is receiving. */
 const ROOM_BYTES = 320 * MIB
-/** Of these, for packages of one part. */
+/** Share of the limit that is reserved for single-part snapshots. */
 const FOR_SMALL_BYTES = 64 * MIB
 
 export function roomFor(small: boolean): number {
@@ -27,11 +24,11 @@ interface Waiter {
 
 export class SnapshotMemoryBudget {
   private taken = 0
-  // At most one for each open segment.
+  // Bounded: there is at most one waiter per open segment.
   private readonly small = new Fifo<Waiter>(Number.POSITIVE_INFINITY)
   private readonly large = new Fifo<Waiter>(Number.POSITIVE_INFINITY)
 
-  /** Resolves with what gives the room back, when there is some or the package is not wanted any more. */
+  /** Resolves with a release function once memory is available or the snapshot is cancelled. */
   enter(bytes: number, wanted: () => boolean): Promise<() => void> {
     return new Promise((resolve) => {
       const leave = (): void => {
@@ -48,7 +45,7 @@ export class SnapshotMemoryBudget {
     })
   }
 
-  /** Something has left, or is not wanted any more. */
+  /** Admits waiters after a release or a cancellation. */
   next(): void {
     this.admit(this.small, roomFor(true))
     this.admit(this.large, roomFor(false))
@@ -56,7 +53,7 @@ export class SnapshotMemoryBudget {
 
   private admit(queue: Fifo<Waiter>, most: number): void {
     for (let first = queue.peek(); first !== undefined; first = queue.peek()) {
-      // Alone one may be larger than that.
+      // A snapshot may exceed the limit if it is the only one.
       const fits = this.taken === 0 || this.taken + first.bytes <= most
       if (!fits && first.wanted()) return
       queue.shift()

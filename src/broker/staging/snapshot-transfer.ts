@@ -1,11 +1,11 @@
-// Packages on the data port: what a holder stages with the replicas of a successor, sent in parts and stored whole.
+// Transfers range snapshots over the data port to the replicas of a successor segment.
 //
-//   holder ── stage: state, state, ... entries, entries, last ──> replica ── LogStore.stagePackage ──> stage-stored
+//   holder ── stage: state parts, then tail entries ──> replica ──> disk ──> stage-stored
 //
-// A link that breaks takes what was sent of a package with it; it is sent again from its beginning. Parts are not acknowledged
-// one by one: nothing is known of a package until all of it is durable. However long that takes, it is waited for as long as the
-// link takes more of the package than it ever had, and links take turns among packages: large ones keep no small ones waiting.
-// A holder that gives a package up says so (stage-dropped), and what came of it goes; so does what came on a link that broke.
+// Only a complete, durable snapshot is acknowledged. If the link breaks, the transfer restarts from
+// the beginning. It times out only when it stops getting further than before. Links interleave
+// transfers, so large snapshots do not delay small ones. The receiver discards a partial snapshot
+// on `stage-dropped` or when the link breaks.
 
 import { assert } from '../../base/assert.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
@@ -25,11 +25,11 @@ import type { DataLinks, Flow } from '../transport/data/types.ts'
 import { PART_BYTES, roomFor } from './snapshot-memory-budget.ts'
 import { type RangeSnapshot, type SnapshotTransport, storePackage } from './stager.ts'
 
-/** Of one package, state and tail. What is larger is refused, and a range that is larger could never roll. */
+/** Size limit for one snapshot, state plus tail. A range that exceeded it could never roll. */
 const PACKAGE_BYTES_MAX = 256 * MIB
-/** A leader numbers no more while as much as this is in flight, but for the batch that goes beyond it. */
+/** The leader's limit on uncommitted bytes, plus the one batch that may cross it. */
 const TAIL_BYTES_MAX = IN_FLIGHT_BYTES_MAX + BATCH_BYTES_MAX + ENVELOPE_BYTES
-assert(RANGE_STATE_BYTES_MAX + TAIL_BYTES_MAX <= PACKAGE_BYTES_MAX, 'any range can be handed on')
+assert(RANGE_STATE_BYTES_MAX + TAIL_BYTES_MAX <= PACKAGE_BYTES_MAX, 'the largest range snapshot fits the size limit')
 
 const NO_STATE = new Uint8Array(0)
 const NO_FRAMES: readonly Uint8Array[] = []
@@ -40,18 +40,18 @@ interface Order {
   readonly flow: Flow
   readonly moved: (bytes: number) => void
   timer: Timer
-  /** What has been given to the link. */
+  /** This and the next three fields are the send position on the current connection. */
   stateAt: number
   tailAt: number
   last: boolean
   bytes: number
-  /** What was given to any link at most, and when that grew. */
+  /** Most bytes sent on any connection so far. `movedMs` is when that last grew. */
   farthest: number
   movedMs: number
   readonly settle: (failed: string | undefined) => void
 }
 
-/** To others' disks, and to this broker's own. */
+/** Stores snapshots on other brokers, or directly on the local disk. */
 export class SnapshotSender implements SnapshotTransport {
   private readonly context: RangeContext
   private readonly links: DataLinks
@@ -71,7 +71,7 @@ export class SnapshotSender implements SnapshotTransport {
 
   giveUp(token: string): void {
     for (const { pack, settle } of this.orders.values()) {
-      if (pack.token === token) settle('nobody waits for it any more')
+      if (pack.token === token) settle('the snapshot transfer was cancelled')
     }
   }
 
@@ -125,8 +125,8 @@ export class SnapshotSender implements SnapshotTransport {
     const patienceMs = timing.stageTimeoutMs + (order.last ? unseenMs(order.bytes) : 0)
     const leftMs = order.movedMs + patienceMs - clock.monotonic()
     if (leftMs > 0) order.timer = clock.after(leftMs, () => this.look(id))
-    else if (order.last) order.settle(`it has not stored what was staged within ${patienceMs} ms`)
-    else order.settle(`the link to it has taken nothing of what was staged for ${patienceMs} ms`)
+    else if (order.last) order.settle(`the replica has not stored the snapshot within ${patienceMs} ms`)
+    else order.settle(`the snapshot transfer made no progress for ${patienceMs} ms`)
   }
 
   link(node: NodeId, up: boolean): void {
@@ -185,7 +185,7 @@ export class SnapshotSender implements SnapshotTransport {
   }
 }
 
-/** Of the segment whose tail goes along. */
+/** Identifies the predecessor segment, to which the tail entries belong. */
 function placeBefore(successor: SegmentKey): SegmentPlace {
   return placeOfKey({ ...successor, segment: successor.segment - 1 })
 }
@@ -195,7 +195,7 @@ function nextEntries({ pack, tailAt, stateAt }: Order, budget: number): readonly
   let bytes = 0
   while (end < pack.tail.length) {
     bytes += entryBytes(pack.tail[end] as Entry)
-    // An entry may be larger than a part: then it is alone in it.
+    // An entry larger than a part is sent in a part of its own.
     if (bytes > budget && (end > tailAt || stateAt < pack.state.length)) break
     end++
   }
@@ -206,22 +206,22 @@ interface Assembly {
   state: Uint8Array
   stateAt: number
   readonly tail: Entry[]
-  /** Counted as taken, of state and tail. */
+  /** Memory reserved for the state and the tail. */
   bytes: number
   heardMs: number
 }
 
-/** What a peer sends on its present connection, by its order. */
+/** Partial snapshots on a peer's current connection, by transfer id. */
 type Orders = Map<number, Assembly>
 
-/** Packages from holders elsewhere, into this broker's store. */
+/** Reassembles snapshots from other brokers and writes them to the log store. */
 export class SnapshotReceiver {
   private readonly context: RangeContext
   private readonly links: DataLinks
   private readonly peers = new Map<NodeId, Orders>()
-  /** On their way here, and from here to the disk. */
+  /** Bytes reserved for snapshots that are being received or written. */
   private taken = 0
-  /** Those that are on their way to the disk, by token. */
+  /** Disk writes in flight, by token. */
   private readonly storing = new Map<string, Promise<void>>()
 
   constructor(context: RangeContext, links: DataLinks) {
@@ -245,7 +245,7 @@ export class SnapshotReceiver {
     this.peers.set(from, orders)
     try {
       const known = orders.get(order)
-      // A part of something that was given up.
+      // Ignore the remaining parts of a discarded snapshot.
       if (known === undefined && part.stateOffset > 0) return
       const assembly = known ?? { state: NO_STATE, stateAt: 0, tail: [], bytes: 0, heardMs: 0 }
       orders.set(order, assembly)
@@ -264,12 +264,15 @@ export class SnapshotReceiver {
   }
 
   private answer(from: NodeId, orders: Orders, order: number, failed: string | undefined): void {
-    // Another start of the peer has given its number to another package, of which nothing is stored yet.
+    // The connection changed. A restarted peer may have reused the id for another snapshot.
     if (this.peers.get(from) !== orders) return
     this.links.send(from, { kind: 'stage-stored', order, failed })
   }
 
-  /** Memory for a part, and with the first one for all of the state; throws, before it is there, when that is too much. */
+  /**
+   * Reserves memory for a part; the first part also reserves the whole state. Throws before
+   * allocating if a limit would be exceeded.
+   */
   private take(assembly: Assembly, { stateBytes, entries, last }: Stage, first: boolean): void {
     const bytes = (first ? stateBytes : 0) + entriesBytes(entries)
     if (assembly.bytes + bytes > PACKAGE_BYTES_MAX) throw tooLarge()
@@ -282,14 +285,14 @@ export class SnapshotReceiver {
     if (first) assembly.state = new Uint8Array(stateBytes)
   }
 
-  /** Its holder would have given it up by now; but word of that is lost when there is no room for it. */
+  /** Discards stalled transfers. Their `stage-dropped` message can be lost on a congested link. */
   private dropIdle(): void {
     const sinceMs = this.context.clock.monotonic() - this.context.timing.stageTimeoutMs
     for (const [node, orders] of this.peers) {
       for (const [order, { heardMs }] of orders) {
         if (heardMs >= sinceMs) continue
         this.drop(orders, order)
-        this.answer(node, orders, order, 'it has heard nothing more of what was staged')
+        this.answer(node, orders, order, 'timed out waiting for the rest of the snapshot')
       }
     }
   }
@@ -302,7 +305,7 @@ export class SnapshotReceiver {
   private async store(pack: RangeSnapshot, bytes: number): Promise<void> {
     const { key, token } = pack
     try {
-      // Sent again after the link broke. Two that write the same file at a time take it from one another.
+      // A snapshot may be resent after a reconnect. Concurrent writes of one file would conflict.
       if (this.context.staged.has(key, token)) return
       const before = this.storing.get(token)
       if (before !== undefined) return await before
@@ -315,7 +318,7 @@ export class SnapshotReceiver {
   }
 }
 
-/** The whole package, with its last part. */
+/** Adds a part. Returns the complete snapshot after the last one. */
 function assemble(assembly: Assembly, part: Stage): RangeSnapshot | undefined {
   const { stateBytes, stateOffset, state, place, entries, tailFrom } = part
   const known = stateBytes === assembly.state.length
@@ -337,16 +340,16 @@ function assemble(assembly: Assembly, part: Stage): RangeSnapshot | undefined {
 function outOfOrder(): EastGuardError {
   return new EastGuardError(
     'MALFORMED_REQUEST',
-    'parts of what was staged are missing, or of something else',
+    'snapshot parts are missing or belong to another snapshot',
   )
 }
 
 function tooLarge(): EastGuardError {
-  const message = `what is to be staged is larger than ${PACKAGE_BYTES_MAX} bytes`
+  const message = `the snapshot is larger than ${PACKAGE_BYTES_MAX} bytes`
   return new EastGuardError('MALFORMED_REQUEST', message)
 }
 
 function noRoom(taken: number): EastGuardError {
-  const message = `there is no room for what is to be staged: ${taken} bytes are taken already`
+  const message = `the snapshot memory limit is reached: ${taken} bytes are in use`
   return new EastGuardError('NOT_READY', message)
 }

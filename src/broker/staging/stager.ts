@@ -1,11 +1,12 @@
-// The holder's part in a roll: it makes the successor's range state, folded to exactly the end, and the tail, and sees that
-// every replica of the successor has both, durable, under the token. A staging costs nothing until it commits: it may fail, be
-// given up, or be ordered anew under another token. While it is under way the coordinator is told how much has moved, for that
-// alone says whether to wait. A fold with many producers is copied and written in steps, while the segment stands still.
+// Builds the range snapshot for a roll and stores it durably on every replica of the successor.
 //
-//   stage-order ──> fold [committed, end) on a copy of the fold ──> state ─┬─> this broker's own disk
-//                   entries [tailFrom, end)                     ──> tail  ─┴─> the others, over the data port
-//                                                       all stored ──> staged: next offsets, digest
+//   stage-order ──> apply [committed, end) to a copy of the state ─┬─> local disk
+//                   read the tail, entries [tailFrom, end)        ─┴─> other replicas
+//                                     all stored ──> report next offsets and state digest
+//
+// Staging has no effect until the roll commits, so it may fail, be cancelled or restart under a new
+// token. The coordinator uses the reported byte count to decide whether to keep waiting. Large
+// states are copied and encoded in steps, while the segment takes no appends.
 
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { inTurns, type Steps } from '../../base/steps.ts'
@@ -28,36 +29,38 @@ const ENTRIES_PER_STEP = 1000
 
 export type StageOrder = Omit<StageOrderMessage, 'kind'>
 
-/** What is staged with every replica of a successor. */
+/** The range state and tail that every replica of a successor segment receives. */
 export interface RangeSnapshot {
-  /** Of the successor. */
+  /** The successor segment. */
   readonly key: SegmentKey
   readonly token: string
   readonly state: Uint8Array
-  /** Of the predecessor, from `tailFrom` on. */
+  /** Number of the predecessor's entry at which `tail` starts. */
   readonly tailFrom: number
   readonly tail: readonly Entry[]
 }
 
-/** A range state as it is handed on. */
+/** An encoded range state with the values that the roll commits. */
 interface Fold {
   readonly bytes: Uint8Array
   readonly digest: string
   readonly nextOffsets: readonly number[]
 }
 
-/** How packages get to replicas' disks. */
+/** Delivers snapshots to the disks of replicas. */
 export interface SnapshotTransport {
-  /** `moved`: so many bytes more are on their way. Rejects with why it is not stored. */
+  /**
+   * Resolves when `node` has stored the snapshot. Calls `moved` with each increase in bytes sent.
+   */
   store(node: NodeId, pack: RangeSnapshot, moved: (bytes: number) => void): Promise<void>
-  /** Nobody waits for the packages under this token any more. */
+  /** Cancels all transfers with this token. */
   giveUp(token: string): void
 }
 
 interface Job {
   readonly copy: RangeReplica
   readonly order: StageOrder
-  /** Bytes: of the package when there is one, then of all that was given to links. */
+  /** Progress counter: the snapshot's size once it is built, plus all bytes sent. */
   moved: number
   outcome: StageOutcome | undefined
 }
@@ -73,7 +76,7 @@ export class Stager {
     this.roads = roads
   }
 
-  /** Of the open segment that `copy` is of. */
+  /** Stages the successor of the replica's open segment. A repeated order only reports progress. */
   stage(copy: RangeReplica, order: StageOrder): void {
     const text = keyText(order.key)
     const running = this.jobs.get(text)
@@ -84,7 +87,7 @@ export class Stager {
     void this.run(job)
   }
 
-  /** The segment has a successor, or its range has gone. */
+  /** Cancels the segment's staging job, if any. */
   forget(key: SegmentKey): void {
     const text = keyText(key)
     const job = this.jobs.get(text)
@@ -103,12 +106,12 @@ export class Stager {
     if (this.wanted(job)) this.report(job)
   }
 
-  /** No order under another token has taken its place, and the segment is open here. */
+  /** False once the job has been superseded or the segment is no longer open here. */
   private wanted(job: Job): boolean {
     return this.jobs.get(keyText(job.order.key)) === job
   }
 
-  /** A leader that waits for its own staging must not take back the end meanwhile. */
+  /** Records progress and extends the local leader's roll time-out accordingly. */
   private moved(job: Job, bytes: number): void {
     job.moved += bytes
     const { role } = job.copy
@@ -130,7 +133,7 @@ export class Stager {
     } catch (error) {
       const why = messageOf(error)
       const { nodeId, log } = this.context
-      log.warn('a successor could not be staged by this broker', { ...copy.fields, why })
+      log.warn('failed to stage the snapshot for a segment roll', { ...copy.fields, why })
       return { failed: [{ node: nodeId, why }] }
     } finally {
       leave()
@@ -164,7 +167,7 @@ export class Stager {
     }
   }
 
-  /** The range state as it is with all entries below the end, and none above. */
+  /** Returns the range state after exactly the entries below the order's end. */
   private async fold(copy: RangeReplica, order: StageOrder): Promise<Fold> {
     const { key, end } = order
     const { clock } = this.context
@@ -178,11 +181,11 @@ export class Stager {
     }
     const committed = state.nextEntry - state.pendingEntries
     if (committed > end || state.nextEntry < end) {
-      const what = `${committed} entries are committed here and ${state.nextEntry} are there`
+      const what = `this replica has ${state.nextEntry} entries, of which ${committed} are committed`
       throw new EastGuardError('METADATA_CONFLICT', `the end is ${end}, but ${what}`)
     }
     const now = await encoded(state, clock)
-    // Of what was to end here more was committed meanwhile: there is less left to fold, or the end was taken back.
+    // More entries committed during encoding. Start again from the new state.
     if (state.digest() !== now.digest) return await this.fold(copy, order)
     if (committed === end) return now
     const own = await inTurns(RangeState.decoding(now.bytes, state.expiryMs), clock)
@@ -191,7 +194,7 @@ export class Stager {
     return await encoded(own, clock)
   }
 
-  /** An operator has said where it ends, though nobody is sure that this is all: a damaged copy is the best that there is. */
+  /** Rebuilds the state from a damaged copy, after an operator has forced the segment's end. */
   private async foldDamaged(copy: RangeReplica, end: number): Promise<RangeState> {
     const { key } = copy
     const state = await stagedState(copy)
@@ -205,7 +208,7 @@ export class Stager {
       }
     }
     if (next >= end) return state
-    const what = `the segment is to end at ${end}, and ${next} entries of it can be read here`
+    const what = `cannot end the segment at entry ${end}: only ${next} entries are readable on this replica`
     throw new EastGuardError('METADATA_CONFLICT', what)
   }
 
@@ -221,7 +224,7 @@ export class Stager {
       }
     }
     if (found.length === end - from) return found
-    const what = `entries ${from} to ${end - 1} are wanted, ${found.length} are durable here`
+    const what = `entries ${from} to ${end - 1} are needed, but only ${found.length} are durable on this replica`
     throw new EastGuardError('METADATA_CONFLICT', what)
   }
 }
@@ -258,7 +261,7 @@ export async function storePackage(context: RangeContext, pack: RangeSnapshot): 
     await context.store.stagePackage(key, token, { state, ...tail })
     context.staged.stored(key, token, state)
   } finally {
-    // Whatever became of it, something may lie there.
+    // Even a failed write may leave files for the garbage collector.
     context.stored(key, token)
   }
 }
