@@ -24,7 +24,7 @@ import { forceEnd } from './admin/force-end.ts'
 import { withHeld } from './admin/local-segments.ts'
 import { TopicService } from './admin/topic-service.ts'
 import { toEastGuardError } from './common/errors.ts'
-import type { BrokerOptions, BrokerParts } from './common/options.ts'
+import type { BrokerOptions } from './common/options.ts'
 import type { ProduceSink } from './common/sinks.ts'
 import { makeContext } from './context.ts'
 import { LocalReplicas } from './control/local-replicas.ts'
@@ -32,21 +32,27 @@ import { DataPlane } from './data-plane.ts'
 import { MaintenanceScheduler } from './maintenance/maintenance-scheduler.ts'
 import { StorageGarbageCollector } from './maintenance/storage-garbage-collector.ts'
 import type { TopicRef } from './metadata/types.ts'
+import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
 import { RangeLeader } from './range/leader.ts'
-import { NO_SENDINGS } from './range/replicator.ts'
 import { TopicRuntime } from './range/topic-runtime.ts'
 import { TopicRuntimes } from './range/topic-runtimes.ts'
 import type { CoordinatorClient, Replicas } from './range/types.ts'
 import { Cursor } from './read/cursor.ts'
-import { type FileReads, type ReadingClient, readingClient } from './read/file-reads.ts'
+import {
+  FILE_READS_BYTES_MAX,
+  FileReads,
+  type ReadingClient,
+  readingClient,
+} from './read/file-reads.ts'
 import { earliestOffset, latestOffset, offsetByTime } from './read/offsets.ts'
 import { StaleWatch } from './read/staleness.ts'
 import { type FoundOffset, TimeSearch } from './read/time-search.ts'
 import { Scrubber } from './repair/scrubber.ts'
 import { SegmentRepairer } from './repair/segment-repairer.ts'
 import { Channels } from './replication/channels.ts'
-import { Stager, storeHere } from './staging/stager.ts'
+import { Stager } from './staging/stager.ts'
+import { NO_PEERS } from './transport/data/no-peers.ts'
 
 export class Broker {
   readonly options: BrokerOptions
@@ -54,13 +60,15 @@ export class Broker {
   readonly topics: TopicService
   readonly runtimes: TopicRuntimes = new TopicRuntimes()
   readonly replicas: Replicas
+  /** Limits file reads across all clients. */
+  readonly reads: FileReads = new FileReads(FILE_READS_BYTES_MAX)
   private readonly control: CoordinatorClient
   private readonly context: RangeContext
   private readonly decompression = new DecompressionBudget()
   private readonly stager: Stager
   private readonly leftovers: StorageGarbageCollector
   private readonly staleWatch: StaleWatch
-  private readonly data: DataPlane | undefined
+  private readonly data: DataPlane
   private readonly repairs: SegmentRepairer
   private readonly scrubber: Scrubber
   private readonly upkeep: MaintenanceScheduler
@@ -74,26 +82,22 @@ export class Broker {
   constructor(options: BrokerOptions, parts: BrokerParts) {
     this.options = options
     this.parts = parts
-    this.topics = new TopicService(options, parts, (node) => {
-      const { control } = this
-      return control.isStopping?.(node) === true || control.diskFull?.(node) === true
-    })
     const { metrics } = parts.ports
     const { boot } = options
-    const { data } = parts
+    const { data = NO_PEERS } = parts
     const { clock } = parts.ports
-    const channels = data === undefined ? undefined : new Channels(data, clock, options.hwStaleMs)
+    const channels = new Channels(data, clock, options.hwStaleMs)
     this.context = makeContext(options, parts, {
       control: () => this.control,
-      sendings: channels ?? NO_SENDINGS,
+      sendings: channels,
       over: (key) => this.stager.forget(key),
       damaged: (key) => this.damaged(key),
       stored: (key, token) => this.leftovers.staged(key, token),
     })
     const { context, runtimes } = this
-    this.data = channels === undefined ? undefined : new DataPlane(context, runtimes, channels)
-    this.stager = new Stager(context, this.data?.packages ?? storeHere(context))
-    this.repairs = new SegmentRepairer(context, this.data?.fetches)
+    this.data = new DataPlane(context, runtimes, channels)
+    this.stager = new Stager(context, this.data.packages)
+    this.repairs = new SegmentRepairer(context, this.data.fetches)
     this.leftovers = new StorageGarbageCollector(context)
     this.staleWatch = new StaleWatch(clock, context.watched, options.hwStaleMs)
     context.seals.onSealed = (key) => this.repairs.lookAt(key)
@@ -111,6 +115,7 @@ export class Broker {
       shardAt,
     })
     this.control = parts.control(this.replicas)
+    this.topics = new TopicService(options, parts, this.control)
     for (const topic of parts.metadata.state.topics.values()) {
       this.runtimes.add(new TopicRuntime(this.context, topic, true))
       this.repairs.topicChanged(topic, undefined)
@@ -119,7 +124,7 @@ export class Broker {
       for (const topicId of changed) this.changed(topicId)
     })
     this.scrubber = new Scrubber(context, options, parts.ports, () => repairs.fetched)
-    this.upkeep = new MaintenanceScheduler(this, this.context)
+    this.upkeep = new MaintenanceScheduler(context, options, runtimes, parts.wallClocks)
     metrics.gauge('eastguard_topics', 'Topics', () => parts.metadata.state.topics.size)
     metrics.gauge(
       'eastguard_produce_waiting_bytes',
@@ -146,7 +151,7 @@ export class Broker {
     metrics.gauge('eastguard_produced_batches', 'Batches appended', () => totals.batches)
     metrics.gauge('eastguard_produced_bytes', 'Bytes of batches appended', () => totals.bytes)
     this.upkeep.start()
-    if (data !== undefined) this.staleWatch.start()
+    this.staleWatch.start()
     this.leftovers.look().catch((error: unknown) => {
       parts.ports.log.warn('what earlier starts have left could not be looked through', {
         err: error,
@@ -267,11 +272,6 @@ export class Broker {
     this.parts.store.commit()
   }
 
-  /** What is read from files, for all clients together. */
-  get reads(): FileReads {
-    return this.context.reads
-  }
-
   /** A place to read from, or why there is none. `client`: for whom files are read. */
   cursor(
     topicId: TopicId,
@@ -285,7 +285,7 @@ export class Broker {
       return this.unknownTopic(topicId)
     }
     if (runtime.openSegment(partition) === undefined) return this.notHere(runtime, partition)
-    return new Cursor(this.context, runtime, partition, offset, client)
+    return new Cursor(this.context, this.reads, runtime, partition, offset, client)
   }
 
   /** Pass one to all `findOffset` calls of a request, so that they share its decompression limit. */
@@ -331,9 +331,9 @@ export class Broker {
   async describeCluster(): Promise<DescribeClusterResponse> {
     const { metadata, store } = this.parts
     const space = await this.parts.space()
-    const troubles = [...(this.control.troubles?.() ?? []), ...brokenHere(this.context.census)]
+    const troubles = [...this.control.troubles(), ...brokenHere(this.context.census)]
     return describeCluster(this.options, metadata.state, space, troubles, (node) =>
-      node === this.options.nodeId ? store.isFull : this.control.diskFull?.(node) === true,
+      node === this.options.nodeId ? store.isFull : this.control.diskFull(node),
     )
   }
 
@@ -366,7 +366,7 @@ export class Broker {
 
   /** From another broker, over the data port. */
   received(from: NodeId, boot: number, message: DataMessage): void {
-    if (!this.stopped) this.data?.receive(from, boot, message)
+    if (!this.stopped) this.data.receive(from, boot, message)
   }
 
   /** The store has room again: produces that waited for it go on. */
@@ -390,7 +390,7 @@ export class Broker {
     this.control.stop()
     this.repairs.stop()
     this.staleWatch.stop()
-    this.data?.stop()
+    this.data.stop()
     this.context.ticking.stop()
     for (const runtime of this.runtimes.all()) runtime.stop()
     await this.context.seals.stop()

@@ -1,7 +1,8 @@
-// What a broker's ranges share, made once at its start.
+// Creates the services that a broker's ranges share.
 
 import { reachable } from './admin/describe-cluster.ts'
-import type { BrokerOptions, BrokerParts } from './common/options.ts'
+import type { BrokerOptions } from './common/options.ts'
+import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
 import { LeaderTicker } from './range/leader-ticker.ts'
 import { BlockedLeaders, ProduceQueueBudget } from './range/produce-queue.ts'
@@ -10,10 +11,9 @@ import type { Replicators } from './range/replicator.ts'
 import { SegmentSealer } from './range/segment-sealer.ts'
 import { StagedSnapshots } from './range/staged-snapshots.ts'
 import type { CoordinatorClient } from './range/types.ts'
-import { FILE_READS_BYTES_MAX, FileReads } from './read/file-reads.ts'
 
 export interface ContextHooks {
-  /** There before anything of it is asked. */
+  /** A getter, because the control plane is created after the context. */
   readonly control: () => CoordinatorClient
   readonly sendings: Replicators
   readonly over: RangeContext['over']
@@ -37,7 +37,6 @@ export function makeContext(
     timing: options.segmentTiming,
     hwStaleMs: options.hwStaleMs,
     held: new ProduceQueueBudget(options.heldBytesMax),
-    reads: new FileReads(FILE_READS_BYTES_MAX),
     holding: new BlockedLeaders(),
     ticking: new LeaderTicker(clock),
     staged: new StagedSnapshots(),
@@ -46,7 +45,7 @@ export function makeContext(
     hooks: {
       gave: (key, given) => control().hooks.gave(key, given),
       staged: (key, token, report) => control().hooks.staged(key, token, report),
-      waits: (key) => control().hooks.waits?.(key),
+      waits: (key) => control().hooks.waits(key),
     },
     sendings,
     parked: new Set(),
@@ -58,18 +57,18 @@ export function makeContext(
     damaged,
     totals: { batches: 0, bytes: 0 },
     counters: {
-      rolls: metrics.counter('eastguard_segment_rolls_total', 'Segments sealed and succeeded'),
+      rolls: metrics.counter('eastguard_segment_rolls_total', 'Completed segment rolls'),
       endsWithoutFollowers: metrics.counter(
         'eastguard_segment_ends_without_followers_total',
-        'Ends that leaders gave because followers had failed',
+        'Segment rolls started because followers failed',
       ),
       endsTakenBack: metrics.counter(
         'eastguard_segment_ends_taken_back_total',
-        'Ends of which nothing became for too long',
+        'Attempts to cancel a segment roll that timed out',
       ),
       heldTimeouts: metrics.counter(
         'eastguard_produce_wait_timeouts_total',
-        'Produces whose deadline passed while their range was not writable',
+        'Produce requests that timed out while their range was not writable',
       ),
     },
   }

@@ -1,4 +1,4 @@
-// What goes over the data port, and where it belongs.
+// Dispatches data port messages and link events to replication, staging and repair.
 
 import type { NodeId } from '../model/ids.ts'
 import type { DataMessage } from '../wire/data/types.ts'

@@ -11,11 +11,11 @@
 
 import { assert } from '../base/assert.ts'
 import { Broker } from '../broker/broker.ts'
-import type { BrokerParts } from '../broker/common/options.ts'
 import { WallClocks } from '../broker/common/wall-clocks.ts'
 import { settleRecovered, sweepStrays } from '../broker/maintenance/recovery.ts'
 import { catalogOf } from '../broker/metadata/catalog.ts'
 import type { ShardedLog } from '../broker/metadata/sharded-log.ts'
+import type { BrokerParts } from '../broker/parts.ts'
 import { serveAdmin } from '../doors/admin/admin.ts'
 import { NativeDoor } from '../doors/native/door.ts'
 import type { NodeId } from '../model/ids.ts'

@@ -3,8 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../src/base/errors.ts'
-import type { BrokerParts } from '../../src/broker/common/options.ts'
-import { settleRecovered } from '../../src/broker/maintenance/recovery.ts'
+import { type RecoveryDeps, settleRecovered } from '../../src/broker/maintenance/recovery.ts'
 import { segmentFacts } from '../../src/broker/metadata/segment-facts.ts'
 import { apply, emptyState } from '../../src/core/metadata/machine.ts'
 import type { MetadataState } from '../../src/core/metadata/types.ts'
@@ -45,7 +44,7 @@ async function settled(state: MetadataState): Promise<MemoryLog> {
   log.durableEnd = 5
   Object.defineProperty(log, 'knownHighWatermark', { value: 3 })
   const told: string[] = []
-  const parts = { store, metadata: { state } } as unknown as BrokerParts
+  const parts = { store, metadata: { state } } as unknown as RecoveryDeps
   await settleRecovered(parts, (done, of) => told.push(`${done} of ${of}`))
   assert.deepEqual(told, ['0 of 1'])
   return log
@@ -73,7 +72,7 @@ test('a start does not fail for want of room to seal a segment', async () => {
   log.durableEnd = 5
   log.seal = () => Promise.reject(new EastGuardError('STORAGE_FULL', 'no room'))
   const metadata = { state: { ...state, topics: new Map([[TOPIC, ended]]) } }
-  await settleRecovered({ store, metadata } as unknown as BrokerParts)
+  await settleRecovered({ store, metadata } as unknown as RecoveryDeps)
   assert.equal(log.highWatermark, 4)
 })
 

@@ -31,9 +31,9 @@ export function forceEnd(
     throw new EastGuardError('END_NOT_FORCED', message)
   }
   const key = { topicId: topic.topicId, range: number, segment }
-  const known = control.forceEnd?.(key, end === ONLY_TOLD ? undefined : end)
-  if (known !== undefined && 'answers' in known) return { segment, ...known }
-  if (known?.coordinator === undefined) {
+  const known = control.forceEnd(key, end === ONLY_TOLD ? undefined : end)
+  if ('answers' in known) return { segment, ...known }
+  if (known.coordinator === undefined) {
     const message = `nobody coordinates topic ${topic.name} at the moment`
     throw new EastGuardError('METADATA_UNAVAILABLE', message)
   }

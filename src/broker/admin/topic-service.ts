@@ -11,10 +11,22 @@ import { checkPolicy } from '../../model/policy-check.ts'
 import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../model/shards.ts'
 import { checkTopicName } from '../../model/topic-name.ts'
 import type { Clock } from '../../ports/clock.ts'
-import type { BrokerOptions, BrokerParts } from '../common/options.ts'
+import type { LogStore } from '../../storage/types.ts'
+import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
+import type { WallClocks } from '../common/wall-clocks.ts'
 import { type NodeLoad, SegmentLoad } from '../metadata/segment-load.ts'
-import type { TopicRef } from '../metadata/types.ts'
+import type { MetadataLog, TopicRef } from '../metadata/types.ts'
+import type { CoordinatorClient } from '../range/types.ts'
 import { type Place, placeRanges, usablePlaces } from './placement.ts'
+
+export interface TopicServiceDeps {
+  readonly metadata: MetadataLog
+  readonly store: Pick<LogStore, 'room'>
+  readonly ports: Pick<BrokerPorts, 'clock' | 'random'>
+  readonly wallClocks: Pick<WallClocks, 'latest'>
+}
+
+type BrokerStatus = Pick<CoordinatorClient, 'isStopping' | 'diskFull'>
 
 export interface CreateTopicRequest {
   readonly name: string
@@ -38,19 +50,18 @@ const OTHER_POLICY_HINT = 'use another name, the policy that it has, or change i
 
 export class TopicService {
   private readonly options: BrokerOptions
-  private readonly parts: BrokerParts
+  private readonly parts: TopicServiceDeps
   private readonly load: SegmentLoad
-  private readonly isUnfit: (node: NodeId) => boolean
+  private readonly brokers: BrokerStatus
   /** Until something changes. */
   private sorted: readonly Topic[] | undefined
   private nextProducerId = 0
   private producerIdsLeft = 0
   private allocating: Promise<void> | undefined
 
-  /** `isUnfit`: the broker is about to stop, or its disk is full. */
-  constructor(options: BrokerOptions, parts: BrokerParts, isUnfit: (node: NodeId) => boolean) {
+  constructor(options: BrokerOptions, parts: TopicServiceDeps, brokers: BrokerStatus) {
     this.options = options
-    this.isUnfit = isUnfit
+    this.brokers = brokers
     this.parts = parts
     this.load = new SegmentLoad(parts.metadata)
     parts.metadata.onChange(() => {
@@ -126,7 +137,9 @@ export class TopicService {
    */
   private fitPlaces(leastReplicas: number): readonly Place[] {
     const places = this.places()
-    const fit = places.filter(({ node }) => !this.isUnfit(node))
+    const fit = places.filter(
+      ({ node }) => !this.brokers.isStopping(node) && !this.brokers.diskFull(node),
+    )
     return fit.length >= leastReplicas ? fit : places
   }
 

@@ -6,18 +6,12 @@ import type { TopicPolicy } from '../../model/policy.ts'
 import type { MemberState } from '../../model/swim.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Compute } from '../../ports/compute.ts'
-import type { DiskSpace } from '../../ports/disk.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 import type { Random } from '../../ports/random.ts'
 import type { Address } from '../../ports/streams.ts'
-import type { LogStore } from '../../storage/types.ts'
-import type { MetadataLog } from '../metadata/types.ts'
-import type { CoordinatorClient, Replicas } from '../range/types.ts'
-import type { DataLinks } from '../transport/data/types.ts'
-import type { WallClocks } from './wall-clocks.ts'
 
-interface BrokerPorts {
+export interface BrokerPorts {
   readonly clock: Clock
   readonly random: Random
   readonly compute: Compute
@@ -85,17 +79,4 @@ export interface BrokerOptions extends ReplicationOptions {
   readonly boot: number
   /** Bytes of produces that may wait for a range to load or roll, or for room, over the whole broker. */
   readonly heldBytesMax: number
-}
-
-export interface BrokerParts {
-  /** The links on the data port; what they receive goes to `Broker.received`. Absent: this broker reaches no other. */
-  readonly data?: DataLinks
-  /** What decides over the replicas here. */
-  readonly control: (replicas: Replicas) => CoordinatorClient
-  readonly ports: BrokerPorts
-  readonly wallClocks: WallClocks
-  readonly metadata: MetadataLog
-  readonly store: LogStore
-  /** Of the disk that the data lies on. */
-  space(): Promise<DiskSpace>
 }

@@ -2,24 +2,42 @@
 // topics yields to the event loop between batches.
 
 import type { Timer } from '../../ports/clock.ts'
-import type { Broker } from '../broker.ts'
+import type { BrokerOptions } from '../common/options.ts'
+import type { WallClocks } from '../common/wall-clocks.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
+import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { retain } from './retention.ts'
+
+type SchedulerDeps = Pick<
+  RangeContext,
+  'clock' | 'holding' | 'log' | 'metadata' | 'nodeId' | 'producerIdExpiryMs' | 'store'
+>
+
+type SchedulerOptions = Pick<BrokerOptions, 'retentionCheckMs' | 'others'>
 
 const HELD_CHECK_MS = 50
 const TOPICS_PER_TURN = 100
 
 export class MaintenanceScheduler {
-  private readonly broker: Broker
-  private readonly context: RangeContext
+  private readonly options: SchedulerOptions
+  private readonly runtimes: TopicRuntimes
+  private readonly wallClocks: WallClocks
+  private readonly context: SchedulerDeps
   private heldTimer: Timer | undefined
   private passTimer: Timer | undefined
   private passing: Promise<void> = Promise.resolve()
   private stopped = false
 
-  constructor(broker: Broker, context: RangeContext) {
-    this.broker = broker
+  constructor(
+    context: SchedulerDeps,
+    options: SchedulerOptions,
+    runtimes: TopicRuntimes,
+    wallClocks: WallClocks,
+  ) {
+    this.options = options
+    this.runtimes = runtimes
+    this.wallClocks = wallClocks
     this.context = context
   }
 
@@ -40,7 +58,7 @@ export class MaintenanceScheduler {
   }
 
   private schedulePass(): void {
-    this.passTimer = this.context.clock.after(this.broker.options.retentionCheckMs, () => {
+    this.passTimer = this.context.clock.after(this.options.retentionCheckMs, () => {
       this.passing = this.pass().then(() => {
         if (!this.stopped) this.schedulePass()
       })
@@ -48,11 +66,11 @@ export class MaintenanceScheduler {
   }
 
   private async pass(): Promise<void> {
-    const { wallClocks } = this.broker.parts
+    const { wallClocks } = this
     wallClocks.tellIfOff()
     const now = wallClocks.earliest(this.isAlone())
     let count = 0
-    for (const runtime of Array.from(this.broker.runtimes.all())) {
+    for (const runtime of Array.from(this.runtimes.all())) {
       if (this.stopped) return
       await this.keepUp(runtime, now)
       if (++count % TOPICS_PER_TURN === 0) await this.nextTurn()
@@ -68,7 +86,7 @@ export class MaintenanceScheduler {
       if (node !== nodeId && role !== 'removed') return false
     }
     // The node table is empty or stale while the cluster's shard is deferred.
-    return this.broker.options.others().every((peer) => metadata.state.nodes.has(peer.nodeId))
+    return this.options.others().every((peer) => metadata.state.nodes.has(peer.nodeId))
   }
 
   private async keepUp(runtime: TopicRuntime, now: number): Promise<void> {
@@ -76,7 +94,7 @@ export class MaintenanceScheduler {
     for (const leader of runtime.allLeaders()) leader.rollWhenOld()
     try {
       await this.pinProducerExpiry(runtime)
-      const dropped = await retain(this.broker.parts, runtime.topic, this.context.nodeId, now)
+      const dropped = await retain(this.context, runtime.topic, this.context.nodeId, now)
       if (dropped > 0) {
         this.context.log.info('segments past their retention were dropped', {
           topic: runtime.topic.name,

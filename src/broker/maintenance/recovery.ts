@@ -7,11 +7,18 @@ import type { Segment, Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment-key.ts'
 import type { LogStore } from '../../storage/types.ts'
-import type { BrokerParts } from '../common/options.ts'
+import type { BrokerPorts } from '../common/options.ts'
+import type { MetadataLog } from '../metadata/types.ts'
+
+export interface RecoveryDeps {
+  readonly store: LogStore
+  readonly metadata: MetadataLog
+  readonly ports: Pick<BrokerPorts, 'log'>
+}
 
 /** Removes the dropped segments and deleted topics that a crash left on disk. */
 export async function sweepStrays(
-  parts: BrokerParts,
+  parts: RecoveryDeps,
   includes: (topicId: TopicId) => boolean = () => true,
 ): Promise<void> {
   const { store, metadata, ports } = parts
@@ -44,13 +51,13 @@ function isDropped(topic: Topic, key: SegmentKey): boolean {
  * the high watermark recorded in its entries; the rest waits for the seal.
  */
 export async function settleRecovered(
-  parts: BrokerParts,
-  told: (done: number, of: number) => void = () => {},
+  parts: RecoveryDeps,
+  onProgress: (done: number, of: number) => void = () => {},
   topics: ReadonlyMap<TopicId, Topic> = parts.metadata.state.topics,
 ): Promise<void> {
   const keys = parts.store.keys()
   for (const [done, key] of keys.entries()) {
-    told(done, keys.length)
+    onProgress(done, keys.length)
     const topic = topics.get(key.topicId)
     const range = topic === undefined ? undefined : rangeByNumber(topic, key.range)
     const segment = range === undefined ? undefined : segmentByNumber(range, key.segment)

@@ -6,7 +6,7 @@
 import { rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { BrokerParts } from '../common/options.ts'
+import type { RangeContext } from '../range/context.ts'
 
 interface Drop {
   readonly range: number
@@ -80,7 +80,7 @@ function dropLarge(
  * Applies retention to the ranges that this broker leads. Returns the number of dropped segments.
  */
 export async function retain(
-  { store, metadata }: BrokerParts,
+  { store, metadata }: Pick<RangeContext, 'store' | 'metadata'>,
   topic: Topic,
   nodeId: NodeId,
   now: number,

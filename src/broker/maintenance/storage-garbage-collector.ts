@@ -14,13 +14,15 @@ import { DiskError } from '../../ports/disk.ts'
 import { changedSegments } from '../metadata/changed-segments.ts'
 import type { RangeContext } from '../range/context.ts'
 
+type CollectorDeps = Pick<RangeContext, 'log' | 'metadata' | 'nodeId' | 'staged' | 'store'>
+
 interface Staged {
   readonly key: SegmentKey
   readonly token: string
 }
 
 export class StorageGarbageCollector {
-  private readonly context: RangeContext
+  private readonly context: CollectorDeps
   /** Staged files by topic. A state has the successor's key and a tail the predecessor's. */
   private readonly states = new Map<TopicId, Staged[]>()
   private readonly tails = new Map<TopicId, Staged[]>()
@@ -28,7 +30,7 @@ export class StorageGarbageCollector {
   /** Topics to check in full on their next change, because an earlier check failed. */
   private readonly again = new Set<TopicId>()
 
-  constructor(context: RangeContext) {
+  constructor(context: CollectorDeps) {
     this.context = context
   }
 

@@ -1,4 +1,5 @@
-// What all ranges of a broker share.
+// The services that a broker's ranges share. Only the wiring holds the whole set: each class
+// declares the members it uses with `Pick`.
 
 import type { SegmentTiming } from '../../core/segment/types.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -9,7 +10,6 @@ import type { Log } from '../../ports/log.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { MetadataLog } from '../metadata/types.ts'
-import type { FileReads } from '../read/file-reads.ts'
 import type { RangeFollower } from './follower.ts'
 import type { LeaderTicker } from './leader-ticker.ts'
 import type { BlockedLeaders, ProduceQueueBudget } from './produce-queue.ts'
@@ -29,33 +29,32 @@ export interface RangeContext {
   readonly producerIdExpiryMs: number
   readonly timing: SegmentTiming
   readonly held: ProduceQueueBudget
-  readonly reads: FileReads
-  /** Ranges with produces that wait, so that room and deadlines reach them without a scan over all. */
+  /** Leaders with queued requests, so that resuming or expiring them needs no full scan. */
   readonly holding: BlockedLeaders
-  /** Leaders with something that only time can end. */
+  /** Time-out timer for leaders that wait for acknowledgements or a roll. */
   readonly ticking: LeaderTicker
   readonly staged: StagedSnapshots
   readonly seals: SegmentSealer
   readonly census: ReplicaIndex
   readonly hooks: ReplicaHooks
   readonly sendings: Replicators
-  /** Whether this broker has a lease of the open segment that it leads. */
+  /** True if this broker holds a valid leader lease for the segment. */
   leased(key: SegmentKey): boolean
-  /** Where clients reach these brokers, as far as that is known. */
+  /** The known client addresses of these brokers. */
   reachable(nodes: readonly NodeId[]): readonly RedirectBroker[]
-  /** The segment is not open here any more: it has a successor, or its range has gone. */
+  /** Called when a segment is no longer open here: it rolled or its replica was closed. */
   over(key: SegmentKey): void
-  /** Something of the segment turned out to be damaged here. */
+  /** Called when the local copy of a segment is found damaged. */
   damaged(key: SegmentKey): void
-  /** A package for a successor was stored here. */
+  /** Called after an attempt to write a snapshot for the successor segment `key`. */
   stored(key: SegmentKey, token: string): void
-  /** Followers with entries that wait for room. */
+  /** Followers with entries that wait for capacity in the log store. */
   readonly parked: Set<RangeFollower>
-  /** Copies at whose end somebody waits, or did a moment ago. */
+  /** Replicas that have, or recently had, readers waiting for new records. */
   readonly watched: Set<RangeReplica>
-  /** Without news from its leader for so long, a follower sends readers elsewhere. */
+  /** A follower redirects readers after this long without contact with its leader. */
   readonly hwStaleMs: number
-  /** Plain numbers, read when metrics are collected: the hot path only adds. */
+  /** Plain counters for the hot path, read when metrics are collected. */
   readonly totals: { batches: number; bytes: number }
   readonly counters: {
     readonly rolls: Counter

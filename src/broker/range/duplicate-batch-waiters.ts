@@ -33,7 +33,11 @@ export class DuplicateBatchWaiters {
         this.waiting.push({ entryNumber, baseOffset, sink, slot })
         return
       case 'DUPLICATE_SEQUENCE':
-        sink.refused(slot, verdict, "the batch is a duplicate older than the producer's last five batches")
+        sink.refused(
+          slot,
+          verdict,
+          "the batch is a duplicate older than the producer's last five batches",
+        )
         return
       case 'OUT_OF_ORDER_SEQUENCE':
         sink.refused(slot, verdict, "the sequence number does not follow the producer's last batch")
@@ -59,9 +63,9 @@ export class DuplicateBatchWaiters {
     }
   }
 
-  clear(tell: (sink: ProduceSink, slot: number) => void): void {
+  clear(fail: (sink: ProduceSink, slot: number) => void): void {
     const { waiting } = this
     this.waiting = []
-    for (const { sink, slot } of waiting) tell(sink, slot)
+    for (const { sink, slot } of waiting) fail(sink, slot)
   }
 }

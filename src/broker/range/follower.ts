@@ -14,6 +14,8 @@ import { ACKS_NONE } from '../common/sinks.ts'
 import type { RangeContext } from './context.ts'
 import type { RangeReplica, RangeRole } from './range-replica.ts'
 
+export type FollowerDeps = Pick<RangeContext, 'clock' | 'parked' | 'store'>
+
 /** The connection on which the leader's stream is open. */
 export interface FollowerEnds {
   /** Monotonic time of the leader's last heartbeat, which covers all streams on the connection. */
@@ -26,7 +28,7 @@ export interface FollowerEnds {
 
 export class RangeFollower implements RangeRole {
   readonly copy: RangeReplica
-  readonly context: RangeContext
+  readonly context: FollowerDeps
   segment: SegmentFollower
   /** Identifies the open segment in entry envelopes. */
   place: SegmentPlace
@@ -42,13 +44,13 @@ export class RangeFollower implements RangeRole {
   /** Received entries that wait for capacity in the log store. */
   private parked: Entry[] = []
 
-  constructor(copy: RangeReplica) {
+  constructor(context: FollowerDeps, copy: RangeReplica) {
     this.copy = copy
-    this.context = copy.context
+    this.context = context
     this.segment = this.makeSegment()
     this.place = placeOfKey(copy.key)
     // Everything before a new segment is committed, so the high watermark is current.
-    if (!copy.fenced) this.toldAtMs = copy.context.clock.monotonic()
+    if (!copy.fenced) this.toldAtMs = context.clock.monotonic()
   }
 
   private makeSegment(): SegmentFollower {

@@ -28,6 +28,23 @@ import { ProduceQueue, type QueuedProduce } from './produce-queue.ts'
 import type { Fault, RangeReplica, RangeRole } from './range-replica.ts'
 import type { Replicator } from './replicator.ts'
 
+export type LeaderDeps = Pick<
+  RangeContext,
+  | 'clock'
+  | 'counters'
+  | 'held'
+  | 'holding'
+  | 'hooks'
+  | 'leased'
+  | 'log'
+  | 'metadata'
+  | 'sendings'
+  | 'store'
+  | 'ticking'
+  | 'timing'
+  | 'totals'
+>
+
 /** How long a rejected roll makes requests fail fast. The coordinator repeats the rejection. */
 const REFUSED_FOR_MS = 1000
 /** After this long without a lease, assume that another broker may be the leader. */
@@ -39,7 +56,7 @@ const ROLL_AGAIN_LEAST_MS = 1000
 
 export class RangeLeader implements RangeRole {
   readonly copy: RangeReplica
-  readonly context: RangeContext
+  readonly context: LeaderDeps
   /** Undefined if the segment predates this boot. Such a segment is never appended to. */
   segment: SegmentLeader | undefined
   private readonly held: ProduceQueue
@@ -55,9 +72,9 @@ export class RangeLeader implements RangeRole {
   private rollAfterMs = 0
   private refusal: { readonly fault: Fault; readonly untilMs: number } | undefined
 
-  constructor(copy: RangeReplica) {
+  constructor(context: LeaderDeps, copy: RangeReplica) {
     this.copy = copy
-    this.context = copy.context
+    this.context = context
     this.held = new ProduceQueue(this.context.held)
     this.ends = new PendingRoll(this)
     this.sending = this.context.sendings.of(this)
@@ -278,11 +295,11 @@ export class RangeLeader implements RangeRole {
    */
   private refuseWaiting(fault: Fault): void {
     const { code, message, redirect } = fault
-    const tell = (sink: ProduceSink, slot: number): void => {
+    const fail = (sink: ProduceSink, slot: number): void => {
       sink.refused(slot, code, message, redirect)
     }
-    this.copy.pending.giveUpWaiting(tell)
-    this.retries.clear(tell)
+    this.copy.pending.giveUpWaiting(fail)
+    this.retries.clear(fail)
     this.refuseHeld(fault)
   }
 
@@ -323,7 +340,7 @@ export class RangeLeader implements RangeRole {
   /** Requests what queued batches need: a lease, a new segment or the range state. */
   private wakeUp(): void {
     const { context, copy } = this
-    if (this.segment === undefined || !context.leased(copy.key)) context.hooks.waits?.(copy.key)
+    if (this.segment === undefined || !context.leased(copy.key)) context.hooks.waits(copy.key)
     // A damaged range fails the queue itself. Other load errors are retried by the next request.
     this.copy.ensureLoaded()?.then(
       () => this.resumeHeld(),

@@ -66,23 +66,23 @@ export class PendingRing {
   }
 
   /** Passes every unanswered request to `fail`. The entries stay and may still commit. */
-  giveUpWaiting(tell: (sink: ProduceSink, slot: number) => void): void {
+  giveUpWaiting(fail: (sink: ProduceSink, slot: number) => void): void {
     for (let i = 0; i < this.count; i++) {
       const at = (this.head + i) & (this.entries.length - 1)
       const sink = this.sinks[at]
       this.sinks[at] = undefined
-      if (sink !== undefined) tell(sink, this.slots[at] as number)
+      if (sink !== undefined) fail(sink, this.slots[at] as number)
     }
   }
 
   /** Passes every unanswered request to `fail` and removes all entries. */
-  clear(tell: (sink: ProduceSink, slot: number) => void): void {
+  clear(fail: (sink: ProduceSink, slot: number) => void): void {
     while (this.count > 0) {
       const at = this.take()
       const sink = this.sinks[at]
       this.entries[at] = undefined
       this.sinks[at] = undefined
-      if (sink !== undefined) tell(sink, this.slots[at] as number)
+      if (sink !== undefined) fail(sink, this.slots[at] as number)
     }
   }
 

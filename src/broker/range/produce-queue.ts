@@ -87,7 +87,7 @@ export class ProduceQueue {
   }
 
   /** Removes expired requests and keeps the order of the rest. */
-  expire(now: number, tell: (held: QueuedProduce) => void): void {
+  expire(now: number, fail: (held: QueuedProduce) => void): void {
     const late: QueuedProduce[] = []
     for (let left = this.queue.size; left > 0; left--) {
       const held = this.queue.shift() as QueuedProduce
@@ -96,7 +96,7 @@ export class ProduceQueue {
     }
     for (const held of late) {
       this.budget.bytes -= held.batch.length
-      tell(held)
+      fail(held)
     }
   }
 }

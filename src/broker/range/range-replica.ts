@@ -25,6 +25,21 @@ import { load } from './load.ts'
 import { PendingRing } from './pending.ts'
 import { Watchers } from './watchers.ts'
 
+export type ReplicaDeps = Pick<
+  RangeContext,
+  | 'census'
+  | 'clock'
+  | 'hwStaleMs'
+  | 'log'
+  | 'over'
+  | 'producerIdExpiryMs'
+  | 'reachable'
+  | 'seals'
+  | 'staged'
+  | 'store'
+  | 'watched'
+>
+
 /** An error returned to waiting requests. */
 export interface Fault {
   readonly code: ErrorCode
@@ -45,7 +60,7 @@ export interface RangeRole {
 const NO_ROLE: RangeRole = { durable: () => {}, loaded: () => {}, ended: () => {} }
 
 export class RangeReplica implements SegmentListener {
-  readonly context: RangeContext
+  readonly context: ReplicaDeps
   readonly watchers: Watchers = new Watchers()
   /** Entries that are appended but not committed. */
   readonly pending: PendingRing = new PendingRing()
@@ -71,7 +86,7 @@ export class RangeReplica implements SegmentListener {
   private loading: Promise<void> | undefined
 
   /** Pass `fenced` if the open segment may predate this boot. */
-  constructor(context: RangeContext, topic: Topic, range: Range, fenced: boolean) {
+  constructor(context: ReplicaDeps, topic: Topic, range: Range, fenced: boolean) {
     this.context = context
     this.topic = topic
     this.range = range

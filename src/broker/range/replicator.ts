@@ -17,13 +17,3 @@ export interface Replicator {
 export interface Replicators {
   of(leader: RangeLeader): Replicator
 }
-
-const NOTHING: Replicator = {
-  open: () => {},
-  appended: () => {},
-  committed: () => {},
-  close: () => {},
-}
-
-/** For a broker that stays alone: it has no followers. */
-export const NO_SENDINGS: Replicators = { of: () => NOTHING }

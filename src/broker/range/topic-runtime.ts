@@ -6,9 +6,11 @@ import { activeRange, openOf, rangeByNumber, segmentByNumber } from '../../core/
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import { isSystemTopic } from '../../model/topic-name.ts'
 import type { RangeContext } from './context.ts'
-import { RangeFollower } from './follower.ts'
-import { RangeLeader } from './leader.ts'
-import { type Fault, RangeReplica } from './range-replica.ts'
+import { type FollowerDeps, RangeFollower } from './follower.ts'
+import { type LeaderDeps, RangeLeader } from './leader.ts'
+import { type Fault, RangeReplica, type ReplicaDeps } from './range-replica.ts'
+
+type RuntimeDeps = ReplicaDeps & LeaderDeps & FollowerDeps & Pick<RangeContext, 'nodeId'>
 
 export class TopicRuntime {
   topic: Topic
@@ -17,13 +19,13 @@ export class TopicRuntime {
   readonly system: boolean
   deleted = false
   private readonly copies = new Map<number, RangeReplica>()
-  private readonly context: RangeContext
+  private readonly context: RuntimeDeps
   /** Local leaders by partition, so that a produce request needs a single lookup. */
   private leaderBy: (RangeLeader | undefined)[] = []
   private copyBy: (RangeReplica | undefined)[] = []
 
   /** Pass `restarted` if the topic predates this boot. Its open segments then start fenced. */
-  constructor(context: RangeContext, topic: Topic, restarted: boolean) {
+  constructor(context: RuntimeDeps, topic: Topic, restarted: boolean) {
     this.context = context
     this.topic = topic
     this.idBytes = fromHex(topic.topicId)
@@ -116,7 +118,7 @@ export class TopicRuntime {
       return false
     }
     role.ended(this.notLedHere(copy.range, open))
-    copy.role = leads ? new RangeLeader(copy) : new RangeFollower(copy)
+    copy.role = leads ? new RangeLeader(this.context, copy) : new RangeFollower(this.context, copy)
     // A follower needs the range state to validate the leader's first entry.
     if (!leads && !copy.fenced) copy.ensureLoaded()?.catch(() => {})
     return true

@@ -14,8 +14,7 @@ import type {
   StageReport,
 } from '../../model/segment-ends.ts'
 import type { SegmentKey } from '../../model/segment-key.ts'
-import type { ShardAt, StageOrder, UnfitSegment } from '../../wire/peer/segments.ts'
-import type { RangeAlert } from '../coordinator/types.ts'
+import type { RangeAlert, ShardAt, StageOrder, UnfitSegment } from '../../wire/peer/segments.ts'
 
 export interface Replicas {
   /**
@@ -47,7 +46,7 @@ export interface ReplicaHooks {
   gave(key: SegmentKey, given: LeadersEnd): void
   staged(key: SegmentKey, token: string, report: StageReport): void
   /** A producer is blocked on this segment, so its lease or roll should be prioritised. */
-  waits?(key: SegmentKey): void
+  waits(key: SegmentKey): void
 }
 
 /** Another broker coordinates the topic. */
@@ -65,12 +64,12 @@ export interface CoordinatorClient {
    * Describes an open segment that only an operator can seal. With `end`, also seals it there.
    * Throws END_NOT_FORCED.
    */
-  forceEnd?(key: SegmentKey, end: number | undefined): Forceable | Elsewhere
+  forceEnd(key: SegmentKey, end: number | undefined): Forceable | Elsewhere
   /** Range faults that coordinators cannot resolve. */
-  troubles?(): readonly RangeAlert[]
+  troubles(): readonly RangeAlert[]
   /** True if `node` has reported a full disk to this broker. */
-  diskFull?(node: NodeId): boolean
+  diskFull(node: NodeId): boolean
   /** True if `node` has announced its shutdown to this broker. */
-  isStopping?(node: NodeId): boolean
+  isStopping(node: NodeId): boolean
   stop(): void
 }

@@ -23,8 +23,13 @@ import { RangeLeader } from '../range/leader.ts'
 import type { RangeReplica } from '../range/range-replica.ts'
 import { isOverruled } from '../range/segment-sealer.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
-import type { ReadingClient } from './file-reads.ts'
+import type { FileReads, ReadingClient } from './file-reads.ts'
 import { isStale } from './staleness.ts'
+
+type CursorDeps = Pick<
+  RangeContext,
+  'damaged' | 'leased' | 'metadata' | 'nodeId' | 'reachable' | 'store'
+>
 
 const NOTHING: readonly Entry[] = []
 /** What a reader that goes on from file to file is given beyond what it asks for. */
@@ -34,13 +39,15 @@ export class Cursor {
   readonly runtime: TopicRuntime
   readonly partition: number
   offset: number
-  private readonly context: RangeContext
+  private readonly context: CursorDeps
+  private readonly reads: FileReads
   private readonly client: ReadingClient
   private log: SegmentLog | undefined
   private watched: RangeReplica | undefined
 
   constructor(
-    context: RangeContext,
+    context: CursorDeps,
+    reads: FileReads,
     runtime: TopicRuntime,
     partition: number,
     offset: number,
@@ -48,6 +55,7 @@ export class Cursor {
   ) {
     this.client = client
     this.context = context
+    this.reads = reads
     this.runtime = runtime
     this.partition = partition
     this.offset = offset
@@ -189,12 +197,12 @@ export class Cursor {
   inTurn<T>(bytes: number, read: () => Promise<T>): Promise<T> {
     const { maxMessageBytes } = this.runtime.topic.policy
     const most = Math.max(bytes, AHEAD_BYTES) + maxMessageBytes
-    return this.context.reads.run(this.client, this, most, read)
+    return this.reads.run(this.client, this, most, read)
   }
 
   /** Nobody wants any more what is to be read: a read that waits for its turn never comes back. */
   giveUp(): void {
-    this.context.reads.giveUp(this.client, this)
+    this.reads.giveUp(this.client, this)
   }
 
   private notRead(

@@ -8,16 +8,21 @@ import type { Timer } from '../../ports/clock.ts'
 import type { Counter, Metrics } from '../../ports/metrics.ts'
 import type { RangeContext } from '../range/context.ts'
 
+type DamageTrackerDeps = Pick<
+  RangeContext,
+  'clock' | 'damaged' | 'log' | 'metadata' | 'nodeId' | 'store'
+>
+
 const REFRESH_MS = 1000
 
 export class DamageTracker {
-  private readonly context: RangeContext
+  private readonly context: DamageTrackerDeps
   private readonly unrepaired = new Map<string, SegmentKey>()
   private readonly found: Counter
   private readonly repaired: Counter
   private timer: Timer | undefined
 
-  constructor(context: RangeContext, metrics: Metrics) {
+  constructor(context: DamageTrackerDeps, metrics: Metrics) {
     this.context = context
     this.found = metrics.counter('eastguard_scrub_damaged_total', 'Damaged segment copies found')
     this.repaired = metrics.counter(

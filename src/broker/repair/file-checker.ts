@@ -7,20 +7,22 @@ import type { SegmentLog } from '../../storage/types.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { DamageTracker } from './damage-tracker.ts'
 
+type FileCheckerDeps = Pick<RangeContext, 'clock' | 'log' | 'store'>
+
 /** A slow disk delays a description no longer than this; the check continues afterwards. */
 const WAIT_MS_MAX = 250
 /** A topic is not checked again for this multiple of the time that its last check took. */
 const COOLDOWN_FACTOR = 10
 
 export class FileChecker {
-  private readonly context: RangeContext
+  private readonly context: FileCheckerDeps
   private readonly tracker: DamageTracker
   private readonly lanes = new PrioritySemaphore(1)
   private readonly running = new Map<TopicId, Promise<void>>()
   private readonly nextCheckMs = new WeakMap<Topic, number>()
   private stopped = false
 
-  constructor(context: RangeContext, tracker: DamageTracker) {
+  constructor(context: FileCheckerDeps, tracker: DamageTracker) {
     this.context = context
     this.tracker = tracker
   }

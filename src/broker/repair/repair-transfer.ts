@@ -13,6 +13,10 @@ import type { Fetch, Fetched } from '../../wire/data/types.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { DataLinks, Flow } from '../transport/data/types.ts'
 
+type ClientDeps = Pick<RangeContext, 'clock'>
+
+type ServerDeps = Pick<RangeContext, 'metadata' | 'store'>
+
 const PART_BYTES = 256 * 1024
 /** Maximum number of concurrent requests per peer. */
 const FETCHES_MAX = 16
@@ -22,11 +26,11 @@ const NO_FRAMES: readonly Uint8Array[] = []
 
 /** Serves repair requests from other brokers. */
 export class RepairServer {
-  private readonly context: RangeContext
+  private readonly context: ServerDeps
   private readonly links: DataLinks
   private readonly running = new Map<NodeId, Set<Serving>>()
 
-  constructor(context: RangeContext, links: DataLinks) {
+  constructor(context: ServerDeps, links: DataLinks) {
     this.context = context
     this.links = links
   }
@@ -144,12 +148,12 @@ interface Asked {
 
 /** Requests entries from other brokers. */
 export class RepairClient {
-  private readonly context: RangeContext
+  private readonly context: ClientDeps
   private readonly links: DataLinks
   private readonly asked = new Map<number, Asked>()
   private lastId = 0
 
-  constructor(context: RangeContext, links: DataLinks) {
+  constructor(context: ClientDeps, links: DataLinks) {
     this.context = context
     this.links = links
   }

@@ -9,6 +9,8 @@ import type { RangeContext } from '../range/context.ts'
 import type { DamageTracker } from './damage-tracker.ts'
 import type { ScrubPacer } from './scrub-pacer.ts'
 
+type ScrubDeps = Pick<RangeContext, 'clock' | 'log' | 'metadata' | 'nodeId' | 'store'>
+
 const FINDINGS_MAX = 100
 const PROBLEM_LENGTH_MAX = 1000
 const TOPICS_PER_TURN = 100
@@ -17,7 +19,7 @@ const REPAIR_POLL_MS = 100
 const REPAIR_STALL_MS = 20_000
 
 export interface ScrubEnv {
-  readonly context: RangeContext
+  readonly context: ScrubDeps
   readonly tracker: DamageTracker
   readonly pacer: ScrubPacer
   readonly counters: Readonly<Record<'bytes' | 'segments' | 'unchecked', Counter>>

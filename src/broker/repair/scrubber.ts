@@ -7,12 +7,17 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { ScrubStatus } from '../../model/scrub.ts'
 import type { Random } from '../../ports/random.ts'
-import type { BrokerOptions, BrokerParts } from '../common/options.ts'
+import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { RangeContext } from '../range/context.ts'
 import { DamageTracker } from './damage-tracker.ts'
 import { FileChecker } from './file-checker.ts'
 import { ScrubPacer } from './scrub-pacer.ts'
 import { type ScrubEnv, ScrubPass } from './scrub-pass.ts'
+
+type ScrubberDeps = Pick<
+  RangeContext,
+  'clock' | 'damaged' | 'log' | 'metadata' | 'nodeId' | 'store'
+>
 
 /** Keeps a broker that restarts more often than the interval from never scrubbing. */
 const FIRST_PASS_MS_MAX = 3_600_000
@@ -28,9 +33,9 @@ export class Scrubber {
   private lastCompletedMs = 0
 
   constructor(
-    context: RangeContext,
-    { scrub }: BrokerOptions,
-    { metrics, random }: BrokerParts['ports'],
+    context: ScrubberDeps,
+    { scrub }: Pick<BrokerOptions, 'scrub'>,
+    { metrics, random }: Pick<BrokerPorts, 'metrics' | 'random'>,
     repairProgress: () => number,
   ) {
     const tracker = new DamageTracker(context, metrics)

@@ -20,6 +20,8 @@ import type { RangeContext } from '../range/context.ts'
 import { isOverruled } from '../range/segment-sealer.ts'
 import type { RepairClient } from './repair-transfer.ts'
 
+type RepairerDeps = Pick<RangeContext, 'clock' | 'log' | 'metadata' | 'nodeId' | 'seals' | 'store'>
+
 const COPIES_MAX = 2
 const CHUNK_BYTES = 4 * 1024 * 1024
 const RETRY_MS_LEAST = 500
@@ -42,8 +44,8 @@ interface Fetched {
 }
 
 export class SegmentRepairer {
-  private readonly context: RangeContext
-  private readonly fetches: RepairClient | undefined
+  private readonly context: RepairerDeps
+  private readonly fetches: RepairClient
   private readonly wanted = new Map<string, Wanted>()
   private running = 0
   /** Total number of entries copied in this boot. */
@@ -52,7 +54,7 @@ export class SegmentRepairer {
   fetched = 0
   private stopped = false
 
-  constructor(context: RangeContext, fetches: RepairClient | undefined) {
+  constructor(context: RepairerDeps, fetches: RepairClient) {
     this.context = context
     this.fetches = fetches
   }
@@ -117,7 +119,7 @@ export class SegmentRepairer {
   private sources({ replicas, tail }: Segment): readonly NodeId[] {
     const { nodeId } = this.context
     const others = replicas.filter((node) => node !== nodeId)
-    return this.fetches === undefined ? [] : [...others, ...(tail?.holders ?? [])]
+    return [...others, ...(tail?.holders ?? [])]
   }
 
   private pump(): void {
@@ -297,7 +299,7 @@ export class SegmentRepairer {
     from: number,
     below: number,
   ): Promise<readonly Entry[]> {
-    if (node === this.context.nodeId || this.fetches === undefined) return []
+    if (node === this.context.nodeId) return []
     try {
       const entries = await this.fetches.fetch(node, key, token, from, below, CHUNK_BYTES)
       const dense = entries.every((entry, i) => entry.entryNumber === from + i)

@@ -11,16 +11,18 @@ import { type FollowerEnds, RangeFollower } from '../range/follower.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import type { DataLinks } from '../transport/data/types.ts'
 
+type ReceiverDeps = Pick<RangeContext, 'clock'>
+
 /** Delay before resending a response when the link's send buffer is full. */
 const AGAIN_MS = 10
 
 export class ReplicationReceiver {
-  private readonly context: RangeContext
+  private readonly context: ReceiverDeps
   private readonly runtimes: TopicRuntimes
   private readonly links: DataLinks
   private readonly peers = new Map<NodeId, IncomingPeer>()
 
-  constructor(context: RangeContext, runtimes: TopicRuntimes, links: DataLinks) {
+  constructor(context: ReceiverDeps, runtimes: TopicRuntimes, links: DataLinks) {
     this.context = context
     this.runtimes = runtimes
     this.links = links
@@ -54,7 +56,8 @@ export class ReplicationReceiver {
     if (!(role instanceof RangeFollower) || copy.open.replicas[0] !== from) {
       return { kind: 'refused', why: 'the sender does not lead the segment' }
     }
-    if (copy.open.token !== token) return { kind: 'refused', why: 'the staging token does not match' }
+    if (copy.open.token !== token)
+      return { kind: 'refused', why: 'the staging token does not match' }
     if (copy.status !== 'live') return { kind: 'refused', why: copy.fault?.message ?? 'damaged' }
     if (role.segment.fenced) return { kind: 'refused', why: 'the segment is fenced here' }
     role.leaderBoot ??= boot
@@ -79,7 +82,7 @@ export class ReplicationReceiver {
 class IncomingPeer implements FollowerEnds {
   heardAtMs: number
   private readonly node: NodeId
-  private readonly context: RangeContext
+  private readonly context: ReceiverDeps
   private readonly links: DataLinks
   private readonly followers = new Map<number, RangeFollower>()
   private readonly channels = new Map<RangeFollower, number>()
@@ -92,7 +95,7 @@ class IncomingPeer implements FollowerEnds {
   private unsaid: (() => DataWord)[] = []
   private closed = false
 
-  constructor(node: NodeId, context: RangeContext, links: DataLinks) {
+  constructor(node: NodeId, context: ReceiverDeps, links: DataLinks) {
     this.node = node
     this.context = context
     this.links = links

@@ -156,7 +156,8 @@ export class FollowerStream {
   opened(boot: number, result: OpenedResult): void {
     if (this.state !== 'opening') return
     if (result.kind === 'not-yet') return this.openAgain()
-    if (result.kind === 'refused') return this.fail(`the follower rejected the segment: ${result.why}`)
+    if (result.kind === 'refused')
+      return this.fail(`the follower rejected the segment: ${result.why}`)
     this.boot ??= boot
     if (this.boot !== boot) return this.fail('the follower has restarted')
     const { next, durableEnd } = result

@@ -23,13 +23,23 @@ import type { Stage, StageDropped, StageStored } from '../../wire/data/types.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { DataLinks, Flow } from '../transport/data/types.ts'
 import { PART_BYTES, roomFor } from './snapshot-memory-budget.ts'
-import { type RangeSnapshot, type SnapshotTransport, storePackage } from './stager.ts'
+import {
+  type RangeSnapshot,
+  type SnapshotStoreDeps,
+  type SnapshotTransport,
+  storePackage,
+} from './stager.ts'
+
+type TransferDeps = SnapshotStoreDeps & Pick<RangeContext, 'clock' | 'nodeId' | 'timing'>
 
 /** Size limit for one snapshot, state plus tail. A range that exceeded it could never roll. */
 const PACKAGE_BYTES_MAX = 256 * MIB
 /** The leader's limit on uncommitted bytes, plus the one batch that may cross it. */
 const TAIL_BYTES_MAX = IN_FLIGHT_BYTES_MAX + BATCH_BYTES_MAX + ENVELOPE_BYTES
-assert(RANGE_STATE_BYTES_MAX + TAIL_BYTES_MAX <= PACKAGE_BYTES_MAX, 'the largest range snapshot fits the size limit')
+assert(
+  RANGE_STATE_BYTES_MAX + TAIL_BYTES_MAX <= PACKAGE_BYTES_MAX,
+  'the largest range snapshot fits the size limit',
+)
 
 const NO_STATE = new Uint8Array(0)
 const NO_FRAMES: readonly Uint8Array[] = []
@@ -53,12 +63,12 @@ interface Order {
 
 /** Stores snapshots on other brokers, or directly on the local disk. */
 export class SnapshotSender implements SnapshotTransport {
-  private readonly context: RangeContext
+  private readonly context: TransferDeps
   private readonly links: DataLinks
   private readonly orders = new Map<number, Order>()
   private lastOrder = 0
 
-  constructor(context: RangeContext, links: DataLinks) {
+  constructor(context: TransferDeps, links: DataLinks) {
     this.context = context
     this.links = links
   }
@@ -125,7 +135,8 @@ export class SnapshotSender implements SnapshotTransport {
     const patienceMs = timing.stageTimeoutMs + (order.last ? unseenMs(order.bytes) : 0)
     const leftMs = order.movedMs + patienceMs - clock.monotonic()
     if (leftMs > 0) order.timer = clock.after(leftMs, () => this.look(id))
-    else if (order.last) order.settle(`the replica has not stored the snapshot within ${patienceMs} ms`)
+    else if (order.last)
+      order.settle(`the replica has not stored the snapshot within ${patienceMs} ms`)
     else order.settle(`the snapshot transfer made no progress for ${patienceMs} ms`)
   }
 
@@ -216,7 +227,7 @@ type Orders = Map<number, Assembly>
 
 /** Reassembles snapshots from other brokers and writes them to the log store. */
 export class SnapshotReceiver {
-  private readonly context: RangeContext
+  private readonly context: TransferDeps
   private readonly links: DataLinks
   private readonly peers = new Map<NodeId, Orders>()
   /** Bytes reserved for snapshots that are being received or written. */
@@ -224,7 +235,7 @@ export class SnapshotReceiver {
   /** Disk writes in flight, by token. */
   private readonly storing = new Map<string, Promise<void>>()
 
-  constructor(context: RangeContext, links: DataLinks) {
+  constructor(context: TransferDeps, links: DataLinks) {
     this.context = context
     this.links = links
   }

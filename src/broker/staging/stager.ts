@@ -25,6 +25,10 @@ import { stagedState } from '../range/load.ts'
 import type { RangeReplica } from '../range/range-replica.ts'
 import { SnapshotMemoryBudget } from './snapshot-memory-budget.ts'
 
+export type SnapshotStoreDeps = Pick<RangeContext, 'store' | 'staged' | 'stored'>
+
+type StagerDeps = Pick<RangeContext, 'clock' | 'hooks' | 'log' | 'nodeId' | 'store'>
+
 const ENTRIES_PER_STEP = 1000
 
 export type StageOrder = Omit<StageOrderMessage, 'kind'>
@@ -66,12 +70,12 @@ interface Job {
 }
 
 export class Stager {
-  private readonly context: RangeContext
+  private readonly context: StagerDeps
   private readonly roads: SnapshotTransport
   private readonly jobs = new Map<string, Job>()
   private readonly room = new SnapshotMemoryBudget()
 
-  constructor(context: RangeContext, roads: SnapshotTransport) {
+  constructor(context: StagerDeps, roads: SnapshotTransport) {
     this.context = context
     this.roads = roads
   }
@@ -242,18 +246,7 @@ function* folding(state: RangeState, entries: readonly Entry[]): Steps<void> {
   }
 }
 
-/** To this broker's own disk, and to no other. */
-export function storeHere(context: RangeContext): SnapshotTransport {
-  return {
-    store: async (node, pack) => {
-      if (node === context.nodeId) return await storePackage(context, pack)
-      throw new EastGuardError('NOT_READY', 'this broker reaches no other')
-    },
-    giveUp: () => {},
-  }
-}
-
-export async function storePackage(context: RangeContext, pack: RangeSnapshot): Promise<void> {
+export async function storePackage(context: SnapshotStoreDeps, pack: RangeSnapshot): Promise<void> {
   const { key, token, state, tail: entries } = pack
   const of = { ...key, segment: key.segment - 1 }
   const tail = entries.length === 0 ? {} : { tail: { of, entries } }

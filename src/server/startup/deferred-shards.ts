@@ -2,9 +2,9 @@
 // through the same steps as at start-up: catch up, apply segment ends, serve, remove deleted data.
 
 import type { Broker } from '../../broker/broker.ts'
-import type { BrokerParts } from '../../broker/common/options.ts'
 import { settleRecovered, sweepStrays } from '../../broker/maintenance/recovery.ts'
 import type { ShardedLog } from '../../broker/metadata/sharded-log.ts'
+import type { BrokerParts } from '../../broker/parts.ts'
 
 /** Returns a function that stops the work and waits for storage changes in progress. */
 export function activateDeferredShards(

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { TopicService } from '../../../src/broker/admin/topic-service.ts'
-import type { BrokerOptions, BrokerParts, PeerInfo } from '../../../src/broker/common/options.ts'
+import { TopicService, type TopicServiceDeps } from '../../../src/broker/admin/topic-service.ts'
+import type { BrokerOptions, PeerInfo } from '../../../src/broker/common/options.ts'
 import { type NodeId, nodeId } from '../../../src/model/ids.ts'
 import type { NodeRole } from '../../../src/model/metadata.ts'
 import { minInsyncDefault, POLICY_DEFAULTS, type TopicPolicy } from '../../../src/model/policy.ts'
@@ -62,8 +62,9 @@ function cluster({ others, minInsync, unfit = [] }: Cluster) {
     ports,
     wallClocks,
     store: { room: () => 'free' },
-  } as unknown as BrokerParts
-  return { metadata, topics: new TopicService(options, parts, (node) => unfit.includes(node)) }
+  } as unknown as TopicServiceDeps
+  const brokers = { isStopping: (node: NodeId) => unfit.includes(node), diskFull: () => false }
+  return { metadata, topics: new TopicService(options, parts, brokers) }
 }
 
 let names = 0

@@ -33,7 +33,7 @@ async function stuck(): Promise<{ world: World; topicId: TopicId }> {
 function force(world: World, number: number, topicId: TopicId, segment: number, end: number) {
   const topic = world.state.topics.get(topicId) as Topic
   const asked = { topic: topic.name, range: 0, segment, end }
-  const control = world.machine(number).control ?? {}
+  const control = world.machine(number).control ?? { forceEnd: () => ({ coordinator: undefined }) }
   return forceEnd(topic, asked, control, (nodeId) => {
     return [{ nodeId, address: { host: 'there', port: 7 } }]
   })

@@ -59,7 +59,7 @@ test('who gives nothing more for long is not waited for', async () => {
   client.receive(OTHER, part([new Model().make(0, 100)], false))
   clock.advance(PATIENCE_MS)
   await turn()
-  assert.match(result.failed ?? '', /does not answer/)
+  assert.match(result.failed ?? '', /timed out/)
 })
 
 test('entries of another segment than the one asked for are not taken', async () => {

@@ -43,7 +43,7 @@ test('a replica whose fold has gone astray says so at the next roll, and goes on
   await copy.ensureLoaded()
   assert.deepEqual(folded(copy), folded(copyAt(rig, A)))
   assert.deepEqual(alarms, [
-    'a range folded to another state than its holder, and goes on from the one staged',
+    'range state differs from the committed digest; reloading the staged snapshot',
   ])
 })
 

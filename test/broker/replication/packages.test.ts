@@ -125,7 +125,7 @@ function announced(order: number, stateBytes: number): Stage {
 function refusals(told: readonly DataWord[]): readonly number[] {
   return told.map((word) => {
     assert.equal(word.kind, 'stage-stored')
-    assert.match(word.failed ?? '', /no room/)
+    assert.match(word.failed ?? '', /memory limit/)
     return word.order
   })
 }
@@ -276,7 +276,7 @@ test('a package of which the link takes no more is given up, and so is one that 
   await stuck.passes(stageTimeoutMs - 2 * STEP_MS)
   assert.equal(stuck.outcome, undefined)
   await stuck.passes(STEP_MS)
-  assert.match(stuck.outcome ?? '', /taken nothing/)
+  assert.match(stuck.outcome ?? '', /made no progress/)
   assert.deepEqual(stuck.words, [{ kind: 'stage-dropped', order: 1 }])
 
   const broken = new SlowLink()
@@ -287,6 +287,6 @@ test('a package of which the link takes no more is given up, and so is one that 
     broken.sender.link(HOLDER, true)
     await broken.passes(2000)
   }
-  assert.match(broken.outcome ?? '', /taken nothing/)
+  assert.match(broken.outcome ?? '', /made no progress/)
   assert.equal(broken.moved, 30 * (MIB / 4))
 })

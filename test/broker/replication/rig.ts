@@ -23,6 +23,7 @@ import { simCompute } from '../../../src/sim/ports/compute.ts'
 import { simLog } from '../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../src/sim/ports/metrics.ts'
 import { type ManualClock, manualClock, seededRandom } from '../../storage/support/ports.ts'
+import { CONTROL_DEFAULTS } from '../support/control-defaults.ts'
 import { MemoryMetadata } from '../support/harness.ts'
 import { MemoryStore } from '../support/memory-store.ts'
 import { batchOf } from '../support/raw-client.ts'
@@ -151,8 +152,10 @@ export class Rig {
 
   private controlOf(id: NodeId): CoordinatorClient {
     return {
+      ...CONTROL_DEFAULTS,
       leased: () => !this.unleased.has(id),
       hooks: {
+        waits: () => {},
         gave: (key, given) => {
           this.given.push(given)
           if (this.placement.length > 0) this.roll(id, key, given.end, given.highWatermark)

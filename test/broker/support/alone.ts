@@ -12,6 +12,7 @@ import { keyText, type SegmentKey } from '../../../src/model/segment-key.ts'
 import type { Clock } from '../../../src/ports/clock.ts'
 import type { Log } from '../../../src/ports/log.ts'
 import type { Random } from '../../../src/ports/random.ts'
+import { CONTROL_DEFAULTS } from './control-defaults.ts'
 
 const RETRY_MS = 250
 
@@ -39,7 +40,12 @@ export function controlAlone(parts: AloneParts): (replicas: Replicas) => Coordin
 
 function controlOf(parts: AloneParts, replicas: Replicas): CoordinatorClient {
   const alone = new Alone(parts, replicas)
-  return { hooks: alone, leased: () => true, stop: () => alone.stop() }
+  return {
+    ...CONTROL_DEFAULTS,
+    hooks: alone,
+    leased: () => true,
+    stop: () => alone.stop(),
+  }
 }
 
 class Alone implements ReplicaHooks {

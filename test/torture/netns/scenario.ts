@@ -36,10 +36,10 @@ const RUSH_MS = 500
 const WHOLE_MS = 60_000
 const LED_MS = 10_000
 /** A leader has lost its lease; a follower names the leader. */
-const BROKERS_REASON = /does not confirm to this broker that it leads|is led by node/
+const BROKERS_REASON = /this broker has no leader lease|is led by node/
 /** What the leader said, or, beside a follower, that the leader is out of reach. */
 const SDKS_REASON = {
-  leader: /does not confirm to this broker that it leads|without a lease|METADATA_UNAVAILABLE/,
+  leader: /this broker has no leader lease|without a lease|METADATA_UNAVAILABLE/,
   follower: /got no answer from|the broker does not answer|CONNECTION_|METADATA_UNAVAILABLE/,
 }
 

@@ -1,0 +1,22 @@
+// The components from which a broker is assembled. The caller opens and closes them.
+
+import type { DiskSpace } from '../ports/disk.ts'
+import type { LogStore } from '../storage/types.ts'
+import type { BrokerPorts } from './common/options.ts'
+import type { WallClocks } from './common/wall-clocks.ts'
+import type { MetadataLog } from './metadata/types.ts'
+import type { CoordinatorClient, Replicas } from './range/types.ts'
+import type { DataLinks } from './transport/data/types.ts'
+
+export interface BrokerParts {
+  /** The data port transport, which must deliver to `Broker.received`. Defaults to `NO_PEERS`. */
+  readonly data?: DataLinks
+  /** Creates the control plane for this broker's replicas. */
+  readonly control: (replicas: Replicas) => CoordinatorClient
+  readonly ports: BrokerPorts
+  readonly wallClocks: WallClocks
+  readonly metadata: MetadataLog
+  readonly store: LogStore
+  /** Total and free space of the data disk. */
+  space(): Promise<DiskSpace>
+}

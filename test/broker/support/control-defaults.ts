@@ -1,0 +1,12 @@
+import type { CoordinatorClient } from '../../../src/broker/range/types.ts'
+
+/** Defaults for a fake control plane: all brokers are healthy and no end can be forced. */
+export const CONTROL_DEFAULTS: Pick<
+  CoordinatorClient,
+  'forceEnd' | 'troubles' | 'diskFull' | 'isStopping'
+> = {
+  forceEnd: () => ({ coordinator: undefined }),
+  troubles: () => [],
+  diskFull: () => false,
+  isStopping: () => false,
+}
