@@ -1,5 +1,5 @@
-// What coordinators cannot help, told to every broker, so that each describes the cluster alike. It is for people: nothing is
-// decided by it. A coordinator repeats it while there is something, says once that it is over, and is silent while all is well.
+// Broadcasts unresolved range faults so that every broker reports the same cluster health. No
+// decision depends on them. Alerts are repeated while active and cleared with one empty list.
 
 import type { NodeId } from '../../model/ids.ts'
 import type { Timer } from '../../ports/clock.ts'
@@ -8,11 +8,11 @@ import type { ControlOptions, RangeAlert } from '../coordinator/types.ts'
 import type { MessageBatcher } from './message-batcher.ts'
 
 const EVERY_MS = 1000
-/** What is not repeated for so long is over, or another coordinator's to tell. */
+/** Alerts expire after this long unless repeated. */
 const HOLDS_MS = 3 * EVERY_MS
-/** Of one coordinator. When there are more, brokers are missing, which everybody sees. */
+/** Alerts per coordinator. More imply a broker outage, which is visible anyway. */
 const TOLD_MAX = 256
-/** In characters: far more than a coordinator writes. */
+/** Longest accepted alert text, in characters. */
 const TEXT_MAX = 1024
 
 interface Heard {
@@ -39,13 +39,13 @@ export class AlertBroadcaster {
     this.timer = this.arm()
   }
 
-  /** This broker's own first. */
+  /** All active alerts, local ones first. */
   all(): readonly RangeAlert[] {
     this.forgetOld()
     return [...this.own(), ...[...this.byNode.values()].flatMap(({ troubles }) => troubles)]
   }
 
-  /** Without a cluster key anybody can open a link, under any number of ids. */
+  /** Stores a known peer's alerts. Without a cluster key, unknown sender ids are unbounded. */
   heard(from: NodeId, told: readonly RangeAlert[]): void {
     if (!this.options.brokers().some(({ node }) => node === from)) return
     const troubles = told.filter(({ text }) => text.length <= TEXT_MAX).slice(0, TOLD_MAX)

@@ -1,10 +1,10 @@
-// All that this broker says and hears about segments on the cluster port: as a broker that holds replicas, and as a coordinator.
+// Dispatches segment control messages for this broker's two roles, replica and coordinator.
 //
-//                     ┌─ lease-answer ──────────────> Leases       what may this broker accept?
-//   receive ──────────┼─ ask-end, fence, ... ───────> Errands ───> Replicas
-//                     ├─ troubles ──────────────────> Bulletin
-//                     └─ lease-request, give-end, ... > Coordinator
-//   all of them ──────> Post ──> peers, or this broker itself in a later turn
+//              ┌─ lease-answer ──────────────────> LeaseRenewer
+//   receive ───┼─ ask-end, fence, ... ───────────> CoordinatorRequestHandler ──> Replicas
+//              ├─ troubles ──────────────────────> AlertBroadcaster
+//              └─ lease-request, give-end, ... ──> Coordinator
+//   send ──> MessageBatcher ──> peers, or this broker in a later turn
 
 import type { NodeId } from '../../model/ids.ts'
 import type { Forceable } from '../../model/segment-ends.ts'
@@ -19,13 +19,13 @@ import { CoordinatorRequestHandler } from './coordinator-request-handler.ts'
 import { LeaseRenewer } from './lease-renewer.ts'
 import { MessageBatcher } from './message-batcher.ts'
 
-/** While it waits for others to take what this broker has. */
+/** Interval between progress checks during a drain. */
 const DRAIN_POLL_MS = 100
-/** Where too few others seem able to take anything, and none has for so long, nobody will. */
+/** A drain gives up after this long without progress if too few brokers can take over. */
 const DRAIN_STALL_MS = 2000
 
 export class ControlPlane {
-  /** For this broker's replicas. */
+  /** Callbacks through which local replicas reach their coordinators. */
   readonly hooks: Required<ReplicaHooks>
   private readonly options: ControlOptions
   private readonly post: MessageBatcher
@@ -52,22 +52,22 @@ export class ControlPlane {
     this.hooks = { ...this.errands.hooks, waits: () => this.leases.waits() }
   }
 
-  /** Whether the leader here of an open segment may accept anything now. */
+  /** Whether this broker holds a valid lease to accept writes for the segment. */
   leased(key: SegmentKey): boolean {
     return this.leases.leased(key)
   }
 
-  /** Of the topics that this broker coordinates, and what other coordinators have told of theirs. */
+  /** Active alerts from all coordinators. */
   troubles(): readonly RangeAlert[] {
     return this.bulletin.all()
   }
 
-  /** Only those that coordinate something are told. */
+  /** Whether the broker reported a full disk. Only coordinators receive these reports. */
   diskFull(node: NodeId): boolean {
     return this.coordinator.diskFull(node)
   }
 
-  /** Only those that coordinate something that it holds are told, and the broker itself knows. */
+  /** Whether the broker is shutting down. Known only to itself and to coordinators. */
   isStopping(node: NodeId): boolean {
     if (node === this.options.nodeId) return this.leases.isDraining
     return this.coordinator.isStopping(node)
@@ -81,7 +81,7 @@ export class ControlPlane {
     return { coordinator: leader?.node === nodeId ? undefined : leader?.node }
   }
 
-  /** Messages of shards are passed over. */
+  /** Dispatches segment messages and ignores metadata shard messages. */
   receive(from: NodeId, messages: readonly PeerMessage[]): void {
     for (const message of messages) {
       if (this.stopped) return
@@ -110,7 +110,7 @@ export class ControlPlane {
     }
   }
 
-  /** Has others hold the open segments that this broker holds, if they can; resolves when nothing is left, or nobody can take more. */
+  /** Moves open segments to other brokers. Resolves when done, stalled or timed out. */
   async drain(withinMs: number): Promise<void> {
     const { clock } = this.options.ports
     const began = clock.monotonic()
@@ -130,7 +130,7 @@ export class ControlPlane {
     }
   }
 
-  /** Open segments that it has a replica of, and that could go on with so many brokers. */
+  /** Counts local open segments whose minimum in-sync replicas `brokers` brokers can satisfy. */
   private countOpen(brokers: number = Number.POSITIVE_INFINITY): number {
     const { metadata, nodeId } = this.options
     let count = 0

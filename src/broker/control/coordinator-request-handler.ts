@@ -1,7 +1,8 @@
-// What coordinators ask of this broker's replicas, and what these have to say to coordinators.
+// Serves coordinator requests on the local replicas and sends their reports.
 //
-//   ask-end, end-refused, fence, stage-order, inspect ──> Replicas ──> fence-answer, inspect-answer to whoever asked
-//                                                            └───────> give-end, stage-report to whoever coordinates the topic now
+//   ask-end, end-refused, fence, stage-order, inspect ──> Replicas
+//     ├─> fence-answer, inspect-answer    to the requester
+//     └─> give-end, stage-report          to the topic's current coordinator
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -13,7 +14,7 @@ import type { SegmentMessage } from '../../wire/peer/segments.ts'
 import type { ControlOptions } from '../coordinator/types.ts'
 import type { ReplicaHooks, Replicas } from '../range/types.ts'
 
-/** Said to a broker's replicas. */
+/** Messages from a coordinator to a replica. */
 export type Errand = Extract<
   SegmentMessage,
   { readonly kind: 'ask-end' | 'end-refused' | 'fence' | 'stage-order' | 'inspect' }
@@ -25,7 +26,7 @@ export class CoordinatorRequestHandler {
   private readonly boot: number
   private readonly log: Log
   private readonly send: (to: NodeId, message: SegmentMessage) => void
-  /** Fences and inspections under way: none is begun again for who asks again meanwhile. */
+  /** Fences and inspections in progress, so that a retry does not start a duplicate. */
   private readonly underWay = new Set<string>()
 
   constructor(options: ControlOptions, send: (to: NodeId, message: SegmentMessage) => void) {
@@ -36,7 +37,7 @@ export class CoordinatorRequestHandler {
     this.send = send
     const tell = (key: SegmentKey, message: SegmentMessage): void => {
       const leader = shards.leaderOf(shardOfTopic(key.topicId, shards.count))
-      // Nobody is known to coordinate it: it is told again.
+      // With no known coordinator the report is dropped and retried later.
       if (leader !== undefined) send(leader.node, message)
     }
     this.hooks = {
@@ -83,7 +84,7 @@ export class CoordinatorRequestHandler {
       },
       (error: unknown) => {
         this.underWay.delete(name)
-        // A disk that failed stops the broker, which others find out by themselves.
+        // No error response is needed: a disk failure stops the broker, which peers detect.
         if (!(error instanceof EastGuardError || error instanceof DiskError)) throw error
         const { topicId, range, segment } = asked.key
         const fields = { topicId, range, segment, node: from, why: error.message }

@@ -1,5 +1,5 @@
-// How this broker gets the leases of what it leads, and says what of its segments cannot go on: one frame for each coordinator,
-// every `lease_sync_ms`, as long as it has something to ask or to say. A broker that leads nothing is silent.
+// Renews this broker's leader leases and reports failed replicas, with one request per coordinator
+// every `lease_sync_ms`. Sends nothing if there is nothing to renew or report.
 
 import { LeaseTable } from '../../core/segment/lease-table.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -15,14 +15,14 @@ import type {
 import { msUntilAlignedTick } from '../common/aligned-tick.ts'
 import type { ControlOptions } from '../coordinator/types.ts'
 
-/** Of those that cannot go on, so many are named to one coordinator at a time; once they are seen to, others come. */
+/** Failed replicas reported per request. The rest follow as these are resolved. */
 const UNFIT_MAX = 256
-/** Looked at in one round. */
+/** Failed replicas scanned per round. */
 const UNFIT_LOOKED_AT_MAX = 4096
-/** Where the numbers of a start's requests may begin. */
+/** Upper bound of the random first sequence number. */
 const NUMBERS = 2 ** 40
 
-/** Rounds that somebody waits for come so much closer together at the most. */
+/** Urgent rounds may run this many times more often than regular ones. */
 const SOONER = 4
 
 const EVERYTHING = (): boolean => true
@@ -39,7 +39,7 @@ export class LeaseRenewer {
   private readonly shardsOf = new WeakMap<SegmentKey, number>()
   private seq: number
   private timer: Timer | undefined
-  /** A producer waits, and the coordinator has not been told since. */
+  /** A producer is blocked and the coordinator has not been notified yet. */
   private urgent = false
   private askedMs = Number.NEGATIVE_INFINITY
   /** Shards in which this broker may lead its first segment now. */
@@ -74,7 +74,7 @@ export class LeaseRenewer {
     this.unlisten()
   }
 
-  /** Asked for every batch: the leader of a segment asks with the same key again and again. */
+  /** Cached by key identity, because it runs for every batch. */
   private shardOf(key: SegmentKey): number {
     let shard = this.shardsOf.get(key)
     if (shard === undefined) {
@@ -84,23 +84,23 @@ export class LeaseRenewer {
     return shard
   }
 
-  /** Whether the leader here of an open segment may accept anything now. */
+  /** Whether this broker holds a valid lease to accept writes for the segment. */
   leased(key: SegmentKey): boolean {
     const { shards, ports } = this.options
     const shard = this.shardOf(key)
     return this.book.leased(shard, key, shards.copyOf(shard).appliedIndex, ports.clock.monotonic())
   }
 
-  /** A producer waits for a segment that cannot go on (`Replicas.unfit`): its coordinator need not wait for the next round. */
+  /** Starts a round early because a producer is blocked on a failed replica. */
   waits(): void {
     const { ports, leaseSyncMs } = this.options
-    // Of many that wait at once the first is enough: each round tells of all.
+    // Rate-limit early rounds; each one reports all blocked segments.
     if (ports.clock.monotonic() - this.askedMs < leaseSyncMs / SOONER) return
     this.urgent = true
     this.soon()
   }
 
-  /** Whoever has just become a leader need not wait for the next round. */
+  /** Requests a missing lease early, in case the change made this broker a leader. */
   private changed(shard: number): void {
     if (this.book.has(shard, this.options.ports.clock.monotonic())) return
     this.fresh.add(shard)
@@ -122,7 +122,7 @@ export class LeaseRenewer {
     return this.draining
   }
 
-  /** This broker is about to stop: what it holds of open segments should go to others. */
+  /** Announces shutdown, so that coordinators move this broker's open segments. */
   drain(): void {
     this.draining = true
     this.round()
@@ -190,7 +190,7 @@ export class LeaseRenewer {
     }
   }
 
-  /** Every coordinator. */
+  /** Adds a request for every coordinator. */
   private addAll(asked: Map<NodeId, Asked>): void {
     const { shards } = this.options
     for (let shard = 0; shard < shards.count; shard++) this.askedOf(asked, shard)

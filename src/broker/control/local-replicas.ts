@@ -1,4 +1,4 @@
-// What coordinators ask of this broker's replicas (../range/types.ts), answered from the ranges that it runs.
+// Implements coordinator operations (fence, roll, stage, inspect) on this broker's replicas.
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
@@ -17,7 +17,7 @@ import type { Replicas } from '../range/types.ts'
 import type { SegmentRepairer } from '../repair/segment-repairer.ts'
 import type { Stager } from '../staging/stager.ts'
 
-/** Made at a time: each reads a whole segment from the disk that the log needs. */
+/** Limit on concurrent digests. Each reads a whole segment and competes with log writes. */
 const DIGESTS_MAX = 2
 
 export interface LocalReplicasOptions {
@@ -25,9 +25,9 @@ export interface LocalReplicasOptions {
   readonly runtimes: TopicRuntimes
   readonly stager: Stager
   readonly repairs: SegmentRepairer
-  /** Of this broker. */
+  /** This broker's boot count. */
   readonly boot: number
-  /** With what this broker has applied of it. */
+  /** Returns the shard with its locally applied index. */
   shardAt(shard: number): ShardAt
   stopped(): boolean
 }
@@ -41,7 +41,7 @@ export class LocalReplicas implements Replicas {
     this.options = options
   }
 
-  /** Of the open segment `key`; undefined when this broker has none, or is in another segment. */
+  /** The local replica whose open segment is `key`, if any. */
   private copyOf({ topicId, range, segment }: SegmentKey): RangeReplica | undefined {
     const copy = this.options.runtimes.get(topicId)?.copyOfRange(range)
     return copy?.key.segment === segment ? copy : undefined
@@ -50,7 +50,7 @@ export class LocalReplicas implements Replicas {
   async fence(key: SegmentKey): Promise<FenceAnswer> {
     const copy = this.copyOf(key)
     if (copy === undefined || copy.status === 'gone') throw notHeld(key)
-    // Without its fold a replica can be no holder, and what it cannot fold it is not sure of.
+    // Staging needs the range state. A replica that fails to rebuild it responds as unsure.
     await copy.ensureLoaded()?.catch(() => {})
     if (this.copyOf(key) !== copy) throw notHeld(key)
     if (copy.status === 'live' && copy.state === undefined) {
@@ -72,7 +72,7 @@ export class LocalReplicas implements Replicas {
     }
   }
 
-  /** Who asks may be coordinator no more when it is answered: whoever is by then finds nothing wrong, unless it is told. */
+  /** Reports the fence in lease requests, so that a new coordinator also learns of it. */
   private noteFenced(copy: RangeReplica): void {
     if (copy.fencedHere) return
     copy.fencedHere = true
@@ -101,7 +101,7 @@ export class LocalReplicas implements Replicas {
   }
 
   private async prove(key: SegmentKey): Promise<InspectAnswer> {
-    // It may have waited long for its turn.
+    // Check again: the wait for the semaphore may have been long.
     if (this.options.stopped()) throw new EastGuardError('NOT_READY', 'the broker stops')
     const found = this.look(key)
     if ('kind' in found) return found
@@ -115,14 +115,14 @@ export class LocalReplicas implements Replicas {
     }
   }
 
-  /** What can be said without reading the segment, or else the log that has to be read. */
+  /** Returns the response if it needs no disk read; otherwise the log to digest. */
   private look(key: SegmentKey): InspectAnswer | SegmentLog {
     const { context, runtimes, repairs } = this.options
     const topic = runtimes.get(key.topicId)?.topic
     const range = topic === undefined ? undefined : rangeByNumber(topic, key.range)
     const segment = range === undefined ? undefined : segmentByNumber(range, key.segment)
     const end = segment?.endEntry
-    // What it is about to give up is not relied on: that it holds it again it has to have learned itself.
+    // Never vouch for a copy that local metadata does not assign here: it may be deleted soon.
     const holds = segment?.replicas.includes(context.nodeId) === true
     if (end === undefined || !holds) throw notHeld(key)
     const log = context.store.find(key)
@@ -133,7 +133,7 @@ export class LocalReplicas implements Replicas {
         : repairs.part(key, 0)
     }
     if (log.damage !== undefined) return { kind: 'damaged', why: log.damage }
-    // What is not durable is no proof: on the strength of it another copy may go.
+    // Report only durable entries, since the coordinator may drop another replica as a result.
     if (log.durableEnd < end || !log.sealed) return repairs.part(key, Math.min(log.durableEnd, end))
     return log
   }
@@ -142,7 +142,7 @@ export class LocalReplicas implements Replicas {
     return this.blocksDigested
   }
 
-  /** Those that somebody waits for come first. */
+  /** Yields failed replicas, starting with those that block producers. */
   *unfit(): Generator<UnfitSegment> {
     const { holding, census } = this.options.context
     const waited = new Set<RangeReplica>()
@@ -168,7 +168,7 @@ function unfitSegment(copy: RangeReplica, waited: boolean): UnfitSegment {
 
 async function fenceLive(copy: RangeReplica): Promise<void> {
   const { role } = copy
-  // Meanwhile another segment may open, of which the broker has the same part.
+  // Capture the segment now: the role may move to the next one during the await.
   const follower = role instanceof RangeFollower ? role.segment : undefined
   if (role instanceof RangeLeader) role.fence()
   follower?.fence()

@@ -1,5 +1,5 @@
-// What a broker says about segments in one turn, gathered: one frame for each peer when the turn is over, and a call for what
-// it says to itself. A coordinator so need not know whether a replica is its own.
+// Batches segment messages into one frame per peer per event loop turn. Messages to this broker are
+// looped back, so local and remote replicas are handled alike.
 
 import type { NodeId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -8,9 +8,9 @@ import type { SegmentMessage } from '../../wire/peer/segments.ts'
 export interface PostOptions {
   readonly clock: Pick<Clock, 'nextTurn'>
   readonly nodeId: NodeId
-  /** To another broker, unless it is lost on the way. */
+  /** Sends to a peer, best effort. */
   send(to: NodeId, messages: readonly SegmentMessage[]): void
-  /** To this one. */
+  /** Delivers messages addressed to this broker. */
   receive(from: NodeId, messages: readonly SegmentMessage[]): void
 }
 

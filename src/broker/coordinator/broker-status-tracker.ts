@@ -1,21 +1,20 @@
-// The brokers of the cluster as a coordinator needs them: who is there, in which start, and who is to be given nothing. Looked at
-// now and then; whoever depends on it is told when something has changed.
+// Tracks broker liveness, boots, drains and full disks for the coordinator, which polls it.
 //
-// A broker that nobody has spoken of is taken for alive at first: after a start of the whole cluster the first coordinator has
-// not met the others yet, and would take all that they lead away from them.
+// Unknown brokers count as alive at first. Otherwise, after a full cluster restart, the first
+// coordinator would fail over every range before discovering the other brokers.
 
 import type { NodeRecord } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { SeenBroker } from './types.ts'
 
-/** After this broker's start. */
+/** How long after start-up unknown brokers count as alive. */
 const UNKNOWN_ALIVE_MS = 10_000
-/** One that has said that its disk is full is heard of it again before that, or has room. */
+/** A full-disk report expires after this long unless repeated. */
 const FULL_FRESH_MS = 5000
 
 export interface BrokersOptions {
   seen(): readonly SeenBroker[]
-  /** From shard 0. */
+  /** Registered brokers, from shard 0. */
   nodes(): ReadonlyMap<NodeId, NodeRecord>
   readonly nowMs: number
 }
@@ -24,11 +23,11 @@ export class BrokerStatusTracker {
   private readonly options: BrokersOptions
   private readonly startedMs: number
   private known = new Map<NodeId, SeenBroker>()
-  /** Of those that are known, at the last look. */
+  /** Roles of known brokers at the last refresh. */
   private roles = new Map<NodeId, NodeRecord['role'] | undefined>()
   private patient = true
   private readonly goneSince = new Map<NodeId, number>()
-  /** Brokers that have said that they are about to stop, in which start. */
+  /** The boot in which each broker announced its shutdown. */
   private readonly stopping = new Map<NodeId, number>()
   /** Brokers whose disk is full, and when they last said so. */
   private readonly full = new Map<NodeId, number>()
@@ -39,7 +38,7 @@ export class BrokerStatusTracker {
     this.look(options.nowMs)
   }
 
-  /** Whether anything is other than at the last look. */
+  /** Refreshes the status of all brokers. Returns whether anything changed. */
   look(nowMs: number): boolean {
     const nodes = this.options.nodes()
     const seen = this.options.seen()
@@ -70,7 +69,7 @@ export class BrokerStatusTracker {
       else if (!this.goneSince.has(node)) this.goneSince.set(node, nowMs)
     }
     if (this.patient) return
-    // Whom nobody has spoken of since this broker started has been away for at least that long.
+    // Registered brokers not seen since start-up count as down from now.
     for (const node of this.options.nodes().keys()) {
       if (!this.known.has(node) && !this.goneSince.has(node)) this.goneSince.set(node, nowMs)
     }
@@ -82,7 +81,7 @@ export class BrokerStatusTracker {
     return gone
   }
 
-  /** As far as this broker has seen it. */
+  /** When this broker first saw the node as down. */
   deadSince(node: NodeId): number | undefined {
     return this.goneSince.get(node)
   }
@@ -95,26 +94,26 @@ export class BrokerStatusTracker {
     return this.options.nodes().get(node)?.role === 'removed'
   }
 
-  /** It is being drained, or was removed: it is given nothing, and what it has goes to others. */
+  /** Whether the broker is draining or removed, so that all its replicas must move. */
   leaving(node: NodeId): boolean {
     const role = this.options.nodes().get(node)?.role
     return role === 'draining' || role === 'removed'
   }
 
-  /** This start of it is about to stop: its next one may be given something again. Whether that is news. */
+  /** Records a shutdown announcement for one boot. Returns whether it is new. */
   stops(node: NodeId, boot: number): boolean {
     if (this.stopping.get(node) === boot) return false
     this.stopping.set(node, boot)
     return true
   }
 
-  /** It is about to stop: open segments go to others. What it keeps of sealed ones it will have when it is back. */
+  /** Whether the broker is shutting down. Its open segments move; sealed ones stay. */
   isStopping(node: NodeId): boolean {
     const boot = this.stopping.get(node)
     return boot !== undefined && (this.boot(node) ?? boot) <= boot
   }
 
-  /** Whether that is news. */
+  /** Records a disk status report. Returns whether the status changed. */
   saysFull(node: NodeId, full: boolean, nowMs: number): boolean {
     if (!full) return this.full.delete(node)
     const news = !this.full.has(node)
@@ -130,14 +129,14 @@ export class BrokerStatusTracker {
     return this.known.get(node)?.boot
   }
 
-  /** How many are to stay in the cluster, however they are now. */
+  /** Number of brokers that are neither draining nor removed, alive or not. */
   members(): number {
     let members = 0
     for (const { role } of this.options.nodes().values()) if (role === 'member') members++
     return members
   }
 
-  /** Those that may be given a segment, if they have room. */
+  /** Brokers eligible for placement, ignoring disk space. */
   healthy(): readonly SeenBroker[] {
     return [...this.known.values()].filter(({ node, alive }) => {
       return alive && this.roles.get(node) === 'member' && !this.isStopping(node)

@@ -1,4 +1,4 @@
-// Who may get a segment of one range, as its care asks for it.
+// Replica placement candidates for a range's reconciler.
 
 import { type PlacedBroker, placeSegment } from '../../core/placement/segment-placement.ts'
 import type { Candidates } from '../../core/segment/reconciler-types.ts'
@@ -6,7 +6,7 @@ import type { NodeId } from '../../model/ids.ts'
 import type { SegmentLoad } from '../metadata/segment-load.ts'
 import type { BrokerStatusTracker } from './broker-status-tracker.ts'
 
-/** `salt`: by which equal brokers share ranges out among themselves. */
+/** `salt` breaks ties, so that ranges spread over equally loaded brokers. */
 export function candidatesFor(
   brokers: BrokerStatusTracker,
   load: SegmentLoad,
@@ -22,7 +22,7 @@ export function candidatesFor(
     boot: (node) => brokers.boot(node),
     deadSince: (node) => brokers.deadSince(node),
     pick: (count, keep, first, without) => {
-      // What is sealed grows no more: who has it needs no room for it.
+      // A sealed segment does not grow, so an existing replica may stay on a full disk.
       const hasRoom = (node: NodeId): boolean =>
         !brokers.isFull(node) || (state === 'sealed' && keep.includes(node))
       const placed: PlacedBroker[] = []

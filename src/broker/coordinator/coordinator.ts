@@ -1,10 +1,11 @@
-// This broker as the coordinator of the topics whose shards it leads: it confirms leases, and sees to the ranges that need it.
+// The coordinator plays the role of Kafka's controller for the topics whose metadata shards this
+// broker leads. It grants leases and reconciles unhealthy ranges.
 //
-//   the shard is led, an own entry applied ──> LedShard: who leads what, whose lease was confirmed when
-//   the log, leases, brokers, words of replicas ──> survey ──> RangeReconcileQueue ──> Effects ──> messages, proposals
-//   the shard is lost, or led in another term ──> all that was known is dropped: the next coordinator asks again
+//   elected, entry of this term applied ──> LedShard: segment leaders and their leases
+//   metadata, lease or broker change ──> scan ──> reconcile queues ──> messages, proposals
+//   term ended ──> state dropped; the next coordinator queries the replicas again
 //
-// By the clock it looks only at who leads something in a shard, and at ranges under care: never at all topics.
+// Periodic work covers only lease holders and running reconcilers, never all topics.
 
 import type { Topic } from '../../core/metadata/types.ts'
 import { LeaseGrantor } from '../../core/segment/lease-grantor.ts'
@@ -27,16 +28,16 @@ import { SealedReconcileQueue } from './sealed-reconcile-queue.ts'
 import type { ControlOptions, RangeAlert } from './types.ts'
 import { findUnhealthyRanges, findUnhealthySegments, type SurveyFacts } from './unhealthy-ranges.ts'
 
-/** Looks at ranges under care; at all else with every second of them. */
+/** Range reconcilers run on every tick, all other checks on every second tick. */
 const TICKS_PER_LEASE_SYNC = 2
-/** So many ticks without one: they were kept apart, by a stopped process or a machine without time. */
+/** A gap of this many ticks means that this process was paused. */
 const SLEPT_TICKS = 10
-/** Shards whose topics are surveyed in one tick. */
+/** Shards scanned for unhealthy ranges per tick. */
 const SURVEYS_MAX = 16
-/** More fenced segments of one broker are not named: nothing is confirmed of their shards then. */
+/** A broker that leads more fenced segments than this is granted no leases. */
 const WITHHELD_MAX = 4096
 
-/** Said to a coordinator. */
+/** Messages addressed to a coordinator. */
 export type Report = Extract<
   SegmentMessage,
   {
@@ -52,9 +53,9 @@ export class Coordinator {
   private readonly sealed: SealedReconcileQueue
   private readonly led = new Map<number, LedShard>()
   private readonly desk: LeaseGrantor
-  /** Shards whose topics should be looked at. */
+  /** Shards due for a scan. */
   private readonly unsurveyed = new Set<LedShard>()
-  /** Brokers whose disk is stuck, as they say. */
+  /** Brokers that report a stalled disk. */
   private readonly stuck = new Set<NodeId>()
   private readonly unlisten: () => void
   private timer: Timer | undefined
@@ -129,17 +130,17 @@ export class Coordinator {
     return this.options.ports.clock.monotonic()
   }
 
-  /** Ranges that are not well, of the shards that this broker leads. */
+  /** Unresolved faults in the shards that this broker leads. */
   troubles(): readonly RangeAlert[] {
     return [...this.cares.troubles(), ...this.sealed.troubles()]
   }
 
-  /** As it says itself. */
+  /** Whether the broker has reported a full disk. */
   diskFull(node: NodeId): boolean {
     return this.brokers.isFull(node)
   }
 
-  /** As it says itself. */
+  /** Whether the broker has announced its shutdown. */
   isStopping(node: NodeId): boolean {
     return this.brokers.isStopping(node)
   }
@@ -190,7 +191,7 @@ export class Coordinator {
     this.sealed.tick()
   }
 
-  /** It was stopped for a while, or had no time: that nobody was heard says nothing of them. */
+  /** Restarts lease timers after a process pause: missed requests are not leader failures. */
   private woke(): void {
     for (const led of this.led.values()) led.woke(this.now)
     for (const { care, open } of this.cares.all()) {
@@ -205,7 +206,7 @@ export class Coordinator {
     this.sealed.brokersChanged()
   }
 
-  /** Whether others are gone for good than at the last look, as far as this can be known. */
+  /** Updates the brokers down for longer than the repair delay. Returns whether they changed. */
   private lookForLost(): boolean {
     const { repairDelayMs } = this.options.timing
     const lost = this.brokers.goneFor(repairDelayMs, this.now)
@@ -216,7 +217,7 @@ export class Coordinator {
 
   // Shards.
 
-  /** Undefined: this broker does not coordinate the topics of the shard, or does not know enough of it yet. */
+  /** The shard's coordinator state; undefined unless this broker leads it and has caught up. */
   private ledOf(shard: number): LedShard | undefined {
     const { shards } = this.options
     const term = shards.leads(shard)
@@ -256,7 +257,7 @@ export class Coordinator {
     }
   }
 
-  // Looking for ranges that are not well.
+  // Scanning for unhealthy ranges.
 
   private surveySome(): void {
     let left = SURVEYS_MAX
@@ -292,7 +293,7 @@ export class Coordinator {
     }
   }
 
-  // What replicas say.
+  // Messages from replicas.
 
   receive(from: NodeId, message: Report): void {
     if (message.kind === 'lease-request') return this.leaseRequested(from, message)
@@ -355,7 +356,7 @@ export class Coordinator {
     this.unfit(from, request)
   }
 
-  /** Nobody else can lead the shard at this moment, and this broker knows all of it. */
+  /** Whether this broker holds the shard's Raft lease and has caught up with its log. */
   private isSure({ shard }: ShardAt): boolean {
     const { shards } = this.options
     return shard < shards.count && this.ledOf(shard) !== undefined && shards.holdsLease(shard)
@@ -380,7 +381,7 @@ export class Coordinator {
   }
 
   private unfit(from: NodeId, { boot, stopping, diskFull, unfit }: LeaseRequest): void {
-    // What it follows goes, too: who waited for its acknowledgements would wait until it counts as failed.
+    // A stopping broker is also replaced as a follower, or leaders would time out on its acks.
     const stops = stopping && this.brokers.stops(from, boot)
     if (this.brokers.saysFull(from, diskFull, this.now) || stops) this.brokersChanged()
     for (const { key, why, waited } of unfit) {

@@ -1,5 +1,4 @@
-// What the care of ranges and sealed segments wants done, done: messages to replicas, proposals to the shard's log in this
-// coordinator's own term, lines in the log, counters.
+// Executes reconciler effects: messages to replicas, metadata proposals, log lines and metrics.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
@@ -26,29 +25,29 @@ import type { UnderCare } from './range-reconcile-queue.ts'
 import type { SealedUnderCare } from './sealed-reconcile-queue.ts'
 import type { ControlOptions } from './types.ts'
 
-/** Codes of proposals that reached no log; of others nobody knows. */
+/** Errors that guarantee a proposal was not appended. After others the outcome is unknown. */
 const NOT_TAKEN: ReadonlySet<string> = new Set([
   'METADATA_UNAVAILABLE',
   'STORAGE_FULL',
   'TOO_MANY_REQUESTS',
 ])
-/** Ends that nothing is wrong with. */
+/** Roll reasons that do not indicate a failure. */
 const PLANNED: ReadonlySet<string> = new Set(['full', 'old', 'policy'])
 
-/** What many ranges say for one reason is logged of one of them, once in so long; of so many reasons. */
+/** Minimum interval between identical log messages from different ranges. */
 const SHARED_TOLD_MS = 60_000
 const SHARED_MAX = 64
 
 type SegmentCommand = RollSegment | CancelEnd | SettleSegment | ReassignSegment
 
-/** Whose care wants it. */
+/** The shard and topic that an effect came from. */
 interface Wanted {
   readonly led: LedShard
   readonly topicName: string
 }
 
 export interface Settled {
-  /** What became of a proposal; the care may be gone by then. */
+  /** Reports a proposal's outcome. The reconciler may have been dropped by then. */
   range(one: UnderCare, outcome: ProposalOutcome, of: RollEffect | CancelEffect): void
   sealed(one: SealedUnderCare, outcome: ProposalOutcome): void
 }
@@ -144,7 +143,7 @@ export class EffectExecutor {
     command: SegmentCommand,
     done: (outcome: ProposalOutcome) => void,
   ): void {
-    // Only in this coordinator's own term: its successor begins with what the log says, and finds an end of its own.
+    // Restrict the proposal to this term: the next coordinator may choose a different end.
     this.options.metadata.propose(command, led.term).then(
       (result) => {
         if (!result.ok) this.refused(topicName, command, result.message)

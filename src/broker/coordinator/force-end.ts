@@ -1,12 +1,12 @@
-// An operator ends the segment of a range that stands still because no replica surely has all of it. What is known is told
-// before anything is done: how much the answers hold is all that anybody can say of what would be lost.
+// Operator override, like an unclean leader election: ends a stuck segment when no replica is known
+// to be complete. A dry run reports what each replica holds, to help estimate the loss.
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { Forceable } from '../../model/segment-ends.ts'
 import type { SegmentKey } from '../../model/segment-key.ts'
 import type { RangeReconcileQueue } from './range-reconcile-queue.ts'
 
-/** `end`: undefined: nothing is done. Throws END_NOT_FORCED. */
+/** An undefined `end` makes this a dry run. Throws END_NOT_FORCED. */
 export function forceEnd(
   cares: RangeReconcileQueue,
   key: SegmentKey,

@@ -1,5 +1,5 @@
-// A shard that this broker leads, for as long as it does in one term: which brokers lead open segments in it, so that a leader
-// that asks for its leases no more is noticed without a look at every segment.
+// Coordinator state for one shard and term. Indexes the leaders of open segments, so that expired
+// leases are found without scanning segments.
 
 import type { Topic } from '../../core/metadata/types.ts'
 import type { LeaseGrantor } from '../../core/segment/lease-grantor.ts'
@@ -7,9 +7,9 @@ import type { SegmentTiming } from '../../core/segment/types.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 
 interface Leading {
-  /** Open segments. */
+  /** Number of open segments that the broker leads. */
   count: number
-  /** Who has only just begun to lead may not have asked yet. */
+  /** When it became a leader. Its grace period starts no earlier. */
   readonly sinceMs: number
   lapsed: boolean
 }
@@ -17,10 +17,10 @@ interface Leading {
 interface LedShardOptions {
   readonly shard: number
   readonly term: number
-  /** All of the shard. */
+  /** All topics of the shard. */
   readonly topics: Iterable<Topic>
   readonly desk: LeaseGrantor
-  /** No earlier than its election. */
+  /** Must not precede this broker's election. */
   readonly nowMs: number
 }
 
@@ -29,7 +29,7 @@ export class LedShard {
   readonly term: number
   private readonly desk: LeaseGrantor
   private readonly leading = new Map<NodeId, Leading>()
-  /** Of each topic, who leads its open segments. */
+  /** Leaders of open segments, by topic. */
   private readonly leaders = new Map<TopicId, readonly NodeId[]>()
 
   constructor({ shard, term, topics, desk, nowMs }: LedShardOptions) {
@@ -40,13 +40,13 @@ export class LedShard {
     for (const topic of topics) this.changed(topic.topicId, topic, nowMs)
   }
 
-  /** `topic` undefined: it was deleted. */
+  /** Updates the index. `topic` is undefined after a deletion. */
   changed(topicId: TopicId, topic: Topic | undefined, nowMs: number): void {
     const before = this.leaders.get(topicId) ?? []
     const now = topic === undefined ? [] : leadersOf(topic)
     if (topic === undefined) this.leaders.delete(topicId)
     else this.leaders.set(topicId, now)
-    // Who comes first and who goes afterwards: who stays is not forgotten in between.
+    // Add before removing, so that a continuing leader keeps its state.
     for (const node of now) this.count(node, nowMs)
     for (const node of before) this.uncount(node)
   }
@@ -62,13 +62,13 @@ export class LedShard {
     if (leading !== undefined && --leading.count === 0) this.leading.delete(node)
   }
 
-  /** From when its lease is counted. */
+  /** Start of the broker's current lease period. */
   confirmedMs(node: NodeId): number {
     const { sinceMs = 0 } = this.leading.get(node) ?? {}
     return Math.max(sinceMs, this.desk.lastConfirmedMs(this.shard, node))
   }
 
-  /** Everyone's lease is counted from now: who asked meanwhile was not heard. */
+  /** Restarts all lease periods after a process pause, during which renewals were missed. */
   woke(nowMs: number): void {
     this.desk.leads(this.shard, nowMs)
   }
@@ -77,7 +77,7 @@ export class LedShard {
     return this.leading.get(node)?.lapsed ?? false
   }
 
-  /** Whether the lease of another leader has run out since the last look. */
+  /** Checks all leases. Returns whether any has expired since the last check. */
   lapse(nowMs: number, { leaseGraceMs }: SegmentTiming): boolean {
     let found = false
     for (const [node, leading] of this.leading) {

@@ -1,10 +1,9 @@
-// The active ranges that this broker, as their coordinator, has something to do for. Most ranges are well and have no place here:
-// a RangeReconciler is made when something happens to one, and dropped when it has been well for a while.
+// Work queue of active ranges. A RangeReconciler is created on demand and dropped when idle.
 //
-//   something happens ──> waiting: urgent │ calm ──a place is free──> under care ──well──> lingers ──> dropped
+//   event ──> waiting (urgent or not) ──free slot──> reconciling ──healthy──> idle ──> dropped
 //
-// A restart of one broker concerns every segment that it had. They are seen to a few at a time, those that producers wait for
-// first; whoever waits repeats what it has to say, so only the newest of it is kept.
+// A broker restart affects all its segments, so concurrency is bounded and ranges with blocked
+// producers go first. Senders retry, so a waiting range keeps only the latest event of each name.
 
 import { assert } from '../../base/assert.ts'
 import { toHex } from '../../base/bytes.ts'
@@ -24,20 +23,20 @@ import type { Random } from '../../ports/random.ts'
 import type { LedShard } from './led-shard.ts'
 import type { RangeAlert } from './types.ts'
 
-/** Segments that are ended at a time, those not counted that are stuck; of so many none is ended that nobody waits for. */
+/** Limits on concurrent rolls for admitting urgent and other work. Stuck rolls do not count. */
 const ENDS_MAX = 64
 const CALM_MAX = 16
-/** Ranges looked at in one tick of which no segment is being ended. */
+/** Reconcilers stepped per tick, in addition to those with a roll in progress. */
 const LOOKS_MAX = 64
-/** One that is well is kept so long: what it remembers of its leader may be of use. */
+/** How long an idle reconciler is kept, to preserve its history of the leader. */
 const LINGER_MS = 15_000
 const TOKEN_BYTES = 16
 
 export type RangeKey = Pick<SegmentKey, 'topicId' | 'range'>
 
-/** What is said of a range, told to its care now or when it gets a place. */
+/** An event for a range's reconciler, delivered now or when the reconciler starts. */
 export interface RangeEvent {
-  /** A later one of the same name takes its place while it waits. */
+  /** Deduplication key: a later event replaces a queued one with the same name. */
   readonly name: string
   tell(care: RangeReconciler, nowMs: number): void
 }
@@ -56,7 +55,7 @@ export interface UnderCare {
   readonly care: RangeReconciler
   readonly candidates: Candidates
   open: Segment
-  /** It is well since. */
+  /** When the reconciler became idle; undefined while it has work. */
   idleMs: number | undefined
 }
 
@@ -65,9 +64,8 @@ export interface RangeCaresOptions {
   readonly random: Random
   readonly timing: SegmentTiming
   topic(topicId: TopicId): Topic | undefined
-  /** Who may get a segment of the range. */
+  /** Placement candidates for the range. */
   candidatesOf(range: string): Candidates
-  /** What a care wants done. */
   perform(one: UnderCare, effect: ReconcilerEffect): void
 }
 
@@ -75,7 +73,7 @@ export class RangeReconcileQueue {
   private readonly options: RangeCaresOptions
   private readonly under = new Map<string, UnderCare>()
   private readonly waiting = new Map<string, Waiting>()
-  /** Of those under care, such as others may have to wait for. */
+  /** Ranges with a roll in progress, which count against the concurrency limit. */
   private readonly ending = new Set<UnderCare>()
   private readonly pace: StagingLimiter
   private stepping: UnderCare | undefined
@@ -93,7 +91,7 @@ export class RangeReconcileQueue {
     return this.waiting.size
   }
 
-  /** Something happens to a range: it comes under care, at once if there is room. */
+  /** Queues a range for reconciliation, starting immediately if a slot is free. */
   see(led: LedShard, key: RangeKey, urgent: boolean, event?: RangeEvent): void {
     const text = textOf(key)
     const one = this.under.get(text)
@@ -110,7 +108,7 @@ export class RangeReconcileQueue {
     this.fill()
   }
 
-  /** Something that only matters to a range under care. */
+  /** Delivers an event if the range has a reconciler; otherwise drops it. */
   tell(key: RangeKey, tell: (care: RangeReconciler, nowMs: number) => void): void {
     const one = this.under.get(textOf(key))
     if (one === undefined) return
@@ -118,7 +116,7 @@ export class RangeReconcileQueue {
     this.step(one)
   }
 
-  /** By now its open segment. Undefined: nothing is done for it. */
+  /** The range's running task, if any. */
   of(key: RangeKey): UnderCare | undefined {
     return this.under.get(textOf(key))
   }
@@ -127,7 +125,7 @@ export class RangeReconcileQueue {
     return this.under.values()
   }
 
-  /** The topic is other than before, or gone. */
+  /** Updates the reconcilers of a changed or deleted topic. */
   changed(topicId: TopicId): void {
     for (const one of Array.from(this.under.values())) {
       if (one.key.topicId !== topicId) continue
@@ -142,13 +140,13 @@ export class RangeReconcileQueue {
     }
   }
 
-  /** This broker leads the shard no more, or in another term. */
+  /** Drops all work for a shard whose leadership term has ended. */
   drop(led: LedShard): void {
     for (const one of Array.from(this.under.values())) if (one.led === led) this.forget(one)
     for (const [text, one] of this.waiting) if (one.led === led) this.waiting.delete(text)
   }
 
-  /** Who is there has changed. */
+  /** Re-evaluates all reconcilers after a change in broker status. */
   brokersChanged(): void {
     for (const one of Array.from(this.under.values())) {
       one.care.brokers(one.candidates)
@@ -163,7 +161,7 @@ export class RangeReconcileQueue {
         if (this.now - one.idleMs >= LINGER_MS) this.forget(one)
       } else if (this.ending.has(one)) this.step(one)
       else if (looks++ < LOOKS_MAX) {
-        // The others come first in the next tick.
+        // Move to the back of the map, for round robin.
         const text = textOf(one.key)
         this.under.delete(text)
         this.under.set(text, one)
@@ -216,7 +214,7 @@ export class RangeReconcileQueue {
     }
   }
 
-  /** One that is stuck waits for brokers to return, and keeps no other from being seen to. */
+  /** Whether another roll may start. Stuck ranges do not hold a slot. */
   private mayEnd(urgent: boolean): boolean {
     return this.ending.size < (urgent ? ENDS_MAX : CALM_MAX)
   }
@@ -261,7 +259,7 @@ export class RangeReconcileQueue {
   }
 
   private step(one: UnderCare): void {
-    // What is done may come back as an event before it is over: the loop that did it goes on with that.
+    // An effect may synchronously cause another event; do not step re-entrantly.
     if (this.stepping === one) return
     const outer = this.stepping
     this.stepping = one

@@ -1,6 +1,5 @@
-// The sealed segments that this broker, as their coordinator, has something to do for: those that are not settled, and those of
-// which a replica is lost, drained or missing. A few at a time, and behind everything else: what they are asked for makes brokers read whole
-// segments, and nobody waits for it.
+// Work queue of sealed segments that need digest verification or replica reassignment. Concurrency
+// is low because brokers must read whole segments and no client is waiting.
 
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
@@ -17,9 +16,9 @@ import type { Clock } from '../../ports/clock.ts'
 import type { LedShard } from './led-shard.ts'
 import type { RangeAlert } from './types.ts'
 
-/** Under care at a time, those not counted that cannot be helped at the moment. */
+/** Limit on concurrent reconcilers, not counting blocked ones. */
 const UNDER_CARE_MAX = 32
-/** One that nothing becomes of for so long makes room for others, and waits again. */
+/** A reconciler without progress for this long is requeued if others are waiting. */
 const PATIENCE_MS = 180_000
 
 interface Waiting {
@@ -38,7 +37,7 @@ export interface SealedCaresOptions {
   readonly clock: Clock
   readonly timing: SegmentTiming
   topic(topicId: TopicId): Topic | undefined
-  /** Who may get a segment of the range. */
+  /** Placement candidates for the range. */
   candidatesOf(range: string): Candidates
   perform(one: SealedUnderCare, effect: SealedEffect): void
 }
@@ -47,7 +46,7 @@ export class SealedReconcileQueue {
   private readonly options: SealedCaresOptions
   private readonly under = new Map<string, SealedUnderCare>()
   private readonly waiting = new Map<string, Waiting>()
-  /** By topic, so that a change of one need not look at all. */
+  /** Keys of running tasks by topic, to avoid a full scan on each change. */
   private readonly keysOf = new Map<TopicId, Set<string>>()
 
   constructor(options: SealedCaresOptions) {
@@ -78,7 +77,7 @@ export class SealedReconcileQueue {
     return this.under.get(keyText(one.key)) === one
   }
 
-  /** The topic is other than before, or gone. */
+  /** Updates the reconcilers of a changed or deleted topic. */
   changed(topicId: TopicId): void {
     for (const text of Array.from(this.keysOf.get(topicId) ?? [])) {
       const one = this.under.get(text)

@@ -1,4 +1,4 @@
-// What the control of segments is made with: what it sees of the metadata, of the other brokers and of this one.
+// Dependencies of the coordinator and the control plane.
 
 import type { SegmentTiming } from '../../core/segment/types.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -18,9 +18,9 @@ export interface SeenBroker {
   readonly node: NodeId
   readonly hostLabel: string
   readonly rackLabel: string
-  /** SWIM does not hold it dead or left. */
+  /** True unless SWIM reports the broker as dead or left. */
   readonly alive: boolean
-  /** Of its present start, as far as known. */
+  /** Latest known boot count. */
   readonly boot: number | undefined
 }
 
@@ -41,17 +41,17 @@ export interface ControlOptions {
     leaderOf(shard: number): ShardLeader | undefined
   }
   readonly timing: SegmentTiming
-  /** How often leases are asked for. */
+  /** Lease renewal interval. */
   readonly leaseSyncMs: number
-  /** All that are known, this one among them. */
+  /** All known brokers, including this one. */
   brokers(): readonly SeenBroker[]
-  /** Age of the oldest write or sync of this broker's log store that is under way; 0: none is. */
+  /** Age of the log store's oldest pending write or sync; 0 if there is none. */
   oldestSyncMs(): number
-  /** Writes are refused here for want of space. */
+  /** Whether this broker is refusing writes because its disk is full. */
   diskFull(): boolean
-  /** To another broker, in order, unless it is lost on the way. */
+  /** Sends to a peer, in order but best effort. */
   send(to: NodeId, messages: readonly SegmentMessage[]): void
-  /** What this broker holds. */
+  /** This broker's local replicas. */
   readonly replicas: Replicas
 }
 

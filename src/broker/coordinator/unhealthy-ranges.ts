@@ -1,20 +1,20 @@
-// Which segments of a topic should be seen to. Asked when something has changed: the brokers, a lease, the topic itself, or
-// who coordinates it; never of all topics by the clock.
+// Finds the ranges and sealed segments of a topic that need reconciling. Runs when brokers, leases,
+// the topic or its coordinator change, never periodically.
 
 import type { Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 
 export interface SurveyFacts {
   alive(node: NodeId): boolean
-  /** It is drained or removed. */
+  /** The broker is draining or removed. */
   leaving(node: NodeId): boolean
-  /** It is about to stop. */
+  /** The broker is shutting down. */
   stopping(node: NodeId): boolean
-  /** It has no room. */
+  /** The broker's disk is full. */
   full(node: NodeId): boolean
-  /** It has not asked for its lease for too long. */
+  /** The leader's lease has expired. */
   lapsed(leader: NodeId): boolean
-  /** It has been away for so long that another should hold what it held. */
+  /** The broker has been down for longer than the repair delay. */
   lost(node: NodeId): boolean
   /** How many brokers may be given a segment. */
   readonly healthy: number
@@ -22,7 +22,7 @@ export interface SurveyFacts {
 
 export interface UnhealthyRange {
   readonly range: number
-  /** Producers may wait already. */
+  /** Producers may already be blocked. */
   readonly urgent: boolean
 }
 
@@ -45,7 +45,7 @@ export function findUnhealthyRanges(topic: Topic, facts: SurveyFacts): readonly 
   return unwell
 }
 
-/** Numbers of sealed segments, by range, that are to be settled or held by others. */
+/** Sealed segments that need digest verification or replica reassignment. */
 export function findUnhealthySegments(
   topic: Topic,
   facts: SurveyFacts,
@@ -58,11 +58,11 @@ export function findUnhealthySegments(
       const short = replicas.length !== topic.policy.replicationFactor && wanted > replicas.length
       const many = replicas.length > topic.policy.replicationFactor
       const staying = replicas.filter((node) => !facts.leaving(node) && !facts.lost(node))
-      // What a lost one had is given to another when there is one.
+      // A lost replica is replaced only if another broker is available.
       const moves =
         replicas.some((node) => facts.leaving(node)) ||
         staying.length < Math.min(replicas.length, wanted)
-      // With one away for a moment nothing can be found out yet: its return is a reason to look again, and so is its loss.
+      // Verification needs every remaining replica. A broker's return or loss triggers a rescan.
       const unsettled =
         digest === '' &&
         staying.length >= Math.max(1, topic.policy.minInsyncReplicas) &&

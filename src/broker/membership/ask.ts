@@ -1,4 +1,4 @@
-// One sync with one broker, as its dialer: connect, ask, take the answer, close. It waits for nobody longer than its time-out.
+// Client side of one SWIM state sync: connect, send the request, read the response, close.
 
 import type { Clock } from '../../ports/clock.ts'
 import type { Address, Connection, Streams } from '../../ports/streams.ts'
@@ -9,12 +9,12 @@ export interface AskOptions {
   readonly ports: { readonly streams: Streams; readonly clock: Clock }
   readonly to: Address
   readonly request: Uint8Array
-  /** For all of it. */
+  /** Timeout for the whole exchange, including connecting. */
   readonly timeoutMs: number
   readonly signal: AbortSignal
 }
 
-/** Rejects with an Error that says why there is no answer. */
+/** Resolves with the response; rejects on a timeout, abort or connection failure. */
 export async function ask(options: AskOptions): Promise<Uint8Array> {
   const { ports, to, request, timeoutMs, signal } = options
   const until = ports.clock.monotonic() + timeoutMs

@@ -1,16 +1,13 @@
-// The cluster port: UDP and TCP under one number, opened once and before the broker belongs to any cluster. Packets are
-// Members', and so are the connections that begin with a sync; those that begin otherwise are for the links between brokers,
-// once there are such.
+// Cluster port listener: UDP and TCP on one port number, bound before the broker joins a cluster.
 //
-//   UDP  packet ────────────────────────────────────> onPacket
-//   TCP  connection ── first frame a sync ──────────> onSync, answered, closed
-//                   └─ any other ──> who listens on `streams` (broker/peers), or closed while nobody does
+//   UDP  packet ─────────────────────────────> onPacket
+//   TCP  connection ── starts with a sync ───> onSync, respond, close
+//                   └─ otherwise ────────────> the listener on `streams`; closed if there is none
 //
-// With a cluster key every connection is sealed (broker/seal), and what is said here is true of what goes on inside. Without
-// one, connections that begin sealed are refused.
+// With a cluster key, routing happens after decryption. Without one, encrypted connections are
+// refused.
 //
-// When port 0 was asked for, TCP chooses the number, since connections need it more; UDP takes the same, and if another
-// process has that one the choice is made again.
+// For port 0, TCP picks the number. If that UDP port is taken, binding starts over.
 
 import type { Clock } from '../../ports/clock.ts'
 import type { DatagramSocket, Datagrams } from '../../ports/datagrams.ts'
@@ -24,11 +21,11 @@ import { ProtocolDetector } from './protocol-detector.ts'
 import { SyncReader, syncFrame } from './sync-frames.ts'
 
 const CHOICES_MAX = 10
-/** Connections of which it is not known yet what they are for; of more the oldest are closed. */
+/** Limit on connections awaiting protocol detection. The oldest is evicted. */
 const ARRIVALS_MAX = 256
-/** Whoever connects speaks first, and soon. */
+/** Timeout for a new connection's first frame header. */
 const ARRIVAL_MS = 2000
-/** Syncs that are answered at a time; more are closed, and asked for again by their askers. */
+/** Limit on concurrent inbound syncs. Further ones are closed and the peer retries. */
 const SYNCS_MAX = 32
 
 export interface ClusterPortOptions {
@@ -37,10 +34,10 @@ export interface ClusterPortOptions {
     readonly datagrams: Datagrams
     readonly clock: Clock
   }
-  /** Undefined: connections are in the clear. */
+  /** Undefined disables encryption. */
   readonly clusterKeys: ClusterKeys | undefined
   readonly keyRefusals: KeyRefusals
-  /** For a whole sync, from its first byte. */
+  /** Timeout for a whole inbound sync. */
   readonly syncTimeoutMs: number
   onPacket(packet: Uint8Array, from: Address): void
   /** The answer; undefined when the request is malformed or cannot be answered now. */
@@ -65,15 +62,15 @@ export async function openClusterPort(
 }
 
 export class ClusterPort {
-  /** For broker/peers: connections to this port come from here. It has one listener at a time. */
+  /** Hands connections to the control transport. Allows one listener at a time. */
   readonly streams: Streams
   private readonly options: ClusterPortOptions
-  /** Sealed, if they are to be. */
+  /** The underlying streams, encrypted if a cluster key is set. */
   private readonly connections: Streams
   private listener: Listener | undefined
   private socket: DatagramSocket | undefined
   private readonly arrivals = new Set<ProtocolDetector>()
-  /** And those that are being told that there is no key here. */
+  /** Connections being served a sync or a `no-key` refusal. */
   private readonly syncs = new Set<Connection>()
   private onLink: ((connection: Connection) => void) | undefined
   private closed = false
@@ -133,7 +130,7 @@ export class ClusterPort {
     this.arrivals.add(arrival)
     if (this.closed) arrival.destroy()
     if (this.arrivals.size <= ARRIVALS_MAX) return
-    // Whoever has something to say says it at once: the silent keep nobody out.
+    // Brokers send immediately, so evicting the oldest stops idle sockets from blocking them.
     const [oldest] = this.arrivals
     oldest?.destroy()
     if (oldest !== undefined) this.arrivals.delete(oldest)
@@ -146,7 +143,7 @@ export class ClusterPort {
     else this.onLink(connection)
   }
 
-  /** What is asked comes in one frame, and so does the answer. */
+  /** Reads one request frame and writes one response frame. */
   private serve(connection: Connection, kind: number): void {
     const { ports, syncTimeoutMs } = this.options
     const reader = new SyncReader(kind)
@@ -181,7 +178,7 @@ export class ClusterPort {
     return answer && syncFrame(FRAME.SYNC_ANSWER, answer)
   }
 
-  /** What was handed on lives on. */
+  /** Closes the port. Connections already handed over stay open. */
   async close(): Promise<void> {
     this.closed = true
     this.onLink = undefined

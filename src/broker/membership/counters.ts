@@ -1,5 +1,4 @@
-// What the membership looks like from outside: members by state, and how often what was done. core/swim counts; here its
-// counts are carried over into metrics.
+// Membership metrics: members by state, and the counters kept by core/swim.
 
 import type { Swim } from '../../core/swim/swim.ts'
 import type { Counters } from '../../core/swim/types.ts'
@@ -27,9 +26,8 @@ const STATES: readonly (readonly [state: MemberState, help: string])[] = [
 ]
 
 export class MembersMetrics {
-  /** Packets and syncs that no broker writes. */
   readonly malformed: Counter
-  /** Packets that no key of this broker opens. */
+  /** Packets that failed decryption. */
   readonly unopened: Counter
   private readonly swim: Swim
   private readonly counters: readonly (readonly [keyof Counters, Counter])[]

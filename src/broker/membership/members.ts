@@ -1,15 +1,15 @@
-// This broker's part in the membership: core/swim, which decides, driven by packets, connections and time.
+// Cluster membership: drives the SWIM state machine (core/swim) with network input and timers.
 //
 //   UDP ──> receive ─┐                         ┌─> packets ──> UDP
 //   TCP <── answer ──┤                         ├─> syncs ────> TCP, one connection each; outcomes go back in
 //   timer ── tick ───┼──> Swim ── take() ──────┤
 //   the broker ──────┘                         ├─> events ───> hooks, log
-//                                              └─> view ─────> who listens, when it has changed
+//                                              └─> view ─────> listeners, on change
 //
-// All effects leave in one place, `perform`, after each call. Only one of them waits for a disk: the cluster that a new broker
-// belongs to. Until that is written down nothing goes out, since a broker that forgot it would join, or found, a second time.
+// `perform` executes effects after each input. A new broker sends nothing until its cluster id is
+// durable; otherwise a crash could make it join or found a second cluster.
 //
-// A member that is called late takes itself to have slept, so the timer is set anew, to the very moment, whenever that moves.
+// SWIM treats a late tick as a process pause, so the timer always tracks `nextTick` exactly.
 
 import { sameAddress } from '../../base/address.ts'
 import { assert } from '../../base/assert.ts'
@@ -71,10 +71,10 @@ export class Members {
   private departed: (() => void) | undefined
   private leaving: Promise<void> | undefined
   private performing = false
-  /** The cluster is being written down: effects wait, these and those that core/swim still has. */
+  /** True while the cluster id is being persisted. All effects are held back. */
   private writing = false
   private held: Effects | undefined
-  /** The view that listeners were told of last. */
+  /** Version of the view last sent to listeners. */
   private toldVersion = 0
   private toldStable: number | undefined
   private viewMayDiffer = true
@@ -117,9 +117,9 @@ export class Members {
     })
   }
 
-  // Coming and going.
+  // Joining and leaving.
 
-  /** Opens the cluster port, UDP and TCP under one number. Rejects with an Error that names the address. */
+  /** Binds the cluster port for UDP and TCP. Rejects with an error that names the address. */
   async listen(address: Address): Promise<Address> {
     assert(this.port === undefined, 'a member has one cluster port')
     const { ports, settings, clusterKeys } = this.options
@@ -143,7 +143,7 @@ export class Members {
     return bound
   }
 
-  /** For broker/peers: what comes to the cluster port and is neither a packet nor a sync. After `listen`. */
+  /** Cluster port connections other than syncs, for the control transport. Requires `listen`. */
   get streams(): Streams {
     const { port } = this
     assert(port !== undefined, 'the cluster port is open')
@@ -151,9 +151,9 @@ export class Members {
   }
 
   /**
-   * Resolves when the cluster is known and the state of others was learned; a broker that has no seeds but itself founds a
-   * cluster, or goes on in its own and waits to be found. Waits for seeds as long as it takes. Rejects with what `onCluster`
-   * rejects with, with DATA_DIR_MISMATCH when others know a later life of this node, and with BROKER_STOPPED.
+   * Resolves after syncing with the cluster, retrying seeds indefinitely. A broker with no other
+   * seeds founds a cluster or resumes its own. Rejects with the error from `onCluster`,
+   * BROKER_STOPPED, or DATA_DIR_MISMATCH if peers know a later boot of this node.
    */
   join(seeds: readonly Address[]): Promise<ClusterIdentity> {
     assert(
@@ -171,18 +171,18 @@ export class Members {
     })
   }
 
-  /** For good: others do not count on this broker until its next start. Resolves when they have been told. */
+  /** Leaves gracefully until the next boot. Resolves when peers have been notified. */
   leave(): Promise<void> {
     this.leaving ??= new Promise((resolve) => {
       this.departed = resolve
       this.step((now) => this.swim.leave(now))
-      // Of one that takes no part nobody need be told.
+      // An inactive member has nothing to announce.
       if (this.stopped || this.swim.nextTick === Number.POSITIVE_INFINITY) resolve()
     })
     return this.leaving
   }
 
-  /** Without a word: others find out, as after a crash. Links that broker/peers has are its own. */
+  /** Stops without notifying peers, like a crash. Transport links stay open. */
   async stop(): Promise<void> {
     this.stopped = true
     this.timer?.cancel()
@@ -192,22 +192,22 @@ export class Members {
     await this.port?.close()
   }
 
-  // What this broker says.
+  // Announcements.
 
   setProfile(change: Partial<Profile>): void {
     this.profile = { ...this.profile, ...change }
     this.step((now) => this.swim.setProfile(this.profile, now))
   }
 
-  /** This broker leads the shard: others are told. */
+  /** Gossips that this broker leads the shard. */
   lead(shard: number, term: number): void {
     const { nodeId } = this.options
     this.step((now) => this.swim.lead({ shard, term, leader: nodeId }, now))
   }
 
-  // Who is there.
+  // Queries.
 
-  /** Undefined until this broker has joined one, or founded one. */
+  /** Undefined until this broker has joined or founded a cluster. */
   get cluster(): ClusterIdentity | undefined {
     return this.swim.cluster
   }
@@ -217,7 +217,7 @@ export class Members {
     return this.bootstrap?.expectedBrokers ?? 0
   }
 
-  /** Of the dead, too: they may only be out of reach. */
+  /** Also resolves dead members, which may only be partitioned. */
   addressOf(node: NodeId): Address | undefined {
     return this.swim.memberOf(node)?.profile.cluster
   }
@@ -226,7 +226,7 @@ export class Members {
     return this.swim.memberOf(node)?.profile.data
   }
 
-  /** Connections of another port than the cluster port, sealed if those are. */
+  /** Wraps another port's streams in encryption if a cluster key is set. */
   sealed(streams: Streams): Streams {
     const { clusterKeys } = this.options
     return clusterKeys === undefined
@@ -238,12 +238,12 @@ export class Members {
     return this.swim.leaderOf(shard)
   }
 
-  /** All that are known and have not left, this broker left out. */
+  /** Other known brokers that have not left. */
   neighbours(): readonly PeerInfo[] {
     return this.known().filter(({ state }) => state !== 'left')
   }
 
-  /** All that are known, this broker left out. */
+  /** All other known brokers. */
   known(): readonly PeerInfo[] {
     const all: PeerInfo[] = []
     for (const { member } of this.swim.table.all()) {
@@ -268,15 +268,15 @@ export class Members {
     return this.swim.view()
   }
 
-  /** `listener` is told the view whenever its version, or since when it is stable, has changed. */
+  /** Subscribes to changes of the view's `version` or `stableSince`. */
   onView(listener: ViewListener): void {
     this.listeners.push(listener)
   }
 
-  // What comes from the network.
+  // Network input.
 
   private onPacket(bytes: Uint8Array, from: Address): void {
-    // What cannot be answered yet is lost, as packets may be.
+    // No reply may be sent yet, so drop the packet. SWIM tolerates loss.
     if (this.writing) return
     const plain = this.packets.open(bytes)
     if (plain === undefined) return this.metrics.unopened.add(1)
@@ -317,7 +317,7 @@ export class Members {
     }
   }
 
-  // Calls in, effects out.
+  // Effects.
 
   private step(act: (now: number) => void): void {
     if (this.stopped) return
@@ -326,7 +326,7 @@ export class Members {
   }
 
   private perform(): void {
-    // A hook that calls in again is served by the loop that called it.
+    // On re-entry from a hook, the outer loop picks up the new effects.
     if (this.performing) return
     this.performing = true
     try {
@@ -361,7 +361,7 @@ export class Members {
     if (effects.events.length > 0) this.viewMayDiffer = true
   }
 
-  /** Holds all effects until the cluster is written down. */
+  /** Persists the cluster identity, holding back all effects meanwhile. */
   private write(cluster: ClusterIdentity, founder: boolean, then: () => void): void {
     this.writing = true
     this.options.hooks.onCluster(cluster, founder).then(
@@ -372,7 +372,7 @@ export class Members {
         this.perform()
       },
       (error: unknown) => {
-        // Nothing was said, and nothing will be.
+        // Nothing was sent as a member, so no graceful leave is needed.
         this.joining?.reject(error)
         void this.stop()
       },
@@ -424,7 +424,7 @@ export class Members {
     }
   }
 
-  /** Nobody need be told of peers of an earlier start that are not there yet. */
+  /** Whether the join is waiting for this seed. Unreachable stored peers are not logged. */
   private awaits(to: Address): boolean {
     return !this.swim.joined && this.seeds.some((seed) => sameAddress(seed, to))
   }
@@ -440,7 +440,7 @@ export class Members {
   private tellView(): void {
     const { table, cluster } = this.swim
     if (this.writing || cluster === undefined) return
-    // To put a view together takes a look at every member; packets that bring no news are many.
+    // Building a view scans all members, and most packets change nothing.
     if (!this.viewMayDiffer && table.version === this.toldVersion) return
     this.viewMayDiffer = false
     const view = this.swim.view()

@@ -1,5 +1,5 @@
-// What happens in the membership, in sentences: one line for each thing that whoever runs the cluster may want to know.
-// Suspicions come and go, and are counted instead.
+// Log lines and fatal errors for membership events. Suspicions are frequent, so they are only
+// counted.
 
 import type { Address } from '../../base/address.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -63,7 +63,7 @@ export function tellFounded(log: Log, { id, shards }: ClusterIdentity, seeded: b
   })
 }
 
-/** Whoever waits for seeds wants to know which of them it waits for: once of each. */
+/** Logs why the join is waiting, once per seed and reason. */
 export class SeedNews {
   private readonly log: Log
   private readonly told = new Set<string>()
@@ -106,7 +106,7 @@ export class SeedNews {
   }
 }
 
-// What must stop a broker.
+// Fatal errors.
 
 export function refusedAsOld(node: NodeId, own: number, remembered: number): EastGuardError {
   return new EastGuardError(

@@ -1,17 +1,17 @@
-// A connection to the cluster port before it is known what it is for. The kind of its first frame tells: then it goes, with
-// the bytes that have come, to whoever handles such, who knows nothing of what was before.
+// Routes a cluster port connection by the kind of its first frame. Bytes read so far are replayed
+// to the chosen handler.
 //
-//   connected ── u32 length │ u32 checksum │ u8 kind ──> handed on     the same bytes again, then all that follow
-//       └─ too slow, closed ──> gone
+//   connected ── u32 length │ u32 checksum │ u8 kind ──> handed over
+//       └─ timed out or closed ──> discarded
 
 import { concatBytes, EMPTY } from '../../base/bytes.ts'
 import type { Address, Connection, ConnectionHandlers } from '../../ports/streams.ts'
 import { kindAhead } from '../../wire/peer/frame.ts'
 
 export interface ArrivalOwner {
-  /** To be given handlers, or destroyed, at once. */
+  /** Must synchronously attach handlers to the connection or destroy it. */
   known(arrival: ProtocolDetector, kind: number): void
-  /** It was known, or it has closed. */
+  /** Detection ended: the kind is known or the connection closed. */
   left(arrival: ProtocolDetector): void
 }
 
@@ -40,7 +40,7 @@ export class ProtocolDetector implements Connection {
   }
 
   private onBegin(chunk: Uint8Array): void {
-    // Nearly always the first chunk is enough, and is handed on without a copy.
+    // The first chunk is nearly always enough and needs no copy.
     const begin = this.begin.length === 0 ? chunk : concatBytes([this.begin, chunk])
     const kind = kindAhead(begin)
     if (kind === undefined) {

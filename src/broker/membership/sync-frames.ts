@@ -1,4 +1,4 @@
-// Syncs as frames of the cluster port: what wire/swim writes, in what wire/peer puts around it.
+// Framing of SWIM state syncs: a wire/swim payload inside a wire/peer frame.
 //
 //   dialer ── sync ──> acceptor        one frame each way, then the connection ends
 //   dialer <─ answer ─ acceptor
@@ -16,10 +16,10 @@ export function syncFrame(kind: number, bytes: Uint8Array): Uint8Array {
 
 export type OneFrame =
   | { readonly bytes: Uint8Array }
-  /** Why there will be none. */
+  /** The decoding error or refusal. */
   | { readonly fault: string }
 
-/** The one frame that comes on a connection; what follows it is not read. */
+/** Reads a connection's first frame and ignores the rest. */
 export class SyncReader {
   private readonly kind: number
   private readonly reader = new FrameReader(PEER_FRAME_BYTES_AROUND + SYNC_BYTES_MAX)
@@ -28,7 +28,7 @@ export class SyncReader {
     this.kind = kind
   }
 
-  /** Undefined as long as more must come. */
+  /** Returns undefined until the frame is complete. */
   read(chunk: Uint8Array): OneFrame | undefined {
     let found: OneFrame | undefined
     try {

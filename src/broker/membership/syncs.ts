@@ -1,5 +1,4 @@
-// The syncs that this broker asks for. core/swim wants few at a time and gives each up after the same time as `ask` does, so
-// that one which goes to nowhere holds up no other.
+// Outbound SWIM state syncs. They run concurrently, so an unreachable peer delays no others.
 
 import type { Address } from '../../base/address.ts'
 import { Truncated } from '../../base/cursor.ts'
@@ -11,12 +10,12 @@ import type { Streams } from '../../ports/streams.ts'
 import { readSyncAnswer, writeSyncRequest } from '../../wire/swim/sync.ts'
 import { ask } from './ask.ts'
 
-/** Those that were given up may not have ended yet. */
+/** Concurrency limit, with headroom for syncs that SWIM abandoned but that are still closing. */
 const AT_ONCE_MAX = 8
 
 export interface SyncsOptions {
   readonly clock: Clock
-  /** Of the cluster port. */
+  /** The cluster port's streams. */
   readonly streams: () => Streams
   readonly timeoutMs: number
   readonly malformed: Counter
@@ -32,7 +31,7 @@ export class Syncs {
     this.options = options
   }
 
-  /** Exactly one of `answered` and `failed` follows, later, unless it is asked for again meanwhile, or stopped. */
+  /** Starts a sync. Exactly one callback follows, unless it is superseded or stopped. */
   ask(to: Address, request: SyncRequest): void {
     const { underWay } = this
     const key = `${to.host}:${to.port}`
@@ -70,7 +69,7 @@ export class Syncs {
     }
   }
 
-  /** False: another one to the same broker has taken its place. */
+  /** Unregisters a sync. Returns false if it was superseded or stopped. */
   private ended(key: string, controller: AbortController): boolean {
     if (this.underWay.get(key) !== controller) return false
     this.underWay.delete(key)

@@ -1,4 +1,4 @@
-// What a broker's part in the membership is made with, and what it tells its owner.
+// Options and callbacks of the membership service.
 
 import type { Address } from '../../base/address.ts'
 import type { SwimSettings, View } from '../../core/swim/types.ts'
@@ -23,17 +23,20 @@ interface MembersPorts {
 
 interface MembersHooks {
   /**
-   * A new broker belongs to this cluster from now on, and `founder` says that it has just founded it. Until this resolves it
-   * sends nothing; what it rejects with is what `join` rejects with.
+   * Persists the cluster that a new broker joined or founded. Nothing is sent until this resolves;
+   * a rejection fails `join`.
    */
   onCluster(cluster: ClusterIdentity, founder: boolean): Promise<void>
-  /** `was` undefined: not known before. `restarted`: another life than before. */
+  /** A member changed. `was` is undefined for a new member; `restarted` means a new boot. */
   onMember?(member: Member, was: MemberState | undefined, restarted: boolean): void
-  /** Others remember a start of this node that this one does not come after: it takes no part, and must stop. */
+  /** Peers know a conflicting or later boot of this node. The broker must stop. */
   onRefused(boot: number): void
-  /** Brokers of another cluster are there, once for each and verdict. `yields`: if this broker founded its own, that was a mistake, and it must stop (`foundedByMistake`). */
+  /**
+   * Another cluster was detected; called once per cluster and value of `yields`. If `yields` is set
+   * and this broker founded its cluster, it must stop (`foundedByMistake`).
+   */
   onForeign(cluster: ClusterIdentity, yields: boolean, from: Address | undefined): void
-  /** Who leads a shard, as far as that was heard: `leader` may be this broker. */
+  /** Receives a gossiped shard leader, which may be this broker. */
   onHint?(hint: ShardHint): void
 }
 
@@ -41,16 +44,16 @@ export interface MembersOptions {
   readonly ports: MembersPorts
   readonly nodeId: NodeId
   readonly bootCount: number
-  /** Undefined: new. It joins a cluster, or founds one. */
+  /** Undefined for a new broker, which joins or founds a cluster. */
   readonly cluster: ClusterIdentity | undefined
-  /** Where others of it were met before this start: they are asked as seeds are. */
+  /** Peer addresses stored by earlier boots, used as extra seeds. */
   readonly peers: readonly Address[]
-  /** Of a cluster that it founds: a power of two, at most SHARDS_MAX. */
+  /** Shard count if this broker founds the cluster: a power of two, at most SHARDS_MAX. */
   readonly metadataShards: number
-  /** A cluster port of 0 becomes the one that is listened on. */
+  /** A cluster port of 0 is replaced by the bound port. */
   readonly profile: Profile
   readonly settings?: Partial<SwimSettings>
-  /** Undefined: everything goes in the clear. */
+  /** Undefined disables encryption. */
   readonly clusterKeys?: ClusterKeys | undefined
   readonly hooks: MembersHooks
 }

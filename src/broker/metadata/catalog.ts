@@ -2,7 +2,7 @@ import type { MetadataView } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Catalog, CatalogSegment } from '../../storage/types.ts'
 
-/** What the log store of a node may ask of the metadata: which segments should be there, those of others are not. */
+/** The log store's view of the metadata: the segments assigned to `node`. */
 export function catalogOf(state: MetadataView, node: NodeId): Catalog {
   return {
     topicName: (topicId) => state.topics.get(topicId)?.name,

@@ -1,5 +1,5 @@
-// What a change of a topic has touched. Values of the metadata are immutable and share all that stayed the same, so what is the
-// same object needs no second look: a topic may have very many segments, of which a roll touches two.
+// Diffs two versions of a topic. Metadata is immutable and structurally shared, so unchanged ranges
+// and segments are skipped by identity.
 
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
@@ -9,7 +9,7 @@ interface SegmentOfRange {
   readonly segment: Segment
 }
 
-/** Segments that are new or other than they were; of a topic that was not known before, all. */
+/** Yields new and modified segments; all of them if `before` is undefined. */
 export function* changedSegments(
   topic: Topic,
   before: Topic | undefined,

@@ -1,5 +1,4 @@
-// What the metadata knows of segments, for whoever has to tell what is missing of them, and the state that a range goes on
-// with when its own is lost.
+// Segment metadata for repair: used to report lost records and to rebuild a lost range state.
 
 import { rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { MetadataView, Range, Segment, Topic } from '../../core/metadata/types.ts'
@@ -7,7 +6,7 @@ import { RangeState } from '../../core/producers/range-state.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { SegmentFacts } from '../../storage/repair/types.ts'
 
-/** Every segment of which this node has the only copy. Of others what is damaged here is copied again, and nothing is lost. */
+/** Segments whose only replica is on `node`. Others can be restored from a peer. */
 export function segmentFacts(state: MetadataView, node: NodeId): readonly SegmentFacts[] {
   const found: SegmentFacts[] = []
   for (const topic of state.topics.values()) {
@@ -30,7 +29,7 @@ export function segmentFacts(state: MetadataView, node: NodeId): readonly Segmen
   return found
 }
 
-/** Where the children of a split or merged range began; undefined while it is active, or when they are not kept. */
+/** First offsets of a split or merged range's children; undefined if there are none left. */
 function childrensOffsets(
   topic: Topic,
   range: Range,
@@ -52,7 +51,7 @@ function childrensOffsets(
   return offsets
 }
 
-/** The range state at the start of a segment, knowing no producer. */
+/** The range state at the start of a segment, with no producer state. */
 export function freshState({ firstPartition, firstOffsets }: SegmentFacts): Uint8Array {
   return new RangeState(firstPartition, firstOffsets, Number.MAX_SAFE_INTEGER).encode()
 }

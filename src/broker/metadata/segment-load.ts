@@ -1,5 +1,5 @@
-// How many open segments each broker holds and leads: what placement evens out. Kept up as topics change, since counting anew
-// for every topic that is created would cost more than creating it.
+// Per-broker counts of open segments held and led, for replica placement. Updated incrementally so
+// that creating a topic needs no full scan.
 
 import type { MetadataView, Topic } from '../../core/metadata/types.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
@@ -15,7 +15,7 @@ const NOTHING: NodeLoad = { held: 0, led: 0 }
 export class SegmentLoad {
   private readonly state: MetadataView
   private readonly counts = new Map<NodeId, { held: number; led: number }>()
-  /** As they were counted. */
+  /** The version of each topic that `counts` reflects. */
   private readonly counted = new Map<TopicId, Topic>()
 
   constructor(metadata: MetadataLog) {

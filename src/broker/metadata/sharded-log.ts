@@ -1,5 +1,5 @@
-// All shards as one metadata log: a command goes to the shard that owns its topic, and what the shards have applied is seen
-// as one state.
+// Presents all shards as one metadata log: routes each command to its topic's shard and merges the
+// applied states.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { decodeCommand, encodeCommand } from '../../core/metadata/command-codec.ts'
@@ -17,7 +17,7 @@ import type { MetadataListener, MetadataLog, TopicRef } from './types.ts'
 
 export type ShardedLogOptions = Omit<ShardsOptions, 'isGrowing'>
 
-/** Commands that only take more: refused when the disk is full. The others free space, or keep what exists going. */
+/** Commands refused on a full disk. The others free space or keep existing topics available. */
 const GROWING: ReadonlySet<CommandKind> = new Set<CommandKind>(['CreateTopic', 'AddPartitions'])
 
 /** Failed read barriers after which start-up continues without a shard. */
@@ -27,7 +27,7 @@ function deferredShard(shard: number): EastGuardError {
   return unavailable(shard, 'it has had no quorum since this broker started')
 }
 
-/** Throws DAMAGED when what the journal holds cannot be understood. */
+/** Throws DAMAGED if the journal cannot be decoded. */
 export function openShardedLog(options: ShardedLogOptions): ShardedLog {
   return new ShardedLog(options)
 }
@@ -75,12 +75,12 @@ export class ShardedLog implements MetadataLog {
 
   async propose<C extends Command>(command: C, term?: number): Promise<ResultOf<C['kind']>> {
     const bytes = encodeCommand(command)
-    // What is applied everywhere is what can be read: a command that has no exact form must not reach a log.
+    // Decode first, so that a command that replicas could not read never reaches the log.
     const exact = decodeCommand(bytes)
     const shard = this.shardOfCommand(exact)
     if ('topicId' in exact && this.deferred.has(shard)) throw deferredShard(shard)
     const result = await this.shards.propose(shard, bytes, term)
-    // A command's result is of its own kind: apply answers each with its own.
+    // `apply` always returns the result type that matches the command's kind.
     return result as ResultOf<C['kind']>
   }
 
@@ -180,7 +180,7 @@ export class ShardedLog implements MetadataLog {
         this.topicsByName.set(topic.name, topic)
       } else if (before !== undefined) {
         this.topics.delete(topicId)
-        // Of a snapshot both may be news: that one was deleted, and that its name was given again.
+        // One snapshot may both delete a topic and reuse its name.
         if (this.topicsByName.get(before.name) === before) this.topicsByName.delete(before.name)
       }
     }

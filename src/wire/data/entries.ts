@@ -1,8 +1,8 @@
-// Entries in a frame: as they lie on a disk, envelope (model/entry.ts) and batch, one behind another. They have checksums of
-// their own, that of the envelope and that of the batch, which together cover every byte; so no other covers them again.
+// Codec for entries in a frame, in their on-disk layout: envelope (model/entry.ts), then batch. The
+// envelope and batch checksums together cover every byte.
 //
-// A sender has entries in pieces. Small batches are copied behind their envelopes, because a piece costs more than a copy of
-// few bytes; large ones go as they are. One encoding serves all followers of a segment.
+// Small batches are copied, which is cheaper than another buffer in the write; large ones are sent
+// by reference. One encoding is shared by all followers of a segment.
 
 import { getU32 } from '../../base/bytes.ts'
 import { Truncated } from '../../base/cursor.ts'
@@ -29,7 +29,7 @@ export interface EncodedEntries {
 
 export const NO_ENTRIES: EncodedEntries = { count: 0, bytes: 0, pieces: [] }
 
-/** In a frame. */
+/** Encoded size of an entry. */
 export function entryBytes({ batch }: Entry): number {
   return ENVELOPE_BYTES + batch.length
 }
@@ -40,7 +40,7 @@ export function entriesBytes(entries: readonly Entry[]): number {
   return bytes
 }
 
-/** The batches must not change from now on. */
+/** The result references the batches, so they must not be modified afterwards. */
 export function encodeEntries(place: SegmentPlace, entries: readonly Entry[]): EncodedEntries {
   let own = 0
   let bytes = 0
@@ -68,9 +68,9 @@ export function encodeEntries(place: SegmentPlace, entries: readonly Entry[]): E
   return { count: entries.length, bytes, pieces }
 }
 
-/** All that lies between `from` and the end of the frame. Views of it. Throws Truncated. */
+/** Decodes entries from `from` to the end of the frame, without copying. Throws Truncated. */
 export function decodeEntries(frame: Uint8Array, from: number, count: number): Entries {
-  // No count is trusted beyond what the bytes can hold.
+  // Check the count against the frame size before allocating.
   if (count * ENVELOPE_BYTES > frame.length - from) {
     throw new Truncated(`${count} entries announced, ${frame.length - from} bytes left`)
   }

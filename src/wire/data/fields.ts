@@ -1,7 +1,7 @@
-// The parts that messages are made of. Reading throws Truncated for anything that was not written by the functions beside it.
+// Field codecs for data port messages. Readers throw Truncated on malformed input.
 //
 //   key        16B topic id │ u32 range │ u64 segment
-//   optional   bool, then what it announces
+//   optional   bool, then the value if true
 
 import { type ByteReader, type ByteWriter, Truncated } from '../../base/cursor.ts'
 import { readTopicId, writeId } from '../../model/id-bytes.ts'

@@ -1,17 +1,12 @@
-// A frame on the data port holds one message: a head, and behind it the entries, if there are any.
+// Data port framing. A frame holds one message: a header (`head`) followed by any entries.
 //
 //   u32 length │ u32 CRC32C │ u8 kind │ u32 count of entries │ u32 bytes of the head │ head │ entries
 //              └──────────── covers kind to head ────────────────────────────────────┘
 //
-//   32 open          word.ts         36 watermarks     word.ts         40 fetch      word.ts
-//   33 opened        word.ts         37 refuse         word.ts         41 fetched    load.ts
-//   34 append        load.ts         38 stage          load.ts
-//   35 acks          word.ts         39 stage-stored   word.ts         42 stage-dropped   word.ts
-//   43 mark          word.ts         44 receipt        word.ts         45 slice      load.ts
+// Kinds are numbered from 32 in the order of KINDS. Lower kinds are link handshakes and pings.
 //
-// `length` counts the bytes behind it. The entries have their own checksums (entries.ts) and are not covered again: they are
-// nearly all of the bytes. How many they are stands in the head's checksum, so none is missing unnoticed. Kinds below 32 are
-// those of the connection itself: hellos, pings (broker/links).
+// `length` counts the bytes after it. Entries have their own checksums and are not covered again.
+// The CRC covers their count, so a missing entry is detected.
 
 import { putU32 } from '../../base/bytes.ts'
 import { crc32cOf } from '../../base/checksum.ts'
@@ -39,14 +34,14 @@ const KINDS: readonly DataFrame['kind'][] = [
   'slice',
 ]
 
-/** 'EGDL', of the hellos on this port. */
+/** 'EGDL', the data port's magic number. */
 export const DATA_MAGIC = 0x4547444c
 export const DATA_VERSION = 2
 
 const FIRST_KIND = 32
-/** A frame with so much is closed and the next one begun: others wait for it. One entry may be larger, and is alone then. */
+/** Target frame size, to limit head-of-line blocking. A larger entry gets its own frame. */
 export const DATA_FRAME_BYTES_ENOUGH: number = MIB
-/** Of a frame without its length field: so much a broker takes. What is no entry has room beside the largest one. */
+/** Largest accepted frame, excluding the length field: the largest entry plus headroom. */
 export const DATA_FRAME_BYTES_MAX: number = BATCH_BYTES_MAX + ENVELOPE_BYTES + 2 * MIB
 
 const LENGTH_BYTES = 4
@@ -80,11 +75,11 @@ export interface OpenedFrame {
   readonly kind: DataFrame['kind']
   readonly head: ByteReader
   readonly entries: number
-  /** Of the first entry in the frame. */
+  /** Byte offset of the first entry in the frame. */
   readonly entriesAt: number
 }
 
-/** `frame` is without its length field. Throws Truncated. */
+/** Parses a frame without its length field. Throws Truncated. */
 export function openFrame(frame: Uint8Array): OpenedFrame {
   const r = new ByteReader(frame)
   const crc = r.u32()

@@ -1,4 +1,4 @@
-// The messages that carry entries, or a state. What stands in the head:
+// Codec for messages that carry entries or range state. Their headers:
 //
 //   append    u32 channel │ u64 high watermark
 //   stage     u64 order │ key │ text token │ u64 tail from │ u64 end │ u64 bytes of the state │ u64 offset │ blob │ bool last
@@ -49,13 +49,13 @@ export function fetchedFrame(
   )
 }
 
-/** No head, and in place of entries bytes of other frames, which have checksums of their own. */
+/** Wraps a fragment of other frames, which have their own checksums. It has no header. */
 export function sliceFrame(pieces: readonly Uint8Array[]): readonly Uint8Array[] {
   const bytes = pieces.reduce((sum, { length }) => sum + length, 0)
   return frameOf('slice', () => {}, { count: 0, bytes, pieces })
 }
 
-/** `frame` is without its length field; the message has views of it. Throws Truncated. */
+/** Decodes a frame (without its length field) without copying. Throws Truncated. */
 export function readDataMessage(frame: Uint8Array): DataFrame {
   const { kind, head, entries, entriesAt } = openFrame(frame)
   if (kind === 'slice') return { kind, bytes: frame.subarray(entriesAt) }

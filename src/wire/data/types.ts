@@ -1,31 +1,30 @@
-// What one broker tells another about the entries of a segment. A connection has a dialer, who leads, holds or asks, and an
-// acceptor, who follows, stores or has; so a message says by its kind which way it goes.
+// Data port messages for replication, staging and repair. The kind determines the direction:
 //
 //   dialer -> acceptor    open, append, watermarks, stage, stage-dropped, fetch
 //   acceptor -> dialer    opened, acks, refuse, stage-stored, fetched
 //   either way            mark, receipt, slice
 //
-// A channel is a segment and a follower of it, by a number that its leader chose when it opened it on this connection: what
-// is said again and again need not name the segment. Channels end with the connection.
+// A channel replicates one segment to one follower. The leader assigns its number in `open`, so
+// later messages need not name the segment. Channels end with the connection.
 
 import type { Entry, SegmentPlace } from '../../model/entry.ts'
 import type { SegmentKey } from '../../model/segment-key.ts'
 
-/** The sender leads the segment, and means the receiver to follow. Its start is the connection's. */
+/** Opens a replication channel from a segment's leader to a follower. */
 export interface Open {
   readonly kind: 'open'
   readonly channel: number
   readonly key: SegmentKey
-  /** Under which the segment was staged. */
+  /** The token under which the segment was staged. */
   readonly token: string
   readonly end: number
   readonly highWatermark: number
 }
 
 export type OpenedResult =
-  /** From `next` on it takes entries; below `durableEnd` it has them on its disk. */
+  /** The follower expects entry `next`; entries below `durableEnd` are on its disk. */
   | { readonly kind: 'ready'; readonly next: number; readonly durableEnd: number }
-  /** It knows nothing of it yet: to be opened again in a while. */
+  /** The follower does not know the segment yet. The leader retries later. */
   | { readonly kind: 'not-yet' }
   | { readonly kind: 'refused'; readonly why: string }
 
@@ -35,9 +34,9 @@ export interface Opened {
   readonly result: OpenedResult
 }
 
-/** Entries of one segment, whose checksums were found right when they were read. */
+/** Entries of one segment, with verified checksums. */
 export interface Entries {
-  /** Undefined when there are none. */
+  /** The entries' segment; undefined if there are no entries. */
   readonly place: SegmentPlace | undefined
   readonly entries: readonly Entry[]
 }
@@ -50,7 +49,7 @@ export interface Append extends Entries {
 
 interface Acked {
   readonly channel: number
-  /** All entries below are durable. */
+  /** All entries below this number are durable on the follower. */
   readonly end: number
 }
 
@@ -64,13 +63,13 @@ interface Watermark {
   readonly highWatermark: number
 }
 
-/** When nothing else carries them. Without any: nothing is new in all channels of the connection. */
+/** High watermarks that no append has carried. An empty list is a heartbeat for all channels. */
 export interface Watermarks {
   readonly kind: 'watermarks'
   readonly of: readonly Watermark[]
 }
 
-/** The follower takes neither this entry nor any behind it. */
+/** The follower rejects this entry and all later ones. */
 export interface Refuse {
   readonly kind: 'refuse'
   readonly channel: number
@@ -79,21 +78,21 @@ export interface Refuse {
 }
 
 /**
- * A part of what the receiver is to store before the successor of a segment is committed. Parts of one order come in their
- * order, first those of the state; each repeats what the whole is, so that it can be checked before memory is taken.
+ * A chunk of the range snapshot that a replica must store before a roll commits. Chunks arrive in
+ * order, state first. Each repeats the totals, so that they can be checked before allocating.
  */
 export interface Stage extends Entries {
   readonly kind: 'stage'
-  /** Chosen by the sender, told back in `stage-stored`. */
+  /** Transfer id, echoed in `stage-stored`. */
   readonly order: number
-  /** The successor. */
+  /** The successor segment. */
   readonly key: SegmentKey
   readonly token: string
-  /** The predecessor's entries from `tailFrom` to below `end` go along. */
+  /** The snapshot includes the predecessor's entries in [tailFrom, end). */
   readonly tailFrom: number
   readonly end: number
   readonly stateBytes: number
-  /** Of the bytes of the state in this part. */
+  /** Offset of this chunk within the encoded state. */
   readonly stateOffset: number
   readonly state: Uint8Array
   readonly last: boolean
@@ -102,63 +101,63 @@ export interface Stage extends Entries {
 export interface StageStored {
   readonly kind: 'stage-stored'
   readonly order: number
-  /** Undefined: it is durable. */
+  /** The failure reason; undefined if the snapshot is durable. */
   readonly failed: string | undefined
 }
 
-/** The sender sends nothing more of it: what came may go. */
+/** Aborts a snapshot transfer. The receiver may discard its chunks. */
 export interface StageDropped {
   readonly kind: 'stage-dropped'
   readonly order: number
 }
 
-/** Entries for a copy that lacks them. */
+/** Requests entries to repair a replica. */
 export interface Fetch {
   readonly kind: 'fetch'
-  /** Chosen by the sender, told back in `fetched`. */
+  /** Request id, echoed in `fetched`. */
   readonly id: number
   readonly key: SegmentKey
-  /** Of a tail that is kept under this token; undefined: of the segment itself. */
+  /** If set, read the tail staged under this token instead of the segment. */
   readonly token: string | undefined
   readonly from: number
-  /** Not this one. */
+  /** Exclusive end entry. */
   readonly below: number
-  /** No more than that, but for the first entry. */
+  /** Response size limit. The first entry may exceed it. */
   readonly bytesMax: number
 }
 
-/** One of several parts, in order. */
+/** One chunk of a repair response. Chunks arrive in order. */
 export interface Fetched extends Entries {
   readonly kind: 'fetched'
   readonly id: number
-  /** Why there are no more; undefined: that was all that was asked for, or had room, or is there. */
+  /** The failure reason; undefined on success, even if fewer entries were returned. */
   readonly failed: string | undefined
   readonly last: boolean
 }
 
-/** Asks for a receipt as soon as it is read. */
+/** Requests an immediate receipt, for congestion control. */
 interface Mark {
   readonly kind: 'mark'
-  /** By the sender's own count, which grows as long as the connection holds. */
+  /** Cumulative paced bytes sent on this connection. */
   readonly bytes: number
 }
 
-/** All up to the mark that said `bytes` has been read. It says nothing of disks. */
+/** Acknowledges reading up to the mark with `bytes`. It does not imply durability. */
 interface Receipt {
   readonly kind: 'receipt'
   readonly bytes: number
 }
 
-/** About the connection, not about a segment. */
+/** Congestion control messages. */
 export type Pacing = Mark | Receipt
 
-/** The next bytes of frames that others may overtake, length fields and all. */
+/** A fragment of large frames, including their length fields. Other frames may overtake it. */
 interface Slice {
   readonly kind: 'slice'
   readonly bytes: Uint8Array
 }
 
-/** What carries nothing large. */
+/** Small control messages. */
 export type DataWord =
   | Open
   | Opened
@@ -168,7 +167,7 @@ export type DataWord =
   | StageStored
   | StageDropped
   | Fetch
-/** What carries entries, or a state. */
+/** Messages that carry entries or range state. */
 export type DataLoad = Append | Stage | Fetched
 export type DataMessage = DataWord | DataLoad
 export type DataFrame = DataMessage | Pacing | Slice

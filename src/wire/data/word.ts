@@ -1,4 +1,4 @@
-// The heads of the messages that carry neither entries nor a state.
+// Codec for data port control messages, which carry neither entries nor range state.
 //
 //   open           u32 channel │ key │ text token │ u64 end │ u64 high watermark
 //   opened         u32 channel │ u8 0 ready: u64 next │ u64 durable end
@@ -22,7 +22,7 @@ import type { DataWord, OpenedResult, Pacing } from './types.ts'
 const READY = 0
 const NOT_YET = 1
 const REFUSED = 2
-/** A channel and a number. */
+/** Size of a channel id plus an entry number. */
 const PAIR_BYTES = 12
 
 export function wordFrame(word: DataWord | Pacing): Uint8Array {

@@ -1,5 +1,5 @@
-// ADD_PARTITIONS raises a topic's number of partitions. Keys are spread anew from then on, so records of one key may lie
-// in two partitions: the caller has to want that.
+// ADD_PARTITIONS raises a topic's partition count. This remaps keys, so a key's old and new records
+// may be in different partitions.
 //
 //   request   text name │ u32 partitions (the new total)
 //   response  u32 partitions

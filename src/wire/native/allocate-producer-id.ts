@@ -1,4 +1,4 @@
-// ALLOCATE_PRODUCER_ID: an id that no producer ever had, with epoch 0 (PROTOCOLS §8).
+// ALLOCATE_PRODUCER_ID returns a new unique id with epoch 0 (docs/internals/protocols.md §8).
 //
 //   request   empty
 //   response  i64 producer id │ u16 epoch

@@ -1,5 +1,5 @@
-// CONSUME_CREDIT grants a stream more bytes; CONSUME_CLOSE ends it. Neither has a response: their request id is that of
-// the CONSUME request, and a stream that is not (any more) there is ignored.
+// CONSUME_CREDIT grants a stream more bytes; CONSUME_CLOSE ends it. Both use the request id of the
+// CONSUME and have no response. Unknown streams are ignored.
 //
 //   CONSUME_CREDIT request   u32 bytes
 //   CONSUME_CLOSE request    empty

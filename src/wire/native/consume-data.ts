@@ -1,13 +1,13 @@
-// CONSUME_DATA: what a stream pushes. A response frame whose request id is that of CONSUME; its status is 0, or says why
-// this partition's stream ended (OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC, DAMAGED ...); then there is no error body, and in
-// place of the batches only NOT_LEADER and NOT_REPLICA have something: a redirect (redirect.ts).
+// CONSUME_DATA: a frame pushed by a stream, with the request id of its CONSUME. A non-zero status
+// ends the partition's stream. It has no error body; for NOT_LEADER and NOT_REPLICA a redirect
+// replaces the batches.
 //
 //   u32 length │ u8 15 │ u8 0 │ u32 request id │ u16 status │ u32 index │ i64 high watermark │ i64 log start │ i64 next offset │ batches
 //
-// `index` is the partition's place in the CONSUME request. `next offset` is where the stream stands behind these
-// batches: with a key span it moves on even when batches were left out, and an empty push says just that. Every push
-// costs as much credit as its batches have bytes, and at least one batch is sent while any credit is left. With
-// RECORDS_LOST it is the next offset that can be read.
+// `index` is the partition's position in the CONSUME request. `next offset` is the stream position
+// after these batches; it also advances over batches filtered out by a key span, so a push may be
+// empty. With RECORDS_LOST it is the next readable offset. A push uses credit equal to its batch
+// bytes, and at least one batch is sent while any credit is left.
 
 import { getI64, getU32, putI64, putU32 } from '../../base/bytes.ts'
 import { ByteReader, Truncated } from '../../base/cursor.ts'
@@ -28,7 +28,7 @@ import { type Redirecting, readRedirect, redirectBytes } from './redirect.ts'
 const FIXED_BYTES = 28
 export const CONSUME_DATA_HEAD_BYTES: number = RESPONSE_HEADER_BYTES + FIXED_BYTES
 
-/** The head of a push whose batches, `batchBytes` in all, are written behind it. */
+/** Encodes a push header. The caller writes `batchBytes` of batches after it. */
 export function consumeDataHead(
   requestId: number,
   error: ErrorCode | undefined,

@@ -17,7 +17,7 @@ import { OPERATION } from './operations.ts'
 import { type Redirecting, readRedirect, writeRedirect } from './redirect.ts'
 
 export interface KeySpan {
-  /** Both inclusive. */
+  /** Inclusive bounds on the key hash. */
   readonly least: number
   readonly greatest: number
 }
@@ -30,7 +30,7 @@ interface ConsumePartition {
 
 export interface ConsumeRequest {
   readonly creditBytes: number
-  /** Batches that hold no key in the span are left out; others come whole. */
+  /** Skips batches with no key in the span. Other batches are sent unfiltered. */
   readonly keySpan: KeySpan | undefined
   readonly partitions: readonly ConsumePartition[]
 }

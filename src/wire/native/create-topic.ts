@@ -1,6 +1,5 @@
-// CREATE_TOPIC. Keys that the policy leaves out take the broker's defaults; without a replication factor the topic gets
-// as many replicas as the cluster has brokers, at most 3. The token is random and made once per creation: a retry with the same
-// token is answered as the first was.
+// CREATE_TOPIC. Omitted policy keys take the broker's defaults; the replication factor defaults to
+// the broker count, at most 3. The random token makes retries idempotent.
 //
 //   request   text name │ 16B token │ bool if not exists │ policy
 //   response  16B topic id │ bool created │ policy

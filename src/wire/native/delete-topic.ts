@@ -1,4 +1,4 @@
-// DELETE_TOPIC. Answered when the topic is gone for everyone and its disk space is free.
+// DELETE_TOPIC deletes a topic and frees its disk space.
 //
 //   request   text name
 //   response  empty

@@ -1,4 +1,4 @@
-// DESCRIBE_CLUSTER.
+// DESCRIBE_CLUSTER returns the brokers and a health summary.
 //
 //   request   empty
 //   response  text cluster id │ u32 topics │ u32 ranges │ u32 segments │ u32 shards │ u32 shards led │
@@ -8,7 +8,7 @@
 //             text rack label │ u32 shards │ u32 leads │ text version │ i64 disk total │ i64 disk free │ bool disk full
 //   state     0 alive, 1 suspect, 2 dead, 3 left       role   0 member, 1 draining, 2 removed
 //
-// Version and disk are empty and 0 of brokers that the one that answers has not heard them of.
+// Version and disk fields are empty or 0 if the responding broker does not know them.
 
 import { toHex } from '../../base/bytes.ts'
 import { readList, writeList } from '../../base/cursor.ts'
@@ -22,7 +22,7 @@ interface DescribedBroker extends BrokerView {
   readonly version: string
   readonly diskTotalBytes: number
   readonly diskFreeBytes: number
-  /** It has said that it refuses records for want of space. */
+  /** The broker has reported that its disk is full. */
   readonly diskFull: boolean
 }
 
@@ -31,13 +31,13 @@ export interface DescribeClusterResponse {
   readonly topics: number
   readonly ranges: number
   readonly segments: number
-  /** Parts of the metadata, and those of them that somebody is known to lead. */
+  /** Number of metadata shards, and of those with a known leader. */
   readonly shards: number
   readonly shardsLed: number
-  /** Ranges that have fewer replicas than they should, and those that cannot be written, or not all be read. */
+  /** Number of ranges that lack replicas, and of those not fully readable or writable. */
   readonly underReplicated: number
   readonly unavailable: number
-  /** A few of them, the worst first. */
+  /** A sample of unhealthy ranges, worst first. */
   readonly issues: readonly RangeIssue[]
   readonly brokers: readonly DescribedBroker[]
 }

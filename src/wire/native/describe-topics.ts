@@ -1,11 +1,10 @@
-// DESCRIBE_TOPICS: the topics named, each with its own status, in the order asked for.
+// DESCRIBE_TOPICS describes the named topics in request order, each with its own status.
 //
 //   request   bool brief │ list text names (at most 1,000)
 //   response  list { u16 status │ bool brief │ topic (if 0), else text message │ text name }
 //
-// A brief topic has what routing needs: of each range only the last segment, no first offsets and no log starts. The
-// views of long-lived topics are large, so a client asks for whole ones only to show them; once an answer has
-// DESCRIBE_BYTES_MAX the broker gives a topic briefly, whatever was asked for, rather than outgrow a frame.
+// A brief view has only routing data: each range's last segment, without offsets. Full views can be
+// large, so the broker falls back to brief ones if the response would exceed DESCRIBE_BYTES_MAX.
 
 import { type ByteWriter, readList } from '../../base/cursor.ts'
 import { ERRORS, type ErrorCode, errorCodeOf } from '../../base/errors.ts'
@@ -16,12 +15,12 @@ import { briefTopicView, readTopicView, topicViewBytesMost, writeTopicView } fro
 
 export const DESCRIBE_TOPICS_MAX = 1000
 export const DESCRIBE_BYTES_MAX: number = 16 * 1024 * 1024
-/** Longer messages are cut: the answer must always fit. */
+/** Longer error messages are truncated so that the response fits in a frame. */
 const MESSAGE_CHARACTERS_MAX = 1024
 
 export interface DescribeTopicsRequest {
   readonly names: readonly string[]
-  /** Only what routing needs. Absent: everything. */
+  /** Return only routing data. Defaults to false. */
   readonly brief?: boolean
 }
 

@@ -1,5 +1,5 @@
-// FETCH: one answer, at once or when `min bytes` are there or `max wait` has passed. The first partition that has
-// something returns at least one whole batch, whatever the limits.
+// FETCH is a long poll: it responds once `min bytes` are available or `max wait` has passed. The
+// first partition with data returns at least one whole batch, regardless of the limits.
 //
 //   request   u32 max wait ms │ u32 min bytes │ u32 max bytes │ list { 16B topic id │ u32 partition │ i64 offset │ u32 max bytes } (at most 1,000)
 //   response  list { u16 status │ i64 high watermark │ i64 log start │ blob batches }
@@ -34,8 +34,8 @@ export interface FetchedPartition {
   readonly highWatermark: number
   readonly logStart: number
   /**
-   * Whole batches, one after another; the first may begin before the offset asked for. What was decoded has them in one
-   * run of bytes, a view of the frame, if there are any.
+   * Whole batches; the first may start before the requested offset. After decoding, this is at most
+   * one buffer, a view of the frame.
    */
   readonly batches: readonly Uint8Array[]
 }

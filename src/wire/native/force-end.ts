@@ -1,7 +1,7 @@
-// FORCE_END: an operator ends the open segment of a range that no coordinator can end, since nobody surely has all of it. First it
-// is asked what is known; then, naming the segment that was meant, where it is to end.
+// FORCE_END ends a stuck open segment when no replica is known to be complete. The client first
+// makes a dry run, then sends the segment and the chosen end.
 //
-//   request   text topic │ u32 range │ i64 segment │ i64 end       -1 and -1: nothing is to be done, only told
+//   request   text topic │ u32 range │ i64 segment │ i64 end       both -1 for a dry run
 //   response  i64 segment │ i64 high watermark │ list answer │ list 16B node id of a replica that has not answered
 //   answer    16B node id │ i64 end │ text why it is unsure (empty: it is sure)
 
@@ -11,7 +11,7 @@ import type { Forceable } from '../../model/segment-ends.ts'
 import type { Message } from './message.ts'
 import { OPERATION } from './operations.ts'
 
-/** Of segment and end: nothing is to be done. */
+/** Value of `segment` and `end` that requests a dry run. */
 export const ONLY_TOLD = -1
 
 export interface ForceEndRequest {

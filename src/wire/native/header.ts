@@ -3,7 +3,7 @@
 //   request   u32 length │ u8 operation │ u8 version │ u32 request id │ body
 //   response  u32 length │ u8 operation │ u8 flags=0 │ u32 request id │ u16 status │ body, or error body
 //
-// `length` counts the bytes behind it. Status 0 is success, else an error number of base/errors, and the body is
+// `length` counts the bytes after it. Status 0 is success; others are base/errors numbers, with:
 //   error body   text message │ text hint │ bool retriable │ text detail (JSON object)
 
 import { getU16, getU32, putU16, putU32 } from '../../base/bytes.ts'
@@ -13,7 +13,7 @@ import { LENGTH_BYTES } from '../../model/frame-reader.ts'
 import type { Message } from './message.ts'
 import { operationName } from './operations.ts'
 
-/** Of a frame with its length field. */
+/** Header sizes, including the length field. */
 export const REQUEST_HEADER_BYTES = 10
 export const RESPONSE_HEADER_BYTES = 12
 
@@ -63,7 +63,7 @@ export function responseFrame<Response>(
   return close(w)
 }
 
-/** Texts longer than this are cut: an error must always fit. */
+/** Longer strings are truncated so that an error always fits in a frame. */
 const ERROR_TEXT_MAX = 8192
 
 export function errorFrame(
@@ -97,7 +97,7 @@ function readDetail(text: string): Record<string, unknown> {
     const value: unknown = JSON.parse(text)
     if (typeof value === 'object' && value !== null) return { ...value }
   } catch {
-    // Facts for programs only: the error itself must reach the caller without them.
+    // Malformed details must not hide the error itself.
   }
   return {}
 }
@@ -110,7 +110,7 @@ export function readRequest<Request>(
   return readBody('MALFORMED_REQUEST', frame, REQUEST_BODY_AT, (r) => message.readRequest(r))
 }
 
-/** Decodes a response: throws the error that it carries, or DECODE_FAILED when it is not as it should be. */
+/** Decodes a response. Throws the error it carries, or DECODE_FAILED if it is malformed. */
 export function readResponse<Response>(
   message: Message<unknown, Response>,
   frame: Uint8Array,
@@ -124,7 +124,7 @@ export function readResponseBody<T>(frame: Uint8Array, read: (r: ByteReader) => 
   return readBody('DECODE_FAILED', frame, RESPONSE_BODY_AT, read)
 }
 
-/** Every byte must be there and be read; whatever is wrong becomes an error with `code`. */
+/** Decodes a body. Missing, malformed or trailing bytes throw an error with `code`. */
 function readBody<T>(
   code: ErrorCode,
   frame: Uint8Array,

@@ -1,6 +1,6 @@
-// HELLO: the first request of every connection. The client says which protocol versions it speaks; the broker chooses
-// the highest that both do, or answers UNSUPPORTED_VERSION and closes. The layout never changes; later versions may append
-// fields, and a reader passes over what follows those it knows.
+// HELLO negotiates the protocol version and must be a connection's first request. The broker picks
+// the highest common version, or responds with UNSUPPORTED_VERSION and closes. Later versions may
+// only append fields, which older readers ignore.
 //
 //   request   u8 version min │ u8 version max │ text client name │ text cluster id ('' = any)
 //   response  u8 version │ text node id │ text cluster id │ text broker version │ u32 frame bytes max │ u32 requests in flight max

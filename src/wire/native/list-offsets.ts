@@ -1,5 +1,6 @@
-// LIST_OFFSETS: where to begin. `at` is -1 for the end (the high watermark), -2 for the start, else a timestamp in ms:
-// the first record at or after it, or, when there is none, the offset up to which was searched, without a timestamp.
+// LIST_OFFSETS looks up offsets. `at` is -1 for the high watermark, -2 for the log start, or a
+// timestamp in ms. A timestamp finds the first record at or after it; if there is none, the result
+// is the offset where the search ended, without a timestamp.
 //
 //   request   list { 16B topic id │ u32 partition │ i64 at } (at most 1,000)
 //   response  list { u16 status │ i64 offset │ i64 timestamp (-1: none) │ redirect (redirect.ts) }

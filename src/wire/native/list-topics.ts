@@ -1,4 +1,4 @@
-// LIST_TOPICS: a page of names in order, those behind `after`.
+// LIST_TOPICS returns a page of topics, sorted by name and starting after `after`.
 //
 //   request   text after ('' = from the first) │ u32 limit (at most 10,000)
 //   response  bool more │ list { text name │ 16B topic id │ u32 partitions │ u32 ranges │ u8 replication factor }
@@ -20,7 +20,7 @@ interface TopicSummary {
   readonly name: string
   readonly topicId: TopicId
   readonly partitions: number
-  /** Active ones. */
+  /** Number of active ranges. */
   readonly ranges: number
   readonly replicationFactor: number
 }

@@ -1,5 +1,4 @@
-// What one operation looks like in bytes: a codec for its request and one for its response. Every operation but
-// PRODUCE, whose request is walked in place on the hot path, is such a pair in a file of its own.
+// The request and response codec of an operation. PRODUCE has none: it is read in place.
 
 import { type ByteReader, type ByteWriter, readItems, Truncated } from '../../base/cursor.ts'
 
@@ -12,7 +11,7 @@ export interface Message<Request, Response> {
   readResponse(r: ByteReader): Response
 }
 
-/** A list that a client sends. One that is too long is refused by its count, before anything is made of it. */
+/** Reads a list, rejecting an excessive count before allocating. */
 export function readBounded<T>(
   r: ByteReader,
   leastBytes: number,
@@ -25,7 +24,7 @@ export function readBounded<T>(
   return readItems(r, count, read)
 }
 
-/** u8: the place of a word in a list. */
+/** Reads a u8 enum index. */
 export function readChoice<T>(r: ByteReader, words: readonly T[], what: string): T {
   const place = r.u8()
   const word = words[place]

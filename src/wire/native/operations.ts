@@ -1,7 +1,6 @@
-// The operations of the native protocol and the versions of the protocol as a whole. A number never changes its
-// meaning; a change of any message makes a new protocol version, agreed once per connection by HELLO, and every request
-// names it. A request that names another, or an operation that the agreed version does not have, is answered with an
-// error and the connection lives on: the frame's end is known, so nothing is lost.
+// Operation codes and versions of the native protocol. Codes are never reused. Changing a message
+// needs a new protocol version, which HELLO negotiates per connection. A request with a wrong
+// version or unknown operation gets an error, and the connection stays open.
 
 import { EastGuardError } from '../../base/errors.ts'
 
@@ -29,22 +28,22 @@ export const OPERATION = {
 } as const
 export type OperationName = keyof typeof OPERATION
 
-/** The versions that this code speaks. */
+/** Supported protocol versions. */
 export const VERSION_MIN = 1
 export const VERSION_MAX = 1
 
 interface OperationKind {
   readonly name: OperationName
-  /** The protocol versions that have it. */
+  /** First and last protocol version with this operation. */
   readonly since: number
   readonly until: number
-  /** Sent by the broker unasked, never by a client. */
+  /** Pushed by the broker; never sent by a client. */
   readonly push: boolean
 }
 
 const PUSHED: ReadonlySet<OperationName> = new Set<OperationName>(['CONSUME_DATA'])
 
-/** By number, so that a request costs no hashing. An operation that comes or goes later says so in `since` and `until`. */
+/** Indexed by operation code, to avoid a hash lookup per request. */
 const KINDS: readonly (OperationKind | undefined)[] = Array.from({ length: 256 }, (_, number) => {
   const name = (Object.keys(OPERATION) as OperationName[]).find((n) => OPERATION[n] === number)
   if (name === undefined) return undefined
@@ -56,16 +55,13 @@ export function operationName(number: number): string {
   return KINDS[number]?.name ?? `operation ${number}`
 }
 
-/** The greatest version that both sides speak; undefined when there is none. */
+/** The highest version that both sides support, if any. */
 export function agreeVersion(peerMin: number, peerMax: number): number | undefined {
   const version = Math.min(peerMax, VERSION_MAX)
   return version >= Math.max(peerMin, VERSION_MIN) ? version : undefined
 }
 
-/**
- * Why a broker refuses a request that came after the hello, by its header alone; undefined when its body may be read.
- * The connection lives on whatever it is.
- */
+/** Validates a request header after HELLO. An error does not close the connection. */
 export function requestFault(
   operation: number,
   version: number,

@@ -1,6 +1,5 @@
-// A topic's policy in bytes: a list of texts by key (model/policy-keys.ts). In a request a key that the broker does not
-// know is refused, since its author means something by it; in a response it is passed over, since a newer broker
-// may have more keys than an older client.
+// Codec for topic policies as key-value strings (model/policy-keys.ts). Unknown keys are rejected
+// in requests but ignored in responses, so that older clients work with newer brokers.
 //
 //   policy   u32 count │ count x { text key │ text value }        no key twice
 
@@ -9,7 +8,7 @@ import type { TopicPolicy } from '../../model/policy.ts'
 import { isCompletePolicy, POLICY_KEYS, parsePolicy, policyTexts } from '../../model/policy-keys.ts'
 import { readBounded } from './message.ts'
 
-/** A newer broker may have more keys than are known here, but not so many. */
+/** Limit on keys per policy, with headroom for future ones. */
 const KEYS_MAX = 1000
 
 export function writePolicy(w: ByteWriter, policy: Partial<TopicPolicy>): void {
@@ -18,12 +17,12 @@ export function writePolicy(w: ByteWriter, policy: Partial<TopicPolicy>): void {
   })
 }
 
-/** Some of a policy, as a client gives it. Throws INVALID_POLICY for what parsePolicy refuses. */
+/** Reads a partial policy from a request. Throws INVALID_POLICY. */
 export function readPolicy(r: ByteReader): Partial<TopicPolicy> {
   return parsePolicy(readTexts(r))
 }
 
-/** All of a policy, as a broker gives it. */
+/** Reads a complete policy from a response. */
 export function readWholePolicy(r: ByteReader): TopicPolicy {
   const policy = parsePolicy(readTexts(r).filter(([key]) => POLICY_KEYS.includes(key)))
   if (!isCompletePolicy(policy)) throw new Truncated('a topic policy lacks a required key')

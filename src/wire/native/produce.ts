@@ -1,13 +1,13 @@
-// PRODUCE: batches for any partitions of any topics, each answered by itself. With acks 0 there is no answer at all.
+// PRODUCE appends batches to any partitions, with one result each. With acks 0 there is no
+// response.
 //
 //   request   u8 acks (0, 1, 255 = all) │ u32 timeout ms │ u16 count (at most 1,000) │ count x slot
 //   slot      16B topic id │ u32 partition │ u32 least key hash │ u32 greatest key hash │ u32 length │ batch
 //   response  u16 count │ count x { u16 status │ i64 base offset │ i64 log append ms │ text message (status != 0) │ redirect }
 //
-// Results stand in the order of the slots; only NOT_LEADER has a redirect (redirect.ts). A frame that is malformed anywhere stores nothing.
+// Results are in slot order; only NOT_LEADER has a redirect. A malformed frame stores nothing.
 //
-// The broker's side is a walk over the received bytes, not a decoded object: one small batch per request is the
-// hottest message of all.
+// This is the hottest path, so the broker reads requests in place instead of decoding objects.
 
 import { assert } from '../../base/assert.ts'
 import { getU16, getU32, putHex, putI64, putU16, putU32 } from '../../base/bytes.ts'
@@ -39,7 +39,7 @@ export interface ProduceSlot {
   readonly batch: Uint8Array
 }
 
-/** Shorter batches are copied in behind their heads, which is cheaper than one more buffer in the write. */
+/** Batches up to this size are copied, which is cheaper than another buffer in the write. */
 const COPIED_BYTES_MAX = 4096
 
 /**
@@ -60,7 +60,7 @@ export function produceFrame(
     length += SLOT_HEAD_BYTES + batch.length
     if (batch.length <= COPIED_BYTES_MAX) copied += batch.length
   }
-  // From Node's pool and not zeroed: every byte is written below, and the frame is soon sent and gone.
+  // Pooled, uninitialised memory is safe: every byte is overwritten and the frame is short-lived.
   const heads = Buffer.allocUnsafe(
     REQUEST_HEADER_BYTES + HEAD_BYTES + slots.length * SLOT_HEAD_BYTES + copied,
   )
@@ -104,8 +104,8 @@ export function produceTimeoutMs(frame: Uint8Array): number {
 }
 
 /**
- * The number of slots, once it is certain that they fill the frame exactly; so a walk from PRODUCE_SLOTS_AT by
- * SLOT_HEAD_BYTES + slotBatchLength stays inside. Throws MALFORMED_REQUEST.
+ * Returns the slot count after checking that the slots fill the frame exactly, so callers need no
+ * bounds checks. Throws MALFORMED_REQUEST.
  */
 export function produceCount(frame: Uint8Array): number {
   if (frame.length < PRODUCE_SLOTS_AT) throw malformed('it is too short')
@@ -141,7 +141,7 @@ export function slotBatchLength(frame: Uint8Array, at: number): number {
   return getU32(frame, at + 28)
 }
 
-/** Without an error it is stored. */
+/** The result for one batch. No error means that it was stored. */
 export interface ProduceResult extends Redirecting {
   readonly message: string
   readonly baseOffset: number
@@ -149,10 +149,10 @@ export interface ProduceResult extends Redirecting {
 }
 
 const PRODUCE_RESULT_BYTES = 18
-/** Of a whole response with one stored batch. */
+/** Size of a successful response for one batch. */
 export const PRODUCE_ONE_BYTES: number = RESPONSE_HEADER_BYTES + 2 + PRODUCE_RESULT_BYTES
 
-/** The answer to a request of one batch that was stored, in place; returns where it ends. */
+/** Writes a successful single-batch response in place. Returns the end offset. */
 export function putProducedOne(
   into: Uint8Array,
   at: number,
@@ -168,7 +168,7 @@ export function putProducedOne(
   return at + PRODUCE_ONE_BYTES
 }
 
-/** The answer in the general case. */
+/** Encodes a response with any number of results. */
 export function producedFrame(requestId: number, results: readonly ProduceResult[]): Uint8Array {
   const tails = results.map(tailOf)
   let length = RESPONSE_HEADER_BYTES + 2
@@ -191,7 +191,7 @@ export function producedFrame(requestId: number, results: readonly ProduceResult
 
 const NOTHING = new Uint8Array(0)
 
-/** What a result has behind its numbers. */
+/** Encodes a result's error message and redirect, if any. */
 function tailOf(result: ProduceResult): Uint8Array {
   if (result.error === undefined) return NOTHING
   const w = new ByteWriter().text(result.message.slice(0, 1024))

@@ -1,4 +1,4 @@
-// The end of every item whose status is NOT_LEADER or NOT_REPLICA: where to go instead.
+// Redirects: the brokers to try next, appended to items with status NOT_LEADER or NOT_REPLICA.
 //
 //   redirect   i64 segment (-1: not known) │ list { 16B node id │ text host │ u16 port }
 
@@ -8,14 +8,14 @@ import type { EastGuardError, ErrorCode } from '../../base/errors.ts'
 import { nodeId } from '../../model/ids.ts'
 import { NO_REDIRECT, type Redirect, redirectIn, redirects } from '../../model/redirect.ts'
 
-/** An item of an answer that may send the client elsewhere. */
+/** A response item that may redirect the client. */
 export interface Redirecting {
   readonly error: ErrorCode | undefined
-  /** Present exactly when `error` is one that redirects. */
+  /** Present only for NOT_LEADER and NOT_REPLICA. */
   readonly redirect?: Redirect
 }
 
-/** What an item says of an error: its code, and where to go when it redirects. */
+/** Converts an error to an item's status and optional redirect. */
 export function statusOf(error: EastGuardError): Redirecting & { readonly error: ErrorCode } {
   const { code } = error
   return redirects(code) ? { error: code, redirect: redirectIn(error) } : { error: code }
@@ -23,7 +23,7 @@ export function statusOf(error: EastGuardError): Redirecting & { readonly error:
 
 const BROKER_BYTES_LEAST = 20
 
-/** Nothing at all for an item that does not redirect. */
+/** Writes nothing unless the item's error is a redirect. */
 export function writeRedirect(w: ByteWriter, { error, redirect }: Redirecting): void {
   if (!redirects(error)) return
   const { segment, brokers } = redirect ?? NO_REDIRECT
@@ -39,7 +39,7 @@ export function redirectBytes(item: Redirecting): Uint8Array {
   return w.finish()
 }
 
-/** To be spread into the item: nothing unless its error redirects. */
+/** Returns fields to spread into the item; empty unless the error is a redirect. */
 export function readRedirect(
   r: ByteReader,
   error: ErrorCode | undefined,

@@ -1,8 +1,8 @@
-// RESUME_SEARCH: LIST_OFFSETS by time, from a segment on. No broker need hold all segments of a partition: each searches until it
-// lacks one, and names that one in its NOT_REPLICA.
+// RESUME_SEARCH continues a LIST_OFFSETS timestamp search from a given segment. A broker searches
+// until it reaches a segment it does not hold, and names that segment in a NOT_REPLICA redirect.
 //
 //   request   list { 16B topic id │ u32 partition │ i64 at │ i64 from segment } (at most 1,000)
-//   response  as of LIST_OFFSETS
+//   response  same as LIST_OFFSETS
 
 import { toHex } from '../../base/bytes.ts'
 import { writeList } from '../../base/cursor.ts'

@@ -1,4 +1,4 @@
-// SET_BROKER_ROLE drains a broker (it is given nothing, and what it has goes to others), ends that, or removes it for good.
+// SET_BROKER_ROLE starts or cancels a broker's drain, or removes the broker permanently.
 //
 //   request   16B node id │ u8 role: 0 member, 1 draining, 2 removed
 //   response  u8 role

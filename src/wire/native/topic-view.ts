@@ -31,13 +31,13 @@ export function writeTopicView(w: ByteWriter, topic: TopicView): void {
   writeList(w, topic.ranges, writeRange)
 }
 
-/** What a view may take in bytes, without writing it. */
+/** Upper bound on the encoded size of a view. */
 export function topicViewBytesMost(topic: TopicView): number {
   let bytes = 2048 + 8 * topic.logStartOffsets.length
   for (const range of topic.ranges) {
     bytes += 25 + 4 * (range.parents.length + range.children.length)
     for (const s of range.segments) {
-      // A digest is hexadecimal; a character of any text takes three bytes at most.
+      // UTF-8 needs at most three bytes per UTF-16 code unit.
       bytes += SEGMENT_BYTES_LEAST + 3 * (s.digest?.length ?? 0)
       bytes += 16 * s.replicas.length + 8 * s.firstOffsets.length
     }
@@ -45,7 +45,7 @@ export function topicViewBytesMost(topic: TopicView): number {
   return bytes
 }
 
-/** What is left for routing: the last segment of each range, whose first replica leads, and no offsets. */
+/** Reduces a view to routing data: each range's last segment, without offsets. */
 export function briefTopicView(topic: TopicView): TopicView {
   return {
     ...topic,

@@ -1,5 +1,5 @@
-// An entry of a Raft log and the members of a group, in bytes. These layouts also lie on disks, so they never change: a
-// payload that needs another gets another kind, and a reader that does not know a kind refuses it.
+// Codec for Raft entries and memberships. These layouts are stored on disk and must not change. A
+// new layout needs a new payload kind; readers reject unknown kinds.
 //
 //   entry     u64 index │ u64 term │ payload
 //   payload   u8 0                                empty
@@ -7,7 +7,7 @@
 //             u8 2 │ text id │ members            members
 //   members   u8 count, 16B voters │ u8 count, 16B learners
 //
-// Here numbers have their full width: on a disk they are looked at with tools that show bytes.
+// Numbers have a fixed width so that they are readable in a hex dump.
 
 import { unreachable } from '../../base/assert.ts'
 import { type ByteReader, type ByteWriter, Truncated } from '../../base/cursor.ts'
@@ -67,12 +67,12 @@ export function readMembers(r: ByteReader): Members {
   return { voters: readNodeIds(r), learners: readNodeIds(r) }
 }
 
-/** u32 count, entries: a stretch of a log, without a hole. */
+/** Writes a u32 count followed by consecutive entries. */
 export function writeEntries(w: ByteWriter, entries: readonly Entry[]): void {
   w.u32(entries.length)
   for (const entry of entries) writeEntry(w, entry)
 }
-/** `first`: the index that the first must have, if any has to. */
+/** `first`, if given, is the required index of the first entry. */
 export function readEntries(r: ByteReader, first?: number): readonly Entry[] {
   const entries: Entry[] = []
   let index = first

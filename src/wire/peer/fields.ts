@@ -1,12 +1,12 @@
-// The parts that messages between brokers are made of. Reading throws Truncated for anything that was not written by the
-// functions beside it: never another error, and never more memory than the bytes can account for.
+// Field codecs for messages between brokers. Readers throw only Truncated on malformed input, and
+// allocations are bounded by the input size.
 //
-//   number     a whole number below 2^53 in groups of 7 bits, the most significant first; all bytes but the last have their
-//              high bit set; no leading zeros. So a heartbeat of a young shard takes a dozen bytes
-//   optional   bool, then what it announces
-//   choice     u8, the place in a list of words
+//   number     unsigned varint below 2^53: 7 bits per byte, most significant first, high bit set
+//              on all but the last byte, no leading zeros
+//   optional   bool, then the value if true
+//   choice     u8 enum index
 //   leader     16B node │ number term
-//   part       number total │ number offset │ blob: a piece of something larger, which may not reach past its end
+//   part       number total │ number offset │ blob; a chunk that must end within `total`
 
 import { assert } from '../../base/assert.ts'
 import { type ByteReader, type ByteWriter, Truncated } from '../../base/cursor.ts'
@@ -67,7 +67,7 @@ export function readLeader(r: ByteReader): ShardLeader | undefined {
   return readOptional(r, () => ({ node: readNodeId(r), term: readNumber(r) }))
 }
 
-/** A blob that a log will keep for long: a copy, because a view would keep the whole frame that it came in. */
+/** Copies a long-lived blob, because a view would keep the whole frame in memory. */
 export function readKept(r: ByteReader): Uint8Array {
   return new Uint8Array(r.blob())
 }

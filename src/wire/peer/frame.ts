@@ -1,4 +1,4 @@
-// Frames on a link between two brokers. All that one turn has for one peer, of all shards, travels in one frame.
+// Framing between brokers. One frame batches the messages of all shards for a peer.
 //
 //   u32 length │ u32 CRC32C of what follows │ u8 kind │ body
 //
@@ -6,15 +6,15 @@
 //   2 welcome    hello.ts            acceptor -> dialer, first
 //   3 refusal    hello.ts            acceptor -> dialer, instead; then it closes
 //   4 ping       u32 number │ u64 wall clock in ms      dialer -> acceptor
-//   5 pong       u32 number          acceptor -> dialer; of the last ping that came
+//   5 pong       u32 number          acceptor -> dialer; echoes the latest ping
 //   6 messages   message.ts, one after another to the end of the frame
-//   7 sync       wire/swim's sync.ts; dialer -> acceptor, first and alone: it asks who is there, and needs no hello for that
-//   8 answer     wire/swim's sync.ts; acceptor -> dialer, then it closes
-//   9 key hello, 10 key welcome      key-hello.ts; first of all where there is a cluster key, and then all else is sealed
+//   7 sync       wire/swim/sync.ts   dialer -> acceptor, the only frame; needs no hello
+//   8 answer     wire/swim/sync.ts   acceptor -> dialer, then it closes
+//   9 key hello, 10 key welcome      key-hello.ts; sent first if a cluster key is set
 //
-// `length` counts the bytes behind it. Why a checksum: TCP's is 16 bits wide and is made anew by whatever stands between
-// two machines; a flipped bit in a term or a vote would not be noticed by anything else. A length that was flipped puts
-// the next frames in the wrong place, and their checksums tell.
+// `length` counts the bytes after it. The CRC is needed because TCP's checksum has only 16 bits and
+// is recomputed by middleboxes; nothing else would detect a flipped bit in a term or vote. A
+// corrupt length also shows up as a CRC mismatch.
 
 import { crc32cOf } from '../../base/checksum.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
@@ -36,21 +36,21 @@ export const FRAME = {
   KEY_WELCOME: 10,
 } as const
 
-/** Of a frame without its length field: so much a broker takes. */
+/** Largest accepted frame, excluding the length field. */
 export const PEER_FRAME_BYTES_MAX: number = 16 * MIB
-/** A frame with so much is closed and the next one begun: what follows must not wait for all of it. */
+/** A new frame is started at this size, to bound delivery latency. */
 const FRAME_BYTES_ENOUGH: number = MIB
-/** What is larger fits no frame that has something in it already. */
+/** Largest message that is sure to fit into a partly filled frame. */
 export const PEER_MESSAGE_BYTES_MAX: number = PEER_FRAME_BYTES_MAX - 2 * MIB
 
 const LENGTH_BYTES = 4
 const CRC_AT = 4
 const KIND_AT = 8
 const BODY_AT = 9
-/** Of a frame without its length field: checksum and kind. */
+/** Frame overhead (checksum and kind), excluding the length field. */
 export const PEER_FRAME_BYTES_AROUND: number = BODY_AT - LENGTH_BYTES
 
-/** Of the frame that begins here; undefined while that is not there yet. */
+/** Peeks at a frame's kind; undefined if too few bytes have arrived. */
 export function kindAhead(begin: Uint8Array): number | undefined {
   return begin[KIND_AT]
 }
@@ -66,14 +66,14 @@ function seal(w: ByteWriter): Uint8Array {
   return w.finish()
 }
 
-/** A frame of any kind but messages. */
+/** Encodes a frame of any kind except MESSAGES. */
 export function frameOf(kind: number, write: (w: ByteWriter) => void): Uint8Array {
   const w = open(kind)
   write(w)
   return seal(w)
 }
 
-/** What a frame (without its length field) holds. Throws Truncated when it does not match its checksum. */
+/** Parses a frame without its length field. Throws Truncated on a checksum mismatch. */
 export function openFrame(frame: Uint8Array): { readonly kind: number; readonly body: ByteReader } {
   const r = new ByteReader(frame)
   const crc = r.u32()
@@ -87,7 +87,7 @@ export interface MessageFrames {
   readonly tooLarge: number
 }
 
-/** One frame, unless that becomes large. */
+/** Encodes messages into one frame, or several if they are large. */
 export function messageFrames(messages: readonly PeerMessage[]): MessageFrames {
   const frames: Uint8Array[] = []
   let tooLarge = 0
@@ -117,7 +117,7 @@ export function readMessages(r: ByteReader, from: NodeId, to: NodeId): readonly 
 
 export interface Ping {
   readonly number: number
-  /** What the dialer's wall clock shows. */
+  /** The dialer's wall clock time. */
   readonly wallMs: number
 }
 

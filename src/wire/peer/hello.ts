@@ -1,13 +1,13 @@
-// Who stands at the two ends of a link. The dialer says who it is and whom it means to reach; the acceptor says who it is,
-// or why it will not have the link.
+// Link handshake. The dialer sends its identity and the node it expects; the acceptor responds with
+// its own identity or a refusal.
 //
-//   hello     u32 magic │ u16 version │ 16B cluster id │ 16B node id │ starts │ 16B node id of whom it means
+//   hello     u32 magic │ u16 version │ 16B cluster id │ 16B node id │ starts │ 16B target node id
 //   welcome   u32 magic │ u16 version │ 16B cluster id │ 16B node id │ starts
-//   refusal   u8 reason │ text for people
+//   refusal   u8 reason │ text message
 //
-//   starts    u8 count (1 to 32) │ per start: u64 boot count │ 8B start id;  the last ones of the node, newest last
+//   starts    u8 count (1 to 32) │ { u64 boot count │ 8B boot id }      recent boots, newest last
 //
-// Magic and version never move; a later version may append fields, and a reader passes over what follows those it knows.
+// Magic and version have fixed offsets. Later versions may append fields, which readers ignore.
 
 import { assert } from '../../base/assert.ts'
 import { toHex } from '../../base/bytes.ts'
@@ -18,23 +18,23 @@ import { START_ID_BYTES, STARTS_MAX, type Start, type Starts } from '../../model
 import { readChoice, writeChoice } from './fields.ts'
 import { FRAME, frameOf } from './frame.ts'
 
-/** 'EGPL': on the cluster port. Other ports have others, so that who reaches the wrong one is told apart. */
+/** 'EGPL', the cluster port's magic number. Detects connections to the wrong port. */
 export const PEER_MAGIC = 0x4547504c
-/** Raised with every message, metadata command or snapshot that the version before cannot read. Only equal versions link. */
+/** Raise on any incompatible message, command or snapshot. Only equal versions connect. */
 export const PEER_VERSION = 3
-/** Of a frame before the link is up. */
+/** Frame size limit during the handshake. */
 export const PEER_HELLO_BYTES_MAX = 1024
 
 export interface Identity {
   readonly clusterId: ClusterId
   readonly nodeId: NodeId
-  /** Its last ones; the newest is that which speaks. */
+  /** The node's recent boots, ending with the current one. */
   readonly starts: Starts
 }
 
 export interface Hello extends Identity {
   readonly version: number
-  /** The node that the dialer takes the acceptor for: an address may have got another tenant. */
+  /** The node the dialer expects; the address may have been reassigned. */
   readonly to: NodeId
 }
 
@@ -42,17 +42,17 @@ export interface Welcome extends Identity {
   readonly version: number
 }
 
-/** The place is the format: new ones go to the end. */
+/** Encoded by index, so only append to this list. */
 export const REFUSAL_REASONS = [
   'version',
   'cluster',
-  /** The dialer means another node. */
+  /** The dialer expected another node. */
   'wrong-node',
   /** The dialer has the acceptor's own node id. */
   'own-node',
-  /** A start of the same node was here that is not in the dialer's past. */
+  /** The acceptor has seen a boot of this node that is missing from the dialer's history. */
   'old-boot',
-  /** The dialer has no cluster key, and the acceptor has one; the other way round; they have different ones. */
+  /** In order: only the acceptor has a cluster key; only the dialer has one; the keys differ. */
   'key-needed',
   'no-key',
   'other-key',

@@ -1,10 +1,9 @@
-// How a sealed connection begins, before any hello: frames in the clear, of which nothing needs to be kept secret, and which
-// hold what the connection's keys are derived from.
+// Encryption handshake: plaintext frames that carry the public inputs to key derivation.
 //
-//   key hello     u8 version │ 16B which key │ 32B of chance      dialer -> acceptor, first
-//   key welcome   32B of chance                                   acceptor -> dialer, first
+//   key hello     u8 version │ 16B key id │ 32B nonce      dialer -> acceptor, first
+//   key welcome   32B nonce                                acceptor -> dialer, first
 //
-// Which key: bytes that follow from it, and that it does not follow from. See broker/seal for what comes behind.
+// The key id is a one-way function of the key. See broker/transport/encryption.
 
 import { type ByteReader, type ByteWriter, Truncated } from '../../base/cursor.ts'
 import { FRAME, frameOf } from './frame.ts'
@@ -14,7 +13,7 @@ export const KEY_NAME_BYTES = 16
 export const KEY_CHANCE_BYTES = 32
 
 export interface KeyHello {
-  /** Which key. */
+  /** The key id. */
   readonly name: Uint8Array
   readonly chance: Uint8Array
 }

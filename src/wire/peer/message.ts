@@ -1,4 +1,4 @@
-// One message of a frame.
+// Codec for the messages in a MESSAGES frame.
 //
 //   u8 kind │ u32 shard │ then
 //   0 raft             raft.ts
@@ -11,10 +11,9 @@
 //   7 feed-snapshot    number index │ number term │ members │ part
 //   8 feed-end         optional leader
 //
-// and without a shard, from 9 on, what segment-codec.ts lists.
+// Kinds from 9 up have no shard field; see segment-codec.ts.
 //
-// Bodies tell their own ends, so nothing stands between two messages. What a later version adds gets a new kind, and is
-// sent to nobody whose hello names an older version.
+// Bodies are self-delimiting. A new message needs a new kind and a higher PEER_VERSION.
 
 import type { ByteReader, ByteWriter } from '../../base/cursor.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -101,7 +100,7 @@ function writeShardMessage(w: ByteWriter, message: ShardMessage): void {
   }
 }
 
-/** A snapshot's bytes are a view of what was read. */
+/** Snapshot bytes in the result share memory with the input. */
 export function readMessage(r: ByteReader, from: NodeId, to: NodeId): PeerMessage {
   const kind = readChoice(r, KINDS)
   return isOfShard(kind) ? readShardMessage(r, kind, from, to) : readSegmentMessage(r, kind)

@@ -1,12 +1,12 @@
-// What the members of a Raft group tell each other. Who sent it and to whom is not written: the link knows.
+// Codec for Raft messages. The connection implies the sender and the recipient.
 //
 //   u8 kind │ number term │ then
 //   0 vote              bool pre │ bool transfer │ number last index │ number last term
 //   1 vote-answer       bool pre │ bool granted
 //   2 append            number prev index │ number prev term │ number commit │ number round │ entries
 //   3 heartbeat         number commit │ number round
-//   4 append-answer     number round │ u8 0                      agreed, says nothing of the log
-//                                    │ u8 1 │ number match       agreed
+//   4 append-answer     number round │ u8 0                      success, no match index
+//                                    │ u8 1 │ number match       success
 //                                    │ u8 2 │ number prev index │ number hint index │ number hint term
 //   5 snapshot          number index │ number snapshot term │ number round │ members │ part
 //   6 snapshot-answer   number index │ number offset │ number round
@@ -72,7 +72,7 @@ export function writeRaft(w: ByteWriter, message: Message): void {
   }
 }
 
-/** A snapshot's bytes are a view of what was read. */
+/** Snapshot bytes in the result share memory with the input. */
 export function readRaft(r: ByteReader, from: NodeId, to: NodeId): Message {
   const kind = readChoice(r, KINDS)
   const term = readNumber(r)

@@ -1,4 +1,4 @@
-// The frames of a link itself, as what they say, whatever else is spoken on it.
+// Decodes the handshake and keep-alive frames common to both broker ports.
 
 import { Truncated } from '../../base/cursor.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -20,10 +20,10 @@ export type LinkFrame =
   | { readonly kind: 'ping'; readonly ping: Ping }
   | { readonly kind: 'pong'; readonly number: number }
 
-/** In a frame without its length field. */
+/** Offset of the kind byte, not counting the length field. */
 const KIND_AT = 4
 
-/** Undefined: the frame is of another kind. `magic` is that of the hellos. Throws Truncated. */
+/** Returns undefined for other frame kinds. `magic` identifies the port. Throws Truncated. */
 export function readLinkFrame(frame: Uint8Array, magic: number): LinkFrame | undefined {
   const kind = frame[KIND_AT]
   if (kind === undefined) throw new Truncated('a frame without a kind')
@@ -43,7 +43,7 @@ export function readLinkFrame(frame: Uint8Array, magic: number): LinkFrame | und
   }
 }
 
-/** Throws Truncated for a frame that is not one of messages. */
+/** Decodes a MESSAGES frame. Throws Truncated for any other kind. */
 export function readMessagesFrame(
   frame: Uint8Array,
   from: NodeId,

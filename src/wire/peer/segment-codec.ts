@@ -1,4 +1,4 @@
-// Messages about segments, behind their kind (message.ts).
+// Codec for segment control messages. Each body follows its kind byte (message.ts).
 //
 //   9  lease-request    number seq │ number boot │ number oldest sync ms │ bool stopping │ bool disk full │ shards │ u32 count, { key │ choice why │ bool waited }
 //   10 lease-answer     number seq │ shards │ u32 count, keys
@@ -8,9 +8,9 @@
 //   14 fence            key
 //   15 fence-answer     key │ number boot │ number end │ number high watermark │ optional text unsure
 //   16 stage-order      key │ text token │ number end │ number tail from │ node ids
-//   17 stage-report     key │ text token │ u8 0 │ failed                                              not all have it
+//   17 stage-report     key │ text token │ u8 0 │ failed                                              failed
 //                                        │ u8 1 │ u32 count, number next offsets │ text digest       stored
-//                                        │ u8 2 │ number bytes                                       under way
+//                                        │ u8 2 │ number bytes                                       in progress
 //   18 inspect          key
 //   19 inspect-answer   key │ number boot │ u8 0 │ text digest            whole
 //                                         │ u8 1 │ number end             part
@@ -200,7 +200,7 @@ function readOfSegment(r: ByteReader, kind: OfSegment['kind']): OfSegment {
   }
 }
 
-// The parts.
+// Field codecs.
 
 function writeKey(w: ByteWriter, { topicId, range, segment }: SegmentKey): void {
   writeId(w, topicId)

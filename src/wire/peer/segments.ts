@@ -1,6 +1,6 @@
-// What a coordinator and the brokers of its segments tell each other: leases, how an open segment comes to its end, what is
-// staged for its successor, and how much of a sealed one a replica holds. Any of it may be lost: who wants something says it
-// again. Who sent it the link knows; which start of the sender it was is said where an answer counts for one start only.
+// Messages between coordinators and replicas: leases, rolls, fencing, staging and inspection. Any
+// may be lost, so requesters retry. A message that is valid for only one boot of its sender carries
+// the boot count.
 
 import type { ErrorCode } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -19,38 +19,38 @@ export interface ShardAt {
   readonly index: number
 }
 
-/** A segment that a broker cannot go on with. */
+/** An open segment whose replica on the sender has failed or is fenced. */
 export interface UnfitSegment {
   readonly key: SegmentKey
   readonly why: EndReason
-  /** Somebody waits for its successor. */
+  /** Whether a producer is waiting for the next segment. */
   readonly waited: boolean
 }
 
-/** A broker asks a coordinator for its leases, of all shards of that coordinator at once. */
+/** Renews a broker's leases for all shards of one coordinator. */
 export interface LeaseRequest {
   readonly kind: 'lease-request'
-  /** Grows with every request of a start: the broker counts the lease from when it sent the one that is answered. */
+  /** Increases within a boot. The lease runs from when the matching request was sent. */
   readonly seq: number
   readonly boot: number
-  /** Age of its oldest write or sync that is not finished; 0: none is under way. */
+  /** Age of the sender's oldest pending write or sync; 0 if there is none. */
   readonly oldestSyncMs: number
-  /** It is about to stop: what it holds of open segments should go to others. */
+  /** The sender is shutting down, so its open segments should move. */
   readonly stopping: boolean
-  /** Its disk is full: it should get nothing new, and what it holds of open segments should go to others that have room. */
+  /** The sender's disk is full, so its open segments should move and it should get no new ones. */
   readonly diskFull: boolean
-  /** Shards in which it leads segments, with the index that it has applied. */
+  /** Shards in which the sender leads segments, with its applied index. */
   readonly shards: readonly ShardAt[]
-  /** Some of its replicas, open ones, of any role. */
+  /** The sender's failed replicas, leader or follower. The list may be truncated. */
   readonly unfit: readonly UnfitSegment[]
 }
 
 export interface LeaseAnswer {
   readonly kind: 'lease-answer'
   readonly seq: number
-  /** Confirmed, each as of an index: a broker that has applied less may lead less than it thinks. */
+  /** Granted leases. Each is valid only once the broker has applied the given index. */
   readonly shards: readonly ShardAt[]
-  /** Of these, segments that are fenced: nothing is confirmed of them. */
+  /** Fenced segments, which the leases do not cover. */
   readonly withheld: readonly SegmentKey[]
 }
 
@@ -58,14 +58,14 @@ interface OfSegment {
   readonly key: SegmentKey
 }
 
-/** To the leader of an open segment: please give an end. */
+/** Asks a segment's leader to stop appending and report its end for a roll. */
 interface AskEnd extends OfSegment {
   readonly kind: 'ask-end'
   readonly attempt: number
   readonly why: EndReason
 }
 
-/** Again and again, until the leader learns what became of it. */
+/** The leader's proposed segment end. Resent until the leader learns the outcome. */
 interface GiveEnd extends OfSegment {
   readonly kind: 'give-end'
   readonly boot: number
@@ -79,18 +79,18 @@ interface EndRefused extends OfSegment {
   readonly text: string
 }
 
-/** To every replica: take nothing more from the leader. */
+/** Tells a replica to reject further appends from the leader. */
 interface Fence extends OfSegment {
   readonly kind: 'fence'
 }
 
-/** Given when the fence is durable. */
+/** Sent once the fence is durable. */
 interface FenceAnswered extends OfSegment {
   readonly kind: 'fence-answer'
   readonly answer: FenceAnswer
 }
 
-/** To the holder: make the range state at `end` and the tail, and see that these replicas store both under the token. */
+/** Tells a replica to store the range state at `end`, and the tail, on `replicas`. */
 export interface StageOrder extends OfSegment {
   readonly kind: 'stage-order'
   readonly token: string
@@ -105,7 +105,7 @@ interface StageReported extends OfSegment {
   readonly report: StageReport
 }
 
-/** To a replica of a sealed segment. */
+/** Asks a replica for the status and digest of a sealed segment. */
 interface Inspect extends OfSegment {
   readonly kind: 'inspect'
 }
@@ -116,15 +116,15 @@ interface Inspected extends OfSegment {
   readonly answer: InspectAnswer
 }
 
-/** A range that is not well, for people. */
+/** A human-readable fault of a range. */
 export interface RangeAlert {
   readonly key: SegmentKey
   readonly text: string
-  /** Nothing can be written before a replica returns, or an operator forces an end, though all brokers may be there. */
+  /** Writes are blocked until a replica recovers or an operator forces an end. */
   readonly stuck?: boolean
 }
 
-/** From a coordinator to every broker: what it cannot help now. It replaces what was said before. */
+/** A coordinator's current alerts, sent to every broker. Replaces its previous list. */
 interface Troubles {
   readonly kind: 'troubles'
   readonly troubles: readonly RangeAlert[]

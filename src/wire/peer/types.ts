@@ -1,6 +1,5 @@
-// What one broker tells another about a shard: Raft's own messages, proposals and reads for a shard's leader from brokers that
-// do not lead it, and the feed, by which a broker that is no member follows what a shard has applied. What is said about
-// segments is in segments.ts.
+// Metadata shard messages: Raft, forwarded proposals and reads, and the feed that non-members
+// follow. Segment messages are in segments.ts.
 
 import type { NodeId } from '../../model/ids.ts'
 import type { Entry, Members, Message, Refusal } from '../../model/raft.ts'
@@ -15,7 +14,7 @@ interface RaftMessage extends OfShard {
   readonly message: Message
 }
 
-/** Who leads a shard, and in which term: of two that are said to, the one of the later term does. */
+/** A shard leader hint. The higher term wins. */
 export interface ShardLeader {
   readonly node: NodeId
   readonly term: number
@@ -23,9 +22,9 @@ export interface ShardLeader {
 
 export interface Propose extends OfShard {
   readonly kind: 'propose'
-  /** It is taken in this term of the leader's or never. 0: only asks who leads, without the command. */
+  /** The only term in which it may be accepted, or 0 for a leader lookup without a command. */
   readonly term: number
-  /** Of this start of the proposer: with the number it is the proposal's id. */
+  /** Unique to the sender's boot. Together with `number` it forms the proposal id. */
   readonly proposer: string
   readonly number: number
   /** The proposer knows the outcome of all its proposals below this number, and sends none of them again. */
@@ -35,10 +34,10 @@ export interface Propose extends OfShard {
 
 export interface ProposeAnswer extends OfShard {
   readonly kind: 'propose-answer'
-  /** Those of the offer. */
+  /** `term` and `number` echo the request. */
   readonly term: number
   readonly number: number
-  /** Undefined: it is in the leader's log. */
+  /** Undefined if the leader appended the proposal. */
   readonly refusal: Refusal | undefined
   readonly leader: ShardLeader | undefined
 }
@@ -51,27 +50,26 @@ interface Read extends OfShard {
 interface ReadAnswer extends OfShard {
   readonly kind: 'read-answer'
   readonly id: number
-  /** The state after this entry holds all that was answered before the read was asked; undefined: ask the leader. */
+  /** The Raft read index; undefined if the read must be retried with the leader. */
   readonly index: number | undefined
   readonly leader: ShardLeader | undefined
 }
 
-/** Good for some seconds: who wants to hear more asks again. */
+/** Subscribes to a shard's applied entries. Expires after a few seconds unless renewed. */
 export interface FeedRequest extends OfShard {
   readonly kind: 'feed-request'
-  /** The first entry that is wanted. */
   readonly fromIndex: number
-  /** Of the snapshot that is being sent instead: so much has come. */
+  /** Progress of the current snapshot transfer, if any. */
   readonly held: { readonly index: number; readonly bytes: number } | undefined
 }
 
-/** Applied entries, without a hole. */
+/** Consecutive applied entries. */
 export interface Feed extends OfShard {
   readonly kind: 'feed'
   readonly entries: readonly Entry[]
 }
 
-/** Instead of entries that are there no more: a part, after which the next is asked for. */
+/** A snapshot chunk, sent in place of compacted entries. The follower requests each chunk. */
 export interface FeedSnapshot extends OfShard {
   readonly kind: 'feed-snapshot'
   readonly index: number

@@ -1,5 +1,5 @@
-// The parts that packets and syncs are made of. Reading throws Truncated for anything that was not written by the functions
-// beside it: never another error, and never more memory than the bytes can account for.
+// Field codecs for SWIM packets and syncs. Readers throw only Truncated on malformed input, and
+// allocations are bounded by the input size.
 //
 //   id       16 bytes                       name      u8 length (at most 64), UTF-8
 //   state    u8: 0 alive, 1 suspect,        address  u8 length (at most 253), UTF-8 host │ u16 port
@@ -8,8 +8,9 @@
 //   cluster  id │ u64 founded │ u16 shards │ bool lone
 //   life     u32 boot │ u32 nonce
 //   update   id node │ life │ u64 incarnation │ state │ profile │ u8 count (at most 3, 0 unless suspect), ids of suspecters
-//   profile  name │ address cluster │ beside client │ beside data │ name host label │ name rack label │ u64 capacity │ u64 load
-//   beside   an address: bool whether the host is that of cluster, as it mostly is; else the host │ u16 port
+//   profile  name │ address cluster │ compact client │ compact data │ name host label │
+//            name rack label │ u64 capacity │ u64 load
+//   compact  bool same host as the cluster address │ host, if different │ u16 port
 //   hint     u32 shard │ u64 term │ id leader
 
 import type { Address } from '../../base/address.ts'
@@ -34,11 +35,11 @@ import {
 export const CLUSTER_BYTES: number = ID_BYTES + 8 + 2 + 1
 export const LIFE_BYTES = 8
 export const HINT_BYTES: number = 4 + 8 + ID_BYTES
-/** With empty texts. */
+/** Size of a profile whose strings are all empty. */
 const PROFILE_BYTES_MIN = 1 + 3 + 3 + 3 + 1 + 1 + 8 + 8
 export const UPDATE_BYTES_MIN: number = ID_BYTES + LIFE_BYTES + 8 + 1 + PROFILE_BYTES_MIN + 1
 
-/** With texts as long as they may be, and suspecters as many. */
+/** Size of an update with the longest strings and the most suspecters. */
 export const UPDATE_BYTES_MAX: number =
   UPDATE_BYTES_MIN + 3 * NAME_BYTES_MAX + 3 * HOST_BYTES_MAX + 2 + SUSPECTERS_MAX * ID_BYTES
 
@@ -109,7 +110,7 @@ function readBeside(r: ByteReader, other: Address): Address {
   if (host === other.host) throw new Truncated(`the host ${host} is told twice`)
   return { host: host ?? other.host, port: r.u16() }
 }
-/** More than with the same host. */
+/** Extra bytes needed when the host differs from that of `other`. */
 function besideBytes({ host }: Address, other: Address): number {
   return host === other.host ? 0 : 1 + utf8(host).length
 }

@@ -1,4 +1,4 @@
-// One packet, which is one datagram.
+// Codec for SWIM packets, one per UDP datagram.
 //
 //   u32 CRC32C of the rest │ u8 version │ u8 kind │ cluster │ id from │ life │ body │ u8 count, updates │ u8 count, hints
 //
@@ -9,8 +9,8 @@
 //         4 gossip        nothing
 //         5 refused       life │ u32 remembered boot
 //
-// The version changes with the layout; a reader takes its own only. The checksum is there because UDP's is weak and what
-// is read here decides who is alive. A packet has room for PACKET_BYTES_MAX less what sealing it adds.
+// Readers accept only their own version. The CRC backs up UDP's weak checksum. A packet is limited
+// to PACKET_BYTES_MAX minus the encryption overhead.
 
 import { unreachable } from '../../base/assert.ts'
 import { crc32c } from '../../base/checksum.ts'
@@ -51,10 +51,10 @@ const KINDS: readonly PacketBody['kind'][] = [
 ]
 
 export const PLAIN_BYTES_MAX: number = PACKET_BYTES_MAX - PACKET_SEAL_BYTES
-/** Without the body: checksum, version, kind, sender, and the two counts. */
+/** Fixed overhead: checksum, version, kind, sender and the two counts. */
 const AROUND_BODY: number = 4 + 2 + CLUSTER_BYTES + ID_BYTES + LIFE_BYTES + 2
 
-/** For the updates and hints beside this body. */
+/** Bytes left for piggybacked updates and hints in a packet with this body. */
 export function packetRoom(body: PacketBody): number {
   return PLAIN_BYTES_MAX - AROUND_BODY - bodyBytes(body)
 }
@@ -94,7 +94,7 @@ export function writePacket(packet: Packet): Uint8Array {
   return w.finish()
 }
 
-/** Throws Truncated for everything that `writePacket` does not write. */
+/** Throws Truncated on malformed input. */
 export function readPacket(bytes: Uint8Array): Packet {
   if (bytes.length > PLAIN_BYTES_MAX) throw new Truncated(`a packet of ${bytes.length} bytes`)
   const r = new ByteReader(bytes)

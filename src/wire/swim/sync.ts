@@ -1,4 +1,4 @@
-// A whole state, asked for and answered over a stream. What carries it frames and checksums it.
+// Codec for SWIM full-state syncs over TCP. The transport adds framing and a checksum.
 //
 //   request   u8 version │ bool cluster known? cluster │ state
 //   answer    u8 version │ u8 0 │ cluster │ state
@@ -33,9 +33,9 @@ import {
 } from './fields.ts'
 
 const VERSION = 3
-/** The sender itself is one more than those that it keeps in mind. */
+/** A full member table plus the sender. */
 const UPDATES_MAX = MEMBERS_MAX + 1
-/** Of a request and of an answer: so much a broker takes. */
+/** Largest accepted request or response. */
 export const SYNC_BYTES_MAX: number =
   2 +
   CLUSTER_BYTES +
@@ -60,7 +60,7 @@ export function writeSyncRequest(request: SyncRequest): Uint8Array {
   return w.finish()
 }
 
-/** Throws Truncated for everything that `writeSyncRequest` does not write. */
+/** Throws Truncated on malformed input. */
 export function readSyncRequest(bytes: Uint8Array): SyncRequest {
   const r = begin(bytes)
   const cluster = r.bool() ? readCluster(r) : undefined
@@ -104,7 +104,7 @@ export function writeSyncAnswer(answer: SyncAnswer): Uint8Array {
   return w.finish()
 }
 
-/** Throws Truncated for everything that `writeSyncAnswer` does not write. */
+/** Throws Truncated on malformed input. */
 export function readSyncAnswer(bytes: Uint8Array): SyncAnswer {
   const r = begin(bytes)
   const answer = readAnswer(r, r.u8())

@@ -1,5 +1,5 @@
-// Keeps the journal short: a shard whose log has grown as long as its last snapshot is compacted and stored, and when the
-// journal holds more files than it should, so is the shard that keeps the oldest, one after another.
+// Raft log compaction. A shard is snapshotted when its records outgrow its last snapshot, or when
+// it pins the oldest file of an oversized journal. One checkpoint runs at a time.
 
 import { encodeSnapshot } from '../../../core/metadata/snapshot.ts'
 import type { Clock } from '../../../ports/clock.ts'
@@ -9,16 +9,16 @@ import type { Journal } from '../../../storage/journal/journal.ts'
 import type { RaftReplica } from './raft-replica.ts'
 import type { ShardStateMachine } from './shard-state-machine.ts'
 
-/** The journal is to hold no more than so many files for long. */
+/** Journal file count above which checkpoints are forced. */
 const FILES_MAX = 4
-/** A disk that had no room is not tried again for so long: each try writes to the journal what no snapshot covers. */
+/** Back-off after a full disk, because every attempt appends to the journal. */
 const FULL_PAUSE_MS = 5000
 
 export interface CheckpointsHost {
   readonly journal: Journal
   readonly clock: Clock
   readonly log: Log
-  /** A shard's records take at least so much between snapshots. */
+  /** Minimum journal bytes per shard between snapshots. */
   readonly snapshotBytesLeast: number
   replica(shard: number): RaftReplica | undefined
   copyOf(shard: number): ShardStateMachine
@@ -27,17 +27,17 @@ export interface CheckpointsHost {
 
 export class Checkpoints {
   private readonly host: CheckpointsHost
-  /** How many bytes each shard's records may take until its next snapshot: as many as the last one had. */
+  /** Size of each shard's last snapshot. */
   private readonly lastBytes = new Map<number, number>()
   private running = false
-  /** The last one found no room: when the next may be tried. */
+  /** Earliest retry after a checkpoint failed on a full disk. */
   private fullUntilMs: number | undefined
 
   constructor(host: CheckpointsHost) {
     this.host = host
   }
 
-  /** Entries of the shard were applied. */
+  /** Starts a checkpoint if the shard's log has grown enough. */
   applied(shard: number): void {
     const { journal, snapshotBytesLeast } = this.host
     const enough = Math.max(snapshotBytesLeast, this.lastBytes.get(shard) ?? 0)
@@ -65,7 +65,7 @@ export class Checkpoints {
     const { shard, raft } = replica
     const copy = this.host.copyOf(shard)
     try {
-      // A copy that a feed has brought further than the log here is of no use to it.
+      // A feed may have advanced the state beyond the local log, which then cannot be compacted.
       if (copy.appliedIndex === raft.appliedIndex) {
         raft.compact(copy.appliedIndex, encodeSnapshot(copy.state))
       }

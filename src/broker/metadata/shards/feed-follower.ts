@@ -1,7 +1,6 @@
-// How a broker that is no member of a shard keeps its copy: it asks the shard's leader, or any other who may be a member, to
-// be told of applied entries from where it is, and asks again every so often, for it may have been forgotten, or something
-// lost. What it is told is committed, so it may be behind, and is never wrong. A snapshot comes in parts of one source, each of
-// which it asks for.
+// Follows a shard from outside its Raft group, like a KRaft observer. The broker subscribes to a
+// member's applied entries and renews periodically, which also recovers lost messages. The feed is
+// committed data, so it can lag but not diverge. Snapshots are pulled in chunks from one source.
 
 import { concatBytes } from '../../../base/bytes.ts'
 import type { NodeId } from '../../../model/ids.ts'
@@ -11,7 +10,7 @@ import { entriesFault, stateFault } from './message-validation.ts'
 import type { ShardStateMachine } from './shard-state-machine.ts'
 
 const ASK_MS = 2000
-/** Since the source was last heard. */
+/** Switch to another source after this long without a message. */
 const LOST_MS = 2 * ASK_MS
 const RETRY_MS = 200
 
@@ -37,7 +36,7 @@ export class FeedFollower {
     this.host = host
   }
 
-  /** Called again and again while this broker is no member of the shard. */
+  /** Called periodically while the shard is not being replicated here through Raft. */
   tick(copy: ShardStateMachine): void {
     const now = this.host.clock.monotonic()
     let feed = this.following.get(copy.shard)
@@ -57,7 +56,7 @@ export class FeedFollower {
     const before = feed.source
     feed.source = silent && source === before ? host.anyone() : source
     feed.askDueMs = now + (feed.source === undefined || silent ? RETRY_MS : ASK_MS)
-    // Another's may be of other bytes.
+    // Another source's snapshot may differ byte for byte, so discard the partial one.
     if (feed.source !== before) feed.incoming = undefined
     this.request(copy, feed)
   }
@@ -71,22 +70,22 @@ export class FeedFollower {
     this.host.send(source, { kind: 'feed-request', shard, fromIndex: appliedIndex + 1, held })
   }
 
-  /** This broker has become a member: Raft keeps the copy from here on. */
+  /** Stops following because Raft now replicates the shard here. */
   stop(shard: number): void {
     this.following.delete(shard)
   }
 
-  /** A leader of a newer term is known: it hears of everything first. */
+  /** Switches to the new leader, which has the most recent entries. */
   leaderChanged(shard: number): void {
     const feed = this.following.get(shard)
     if (feed === undefined) return
     const now = this.host.clock.monotonic()
     feed.askDueMs = Math.min(feed.askDueMs, now)
-    // However long the source has been silent: this one has not been asked.
+    // Do not count the old source's silence against the new leader.
     feed.heardAtMs = now
   }
 
-  /** Why what came cannot be taken, if it cannot: somebody is asked again. */
+  /** Applies a feed message. Returns the reason if it is invalid; the next request retries. */
   told(from: NodeId, copy: ShardStateMachine, message: Feed | FeedSnapshot): string | undefined {
     if (message.kind === 'feed-snapshot') return this.toldSnapshot(from, copy, message)
     const fault = entriesFault(message.entries)
@@ -128,7 +127,7 @@ export class FeedFollower {
     return fault
   }
 
-  /** Whoever was asked is no member. */
+  /** Drops a source that can no longer serve the feed. */
   ended(from: NodeId, shard: number): void {
     const feed = this.following.get(shard)
     if (feed?.source !== from) return

@@ -1,6 +1,6 @@
-// What a member of a shard tells brokers that are not: the entries it has applied, as they come, from where each asks for. A
-// broker asks again every so often and says how far it is; who has not asked for a while is forgotten. What is compacted
-// here is given as the snapshot that took its place: a part at each request, since a link takes only so much at once.
+// Streams a shard's applied entries to brokers outside its Raft group. Subscriptions expire unless
+// renewed. Compacted entries are replaced by the snapshot, one chunk per request so that the send
+// queue does not overflow.
 
 import type { NodeId } from '../../../model/ids.ts'
 import type { FeedRequest, PeerMessage } from '../../../wire/peer/types.ts'
@@ -10,7 +10,7 @@ const MESSAGE_BYTES = 256 * 1024
 const FORGET_MS = 7000
 
 interface Follower {
-  /** The next entry that it needs. */
+  /** Index of the next entry to send. */
   next: number
   askedAtMs: number
 }
@@ -23,7 +23,7 @@ export class FeedSource {
     this.send = send
   }
 
-  /** `applied`: how far this broker's copy is. */
+  /** Starts or renews a subscription. `applied` is the local applied index. */
   asked(
     node: NodeId,
     replica: RaftReplica,
@@ -40,13 +40,13 @@ export class FeedSource {
     const follower: Follower = { next: request.fromIndex, askedAtMs: now }
     all.set(node, follower)
     const told = this.feedSnapshot(node, follower, replica, request)
-    // Even one that lacks nothing hears that it is heard.
+    // An empty response shows a caught-up follower that the source is alive.
     if (!this.feed(node, follower, replica, applied) && !told) {
       this.send(node, { kind: 'feed', shard, entries: [] })
     }
   }
 
-  /** Entries were applied here. */
+  /** Pushes newly applied entries to subscribers. */
   advanced(replica: RaftReplica, applied: number, now: number): void {
     const all = this.followers.get(replica.shard)
     if (all === undefined) return
@@ -56,7 +56,7 @@ export class FeedSource {
     }
   }
 
-  /** Whether there was something. One that needs a snapshot asks for its parts. */
+  /** Sends the entries a follower lacks, unless compacted. Returns whether any were sent. */
   private feed(node: NodeId, follower: Follower, replica: RaftReplica, applied: number): boolean {
     const { shard, raft } = replica
     const { log } = raft
@@ -70,7 +70,7 @@ export class FeedSource {
     return follower.next > before
   }
 
-  /** Whether there was something: a part of a snapshot. */
+  /** Sends a snapshot chunk if the follower needs one. Returns whether it did. */
   private feedSnapshot(
     node: NodeId,
     follower: Follower,

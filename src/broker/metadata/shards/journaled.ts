@@ -1,6 +1,6 @@
-// What the journal says of the metadata, without a group to ask: for a data directory that is looked at while nothing runs.
-// Of a broker that stands alone that is exact, since whatever it finds in its journal will commit when it starts. Of a
-// member among others it may have the last changes that never committed, and lack those that it has not heard of.
+// Replays the metadata journal for offline tools. The result is exact for a single broker, which
+// commits its whole journal on start. In a cluster it may include uncommitted changes and miss
+// recent ones.
 
 import { emptyState, putTopic } from '../../../core/metadata/machine.ts'
 import type { MetadataState } from '../../../core/metadata/types.ts'

@@ -1,5 +1,5 @@
-// Who leads which shard, as far as this broker has heard. The newest term wins; hints speed things up and nothing rests on
-// them: whoever is asked by mistake says so.
+// Cache of shard leader hints; the highest term wins. A stale hint is safe because a non-leader
+// rejects the request.
 
 import type { ShardLeader } from '../../../wire/peer/types.ts'
 import { TERMS_AHEAD_MAX } from './message-validation.ts'
@@ -8,7 +8,7 @@ export class LeaderCache {
   private readonly known: (ShardLeader | undefined)[]
   private readonly onNews: (shard: number) => void
 
-  /** `onNews`: a leader of a newer term is known. */
+  /** The callback fires when a leader with a higher term is recorded. */
   constructor(shards: number, onNews: (shard: number) => void) {
     this.known = Array.from({ length: shards })
     this.onNews = onNews
@@ -21,7 +21,7 @@ export class LeaderCache {
   note(shard: number, leader: ShardLeader | undefined): void {
     const before = this.known[shard]?.term ?? 0
     if (leader === undefined || leader.term <= before) return
-    // After it no true one would ever be believed.
+    // An implausibly high term would mask every real leader from then on.
     if (leader.term > before + TERMS_AHEAD_MAX) return
     this.known[shard] = leader
     this.onNews(shard)

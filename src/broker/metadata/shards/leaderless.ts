@@ -1,5 +1,4 @@
-// Says in the log when shards of this broker have had no leader for longer than an election takes, and when they have one
-// again: one line each, however many shards it is.
+// Logs one line when local shards stay leaderless for longer than an election, and one on recovery.
 
 import type { Log } from '../../../ports/log.ts'
 
@@ -10,11 +9,11 @@ export class Leaderless {
   private readonly log: Log
   private readonly count: () => number
   private lookAtMs = 0
-  /** Some shard has had none at every look since. */
+  /** Time since which every check has found a leaderless shard. */
   private sinceMs: number | undefined
   private told = false
 
-  /** `count`: how many have none now. */
+  /** `count` returns the current number of leaderless shards. */
   constructor(log: Log, count: () => number) {
     this.log = log
     this.count = count

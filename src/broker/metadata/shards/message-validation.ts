@@ -1,6 +1,6 @@
-// What other brokers say of shards and cannot be so. Raft and the metadata machine rest on what members promise one another, and
-// a message may be of somebody who has promised nothing, where there is no cluster key, or of a newer broker. Such a message is
-// dropped, as if it had been lost on the way: counted, and told now and then.
+// Validates Raft and feed messages, which may come from a newer version or, without a cluster key,
+// from any host. A message that violates a Raft invariant or cannot be decoded is dropped, counted
+// and logged with a rate limit.
 
 import { Truncated } from '../../../base/cursor.ts'
 import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
@@ -12,7 +12,7 @@ import type { Entry, Message } from '../../../model/raft.ts'
 import type { Counter } from '../../../ports/metrics.ts'
 import type { ShardsOptions } from './types.ts'
 
-/** Each election adds one: nobody is so far ahead. Terms that are used up would leave a shard without a leader for ever. */
+/** Largest plausible term jump. Exhausting the terms would leave a shard leaderless forever. */
 export const TERMS_AHEAD_MAX: number = 2 ** 20
 
 const TOLD_EVERY_MS = 60_000
@@ -42,7 +42,7 @@ export class InvalidMessageReporter {
   }
 }
 
-/** Why a member cannot be told this; undefined: it can. */
+/** Returns why the message is invalid for this replica, or undefined if it is valid. */
 export function raftFault(message: Message, raft: Raft): string | undefined {
   const { kind, term } = message
   if (term > raft.term + TERMS_AHEAD_MAX) return `term ${term} comes after ${raft.term}`
@@ -68,7 +68,7 @@ export function raftFault(message: Message, raft: Raft): string | undefined {
   }
 }
 
-/** `term`: of who sends them. */
+/** Returns why the entries are invalid, if they are. `term` is the sender's term. */
 export function entriesFault(
   entries: readonly Entry[],
   term: number = Number.POSITIVE_INFINITY,

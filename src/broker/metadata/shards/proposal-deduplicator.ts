@@ -1,6 +1,5 @@
-// Which proposals a leader has taken in its term, so that one that is sent again is not taken twice. A proposer numbers its
-// proposals and says with each below which number it has the outcome of all: those are forgotten. So what is remembered is
-// what is under way, and that is bounded at the proposer.
+// Deduplicates resent proposals within a leader's term. Each proposal carries a low-water mark
+// (`below`) under which the proposer knows every outcome, so only proposals in flight are tracked.
 
 interface FromOne {
   below: number
@@ -11,7 +10,7 @@ export class ProposalDeduplicator {
   private term = 0
   private readonly from = new Map<string, FromOne>()
 
-  /** Whether it was taken already. Of a new term nothing has been. */
+  /** Whether the proposal was already accepted in this term. */
   knows(term: number, proposer: string, number: number, below: number): boolean {
     if (term !== this.term) {
       this.term = term

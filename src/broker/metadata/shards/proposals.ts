@@ -1,16 +1,14 @@
-// The proposals of this broker, from asking to their own result. A proposal is offered to its shard's leader, here or over a
-// link, under the leader's term, and is answered when this broker's copy of the shard applies the entry that bears its id:
-// never by its place in the log, and never by whom it was offered to.
+// Tracks this broker's pending metadata proposals. A proposal is sent to the shard's leader for a
+// specific term and resolves when the local state machine applies the entry with its id.
 //
-//   waiting ──a leader is known──> offered in term T ──the copy applies its id────────────────> its own result
-//      ^                                 |
-//      |                                 ├─ no word for a while ──> offered again, in term T only
-//      └── not taken: its only offer ────┤
-//          was refused, or the copy has  └─ the time is over ──> TIMEOUT: nobody knows
-//          applied an entry of a later term
+//   waiting ──leader known──> offered in term T ──its id is applied──> result
+//      ^                             │
+//      │                             ├─ no response ──> resent, for term T only
+//      └── sole offer refused, or ───┤
+//          a later term applied      └─ deadline ──> TIMEOUT, outcome unknown
 //
-// A leader takes it in term T or never, and takes it once (proposal-deduplicator.ts). Terms only grow along a log, so when an entry of a
-// later term has been applied, what was offered in T has been applied before it or is not in the log: it may be offered anew.
+// A leader accepts it at most once, and only in term T. Terms never decrease along the log, so a
+// proposal still pending when a later term is applied was lost and can safely be offered again.
 
 import { EMPTY } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
@@ -23,13 +21,13 @@ import type { ShardStateMachine } from './shard-state-machine.ts'
 
 const OFFER_AGAIN_MS = 500
 const RETRY_MS = 50
-/** Nobody known leads: every so often somebody else is asked who does. */
+/** Interval between leader lookups while no leader is known. */
 const ASK_MS = 200
 const PROPOSALS_MAX = 10_000
 
 export interface Offer {
   readonly shard: number
-  /** 0: only asks who leads, without the command. */
+  /** The leader's term, or 0 for a leader lookup without a command. */
   readonly term: number
   readonly proposer: string
   readonly number: number
@@ -40,16 +38,16 @@ export interface Offer {
 
 export interface ProposalsHost {
   readonly clock: Clock
-  /** Of this start of this broker. */
+  /** Proposer id, unique to this boot. */
   readonly proposer: string
   readonly timeoutMs: number
-  /** The number before the first. */
+  /** Proposal numbers start after this value. */
   readonly asked: number
-  /** Not one of a term older than what this broker's copy has applied. */
+  /** The presumed leader, never from a term below the applied one. */
   leaderOf(shard: number): ShardLeader | undefined
-  /** Somebody who may know who leads; another each time. */
+  /** Picks a peer for a leader lookup, round robin. */
   anyone(): NodeId | undefined
-  /** Undefined: it went out, and the answer comes later. */
+  /** Returns the response for a local leader; undefined if the offer was sent to a peer. */
   offer(to: NodeId, offer: Offer): ProposeAnswer | undefined
 }
 
@@ -57,12 +55,12 @@ interface Pending {
   readonly shard: number
   readonly number: number
   readonly command: Uint8Array
-  /** It is offered in this one only. */
+  /** If set, the only term in which the proposal may be offered. */
   readonly onlyTerm: number | undefined
   readonly deadlineMs: number
   offered: { readonly term: number; times: number; taken: boolean } | undefined
   dueMs: number
-  /** Why it has not been taken, as far as known. */
+  /** The latest reason for not being accepted, for the error message. */
   why: string
   resolve(result: Result): void
   reject(error: EastGuardError): void
@@ -71,7 +69,7 @@ interface Pending {
 export class Proposals {
   private readonly host: ProposalsHost
   private readonly pending = new Map<ProposalId, Pending>()
-  /** Of each shard, the term that was last looked at. */
+  /** Last seen applied term, by shard. */
   private readonly terms = new Map<number, number>()
   private last: number
   private onEmpty: () => void = () => {}
@@ -86,8 +84,8 @@ export class Proposals {
   }
 
   /**
-   * Rejects with METADATA_UNAVAILABLE, STORAGE_FULL, TOO_MANY_REQUESTS, or TIMEOUT when nobody knows what became of it. With a
-   * term it is taken in that one or never: what a leader has decided must not reach the log behind what another has.
+   * Rejects with METADATA_UNAVAILABLE, STORAGE_FULL, TOO_MANY_REQUESTS, or TIMEOUT if the outcome
+   * is unknown. `onlyTerm` keeps a deposed leader's decision out of its successor's log.
    */
   propose(shard: number, command: Uint8Array, onlyTerm?: number): Promise<Result> {
     if (this.pending.size >= PROPOSALS_MAX) {
@@ -118,14 +116,14 @@ export class Proposals {
   tick(): void {
     const now = this.host.clock.monotonic()
     for (const [id, pending] of this.pending) {
-      // While nobody has it, whoever asked loses nothing by asking again, another broker perhaps.
+      // Fail early if no leader has the proposal: the caller can safely retry elsewhere.
       const patienceMs = pending.offered === undefined ? this.host.timeoutMs / 2 : 0
       if (now >= pending.deadlineMs - patienceMs) this.giveUp(id, pending)
       else if (now >= pending.dueMs) this.attempt(pending, now)
     }
   }
 
-  /** A leader of a newer term is known. */
+  /** Retries the shard's proposals after a leader change. */
   leaderChanged(shard: number): void {
     const now = this.host.clock.monotonic()
     for (const pending of this.pending.values()) {
@@ -147,7 +145,7 @@ export class Proposals {
     pending.dueMs = now + OFFER_AGAIN_MS
     if (offered === undefined) pending.offered = { term: leader.term, times: 1, taken: false }
     else {
-      // There is no word of what became of it: whoever is said to lead may be gone.
+      // Still no outcome, so the presumed leader may be down.
       this.askWhoLeads(pending)
       if (offered.term !== leader.term || offered.taken) return
       offered.times++
@@ -177,7 +175,7 @@ export class Proposals {
       return
     }
     pending.why = REASONS[refusal]
-    // Of several offers another may be on its way still, or have been taken: nobody says which of them this one answers.
+    // After a resend a refusal is not final: another copy may be in flight or accepted.
     if (offered.times > 1 || offered.taken) return
     pending.offered = undefined
     pending.dueMs = this.host.clock.monotonic() + RETRY_MS
@@ -193,7 +191,7 @@ export class Proposals {
     pending.resolve(result)
   }
 
-  /** The copy has come further. `jumped`: nobody saw what lay between. */
+  /** Retries proposals lost in a term change; fails those a snapshot may hide (`jumped`). */
   advanced(copy: ShardStateMachine, jumped: boolean): void {
     if (!jumped && this.terms.get(copy.shard) === copy.appliedTerm) return
     this.terms.set(copy.shard, copy.appliedTerm)
@@ -209,7 +207,7 @@ export class Proposals {
     }
   }
 
-  /** Resolves when none is under way, or the time is over. */
+  /** Resolves when no proposal is pending, or after `withinMs`. */
   settled(withinMs: number): Promise<void> {
     if (this.pending.size === 0) return Promise.resolve()
     return new Promise((resolve) => {
@@ -226,7 +224,7 @@ export class Proposals {
     if (this.pending.size === 0) this.onEmpty()
   }
 
-  /** Everybody who waits is told. */
+  /** Rejects all pending proposals. */
   close(error: EastGuardError): void {
     for (const pending of this.pending.values()) pending.reject(error)
     this.pending.clear()

@@ -1,8 +1,7 @@
-// This broker as a member of shards' groups: it takes what other members send, and as a leader what anybody proposes, asks or
-// wants to follow.
+// This broker's Raft replicas. Handles Raft messages, proposals, reads and feed requests.
 //
-//   raft messages, offers, reads ─> raft ─> Turns ─> journal, peers
-//                                             └────> committed entries ─> the shard's copy ─> FeedSource
+//   messages, proposals, reads ─> Raft ─> RaftScheduler ─> journal, peers
+//                                           └─> committed entries ─> state machine ─> FeedSource
 
 import { isMember, isVoter } from '../../../core/raft/members.ts'
 import type { Effects, MembersChange, RaftOptions } from '../../../core/raft/types.ts'
@@ -24,22 +23,22 @@ import { RaftScheduler } from './raft-scheduler.ts'
 import type { ShardStateMachine } from './shard-state-machine.ts'
 import type { ShardsOptions, ShardView } from './types.ts'
 
-/** Of the time between two beats: after so much of it a leader beats with the others. One that has just begun does not wait long. */
+/** Heartbeats are due after this share of the interval, so they make the next shared tick. */
 const HEARTBEAT_SHARE = 0.5
-/** A tick that comes a moment early is still that of its beat. */
+/** Tolerance for early ticks, as a share of the heartbeat interval. */
 const BEAT_EARLY = 0.25
 const APPEND_BYTES = 256 * 1024
 const APPENDS_IN_FLIGHT = 64
 const UNCOMMITTED_BYTES_MAX = 16 * 1024 * 1024
 const NODE_ID_DIGITS = 32
-/** What a message takes in the journal beside its data. */
+/** Estimated journal overhead per message. */
 const MESSAGE_OVERHEAD_BYTES = 1024
 
 export interface MembershipsHost {
   copyOf(shard: number): ShardStateMachine
-  /** A member has a leader. */
+  /** Reports the leader known to a local replica. */
   led(shard: number, node: NodeId, term: number): void
-  /** The answer to a read; undefined: ask the leader again. */
+  /** Delivers a read index; undefined means the requester must retry with the leader. */
   index(asker: NodeId, shard: number, id: number, index: number | undefined): void
   failed(error: Error): void
 }
@@ -53,7 +52,7 @@ export class RaftGroups {
   private readonly accepted = new Map<number, ProposalDeduplicator>()
   private readonly feedSource: FeedSource
   private readonly checkpoints: Checkpoints
-  /** The number of the last beat, by this broker's clock. */
+  /** Number of the last heartbeat interval on the local clock. */
   private beat = 0
 
   constructor(options: ShardsOptions, doubts: InvalidMessageReporter, host: MembershipsHost) {
@@ -80,7 +79,7 @@ export class RaftGroups {
     })
   }
 
-  /** What the journal holds; a founder begins what it does not hold. Throws DAMAGED. */
+  /** Restores replicas from the journal; a founder creates missing ones. Throws DAMAGED. */
   restore(): void {
     const { shards, founder, nodeId: own, journal } = this.options
     const alone: Members | undefined = founder ? { voters: [own], learners: [] } : undefined
@@ -97,7 +96,7 @@ export class RaftGroups {
     const { snapshot } = replica.raft.log
     const copy = this.host.copyOf(shard)
     if (snapshot !== undefined) copy.install(snapshot)
-    // Who founds a group is named by no entry.
+    // No log entry records the initial membership.
     if (replica.raft.members.voters.length > 0) copy.members ??= replica.raft.members
     this.turns.mark(replica)
     return replica
@@ -129,8 +128,8 @@ export class RaftGroups {
   }
 
   /**
-   * It is told by a leader what has committed. One that was removed while it was away takes itself for a member still, and no
-   * leader will ever tell it otherwise.
+   * Whether this broker is a member with a known leader. Membership alone is not enough: a replica
+   * removed while offline never learns of its removal through Raft.
    */
   hears(shard: number): boolean {
     return this.isMember(shard) && this.replicas.get(shard)?.raft.leader !== undefined
@@ -146,8 +145,8 @@ export class RaftGroups {
   }
 
   /**
-   * The term in which it leads, once the copy has applied an entry of that term: what it knows of the shard then is all that
-   * anybody was ever answered.
+   * The term in which this broker leads the shard. Undefined until it has applied an entry of that
+   * term, and so every earlier committed entry.
    */
   leads(shard: number): number | undefined {
     const raft = this.replicas.get(shard)?.raft
@@ -155,12 +154,12 @@ export class RaftGroups {
     return this.host.copyOf(shard).appliedTerm === raft.term ? raft.term : undefined
   }
 
-  /** Nobody else can lead at this moment. */
+  /** Whether this broker holds the Raft leader lease, which rules out another leader. */
   holdsLease(shard: number): boolean {
     return this.replicas.get(shard)?.raft.holdsLease(this.now) ?? false
   }
 
-  /** Of its log, from an index on: what is held and has committed. */
+  /** Committed entries still in the log, starting at `from`. */
   committed(shard: number, from: number): readonly Entry[] {
     const raft = this.replicas.get(shard)?.raft
     if (raft === undefined) return []
@@ -170,7 +169,7 @@ export class RaftGroups {
 
   tick(): void {
     const { now } = this
-    // Those that lead beat together, whenever each began to: what they say to one peer is one frame.
+    // Align the heartbeats of all led shards, so that each peer gets one frame.
     const beat = Math.floor(now / this.options.heartbeatMs + BEAT_EARLY)
     const leadersToo = beat !== this.beat
     this.beat = beat
@@ -184,7 +183,7 @@ export class RaftGroups {
   }
 
   raftMessage(shard: number, message: Message): void {
-    // What the disk has no room for is lost on the way, as far as the sender knows.
+    // Drop the message if the disk is full. The sender treats it as network loss.
     if (isLong(message) && !this.options.journal.hasRoom(bytesOf(message))) return
     const replica = this.replicas.get(shard) ?? this.add(shard, undefined)
     if (replica.waits) return
@@ -213,7 +212,7 @@ export class RaftGroups {
 
   // As a leader.
 
-  /** Why an offer is not taken; undefined: it is. */
+  /** Appends a proposal. Returns the refusal, or undefined if it was accepted. */
   take(from: NodeId, offer: Propose): Refusal | undefined {
     const { shard, term, proposer, number, below, command } = offer
     const replica = this.replicas.get(shard)
@@ -225,7 +224,7 @@ export class RaftGroups {
       this.doubts.dropped(from, shard, fault)
       return 'not-understood'
     }
-    // What only takes more is refused before it uses up what deletions need.
+    // Keep the remaining disk space for deletions.
     const { options } = this
     if (options.isGrowing(command) && !options.journal.hasRoom(command.length)) {
       return 'storage-full'
@@ -246,7 +245,7 @@ export class RaftGroups {
     return accepted
   }
 
-  /** `index` of the host brings the answer. */
+  /** Starts a ReadIndex request. The result is delivered through the host. */
   read(asker: NodeId, shard: number, id: number): void {
     const replica = this.replicas.get(shard)
     if (replica === undefined || replica.waits) {
@@ -257,7 +256,7 @@ export class RaftGroups {
     this.turns.mark(replica)
   }
 
-  /** False: this broker is no member, or knows nothing new and hears of nothing: it may have been removed. */
+  /** Serves a feed request. Returns false if not a member, or leaderless with no newer entry. */
   feed(to: NodeId, request: FeedRequest): boolean {
     const { shard, fromIndex } = request
     const replica = this.replicas.get(shard)
@@ -275,7 +274,7 @@ export class RaftGroups {
     return typeof result === 'number' ? undefined : result
   }
 
-  /** Only to one that could follow at once: while another catches up, which it may never, nothing could be proposed. */
+  /** Transfers leadership, only to a caught-up voter: proposals are blocked during a transfer. */
   handOver(shard: number, to: NodeId): Refusal | undefined {
     const replica = this.replicas.get(shard)
     if (replica?.raft.role !== 'leader') return 'not-leader'
@@ -290,7 +289,7 @@ export class RaftGroups {
     return refusal
   }
 
-  /** Asks the most advanced other voter of each shard led here to take over; whether there is any shard left. */
+  /** Transfers each led shard to its most up-to-date voter. Returns whether any is pending. */
   handAllOver(): boolean {
     let left = false
     for (const replica of this.replicas.values()) {
@@ -302,14 +301,14 @@ export class RaftGroups {
     return left
   }
 
-  /** No file is being written any more when it resolves. */
+  /** Resolves when all snapshot writes have finished. */
   async close(): Promise<void> {
     this.turns.stop()
     await Promise.all(Array.from(this.replicas.values(), (replica) => replica.close()))
   }
 }
 
-/** It brings something that is kept. Terms and votes have room of their own. */
+/** Whether the message carries data to store. Terms and votes use reserved space. */
 function isLong(message: Message): boolean {
   return message.kind === 'snapshot' || (message.kind === 'append' && message.entries.length > 0)
 }

@@ -1,13 +1,12 @@
-// This broker as a member of one shard's group: the Raft member, and what of it is in the journal.
+// One shard's local Raft replica and its persistence in the journal.
 //
 //   raft.take() ──> write(effects): records into the journal ──sync──> persisted(effects)
 //
-// Between the two it is busy: the next effects are taken when those before are durable. A snapshot that the leader sent
-// takes the place of all records, so its file is written first. When the disk has no room for it the member waits until there
-// is: nothing that came later could be promised before.
+// No new effects are taken until the previous ones are durable. A snapshot from the leader replaces
+// all records, so it is written first; on a full disk the replica waits for space.
 //
-// A checkpoint keeps the journal short. It may run beside everything else, since the records stay until the snapshot's file
-// is there; entries that no snapshot can cover yet, because they have not committed, are written to the journal again.
+// Checkpoints run concurrently, because records are kept until the snapshot file is durable.
+// Entries after the snapshot are appended to the journal again.
 
 import { EMPTY } from '../../../base/bytes.ts'
 import { Raft } from '../../../core/raft/raft.ts'
@@ -37,18 +36,18 @@ export interface ReplicaHost {
 export class RaftReplica {
   readonly shard: number
   readonly raft: Raft
-  /** Its effects are on their way to the disk. */
+  /** True while effects are being persisted. */
   busy = false
-  /** For room on the disk: until then it is deaf and mute. */
+  /** True while waiting for disk space. The replica ignores messages and ticks meanwhile. */
   waits = false
   private readonly host: ReplicaHost
   private readonly journal: Journal
   private closing = false
   private foundedBy: Members | undefined
-  /** The file is written by one at a time: an older state must not take the place of a newer one. */
+  /** Serialises snapshot writes, so that an older one cannot overwrite a newer one. */
   private saving: Promise<unknown> = Promise.resolve()
 
-  /** `founder`: who founds the group, if nothing of it is here yet. Throws DAMAGED. */
+  /** `founder` is the initial membership if the journal lacks the shard. Throws DAMAGED. */
   constructor(
     shard: number,
     host: ReplicaHost,
@@ -66,7 +65,7 @@ export class RaftReplica {
     this.raft = new Raft(options, { ...restored, members }, now)
   }
 
-  /** False: nothing is to be synced. Rejections of the promise are the disk's. */
+  /** Returns whether a journal sync is needed, or a promise when installing a snapshot. */
   write(effects: Effects): Promise<void> | boolean {
     const { installed, hardState, entries } = effects
     if (installed) return this.install(effects)
@@ -116,8 +115,8 @@ export class RaftReplica {
   }
 
   /**
-   * Stores the newest snapshot, so that the journal need not keep what it covers; resolves with its bytes. Rejects with a
-   * DiskError when the disk is full: then nothing has changed.
+   * Stores the latest snapshot so that the journal can be trimmed, and resolves with its size. On a
+   * full disk it rejects with a DiskError and the old snapshot stays valid.
    */
   checkpoint(): Promise<number> {
     const { raft, journal } = this
@@ -125,14 +124,14 @@ export class RaftReplica {
       const { lastIndex, snapshot } = raft.log
       const rest = raft.log.slice((snapshot?.index ?? 0) + 1, lastIndex, Number.POSITIVE_INFINITY)
       const position = journal.nextPosition
-      // Of a new term they may be, and come before what is taken next.
+      // The entries may belong to a term that is not in the journal yet.
       if (rest.length > 0) journal.append(this.shard, hardStateRecord(raft.hardState))
       this.append(rest)
       return this.save(position, journal.sync())
     })
   }
 
-  /** No file of it is being written any more when it resolves. */
+  /** Resolves when all snapshot writes have finished. */
   async close(): Promise<void> {
     this.closing = true
     await this.saving
@@ -144,7 +143,7 @@ export class RaftReplica {
     return saved
   }
 
-  /** What is known now, durable or not yet, is in the file; everything later stands at `position` or behind it. */
+  /** Saves the current snapshot and hard state. Recovery replays records from `position`. */
   private async save(position: number, after?: Promise<void>): Promise<number> {
     const { raft, journal, shard } = this
     const snapshot = raft.log.snapshot ?? this.founding()
@@ -154,7 +153,7 @@ export class RaftReplica {
     return content.length
   }
 
-  /** The state of a group in which nothing has happened. */
+  /** The snapshot of an empty log. */
   private founding(): Snapshot {
     return { index: 0, term: 0, members: this.raft.log.membersAt(0), data: EMPTY }
   }

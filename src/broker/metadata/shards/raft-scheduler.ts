@@ -1,10 +1,9 @@
-// Runs this broker's members of many groups: what all of them want of the disk in one turn is one sync, and what they say to
-// one peer is one frame.
+// Batches IO across Raft groups: one journal sync, and one frame per peer, per event loop turn.
 //
-//   mark(replica) ... ──next turn──> take effects ─> frames leave
-//                                      └─> records into the journal ──one sync──> frames that waited for it leave
+//   mark(replica) ──next turn──> take effects ─> send messages
+//                                  └─> append records ──one sync──> send dependent messages
 //
-// A member whose records are on their way takes part again when they are durable; the others go on meanwhile.
+// A replica is skipped until its records are durable; the others continue.
 
 import type { Effects } from '../../../core/raft/types.ts'
 import type { NodeId } from '../../../model/ids.ts'
@@ -18,9 +17,9 @@ export interface TurnsHost {
   readonly clock: Clock
   readonly journal: Journal
   send(to: NodeId, messages: readonly PeerMessage[]): void
-  /** What a member has come to; may be acted on before it is durable here. Throws what makes the broker stop. */
+  /** Applies effects that need not wait for the local sync. An exception stops the broker. */
   took(replica: RaftReplica, effects: Effects): void
-  /** The disk failed, or what was read cannot be understood: the broker must stop. */
+  /** Reports a disk or decoding failure. The broker must stop. */
   failed(error: Error): void
 }
 
@@ -35,13 +34,13 @@ export class RaftScheduler {
     this.host = host
   }
 
-  /** Something has happened to it. */
+  /** Schedules a replica that may have new effects. */
   mark(replica: RaftReplica): void {
     this.marked.add(replica)
     this.schedule()
   }
 
-  /** Leaves with the others of this turn. */
+  /** Queues a message for this turn's batch. */
   send(to: NodeId, message: PeerMessage): void {
     const list = this.outgoing.get(to)
     if (list === undefined) this.outgoing.set(to, [message])
@@ -49,7 +48,6 @@ export class RaftScheduler {
     this.schedule()
   }
 
-  /** Nothing is taken or sent any more. */
   stop(): void {
     this.stopped = true
   }
@@ -79,7 +77,7 @@ export class RaftScheduler {
     for (const replica of this.marked) {
       if (replica.busy) continue
       this.marked.delete(replica)
-      // After an answer that changes nothing, say: most of what idle shards hear.
+      // Common on idle shards, where heartbeat responses change nothing.
       if (!replica.raft.hasWork) continue
       const effects = replica.raft.take()
       this.say(replica, effects.messages)

@@ -1,6 +1,5 @@
-// Waiting until this broker's copy of a shard holds all that anybody was answered before: the shard's leader names an index
-// (core/raft: by its lease, or by a round that a quorum answers), the copy comes to it. Everybody who asks for a shard before
-// the question is on its way shares it.
+// Linearizable metadata reads (Raft ReadIndex). A barrier gets an index from the shard's leader and
+// waits until it is applied locally. Callers in one event loop turn share a request.
 
 import type { EastGuardError } from '../../../base/errors.ts'
 import type { NodeId } from '../../../model/ids.ts'
@@ -15,12 +14,12 @@ const RETRY_MS = 50
 export interface ReadsHost {
   readonly clock: Clock
   readonly timeoutMs: number
-  /** The number before the first. */
+  /** Request ids start after this number. */
   readonly asked: number
   copyOf(shard: number): ShardStateMachine
   leaderOf(shard: number): ShardLeader | undefined
   anyone(): NodeId | undefined
-  /** `answered` is called with what it says, at once or later. */
+  /** Requests a read index. The response may arrive synchronously. */
   ask(node: NodeId, shard: number, id: number): void
 }
 
@@ -36,7 +35,7 @@ interface Read {
 export class ReadBarriers {
   private readonly host: ReadsHost
   private readonly reads = new Map<number, Read>()
-  /** By shard, those that are not on their way yet. */
+  /** Reads not yet sent, by shard. */
   private readonly gathering = new Map<number, Read>()
   private last: number
 
@@ -45,7 +44,7 @@ export class ReadBarriers {
     this.last = host.asked
   }
 
-  /** Rejects with METADATA_UNAVAILABLE when no leader says so in time. */
+  /** Rejects with METADATA_UNAVAILABLE on timeout. */
   readBarrier(shard: number): Promise<void> {
     return new Promise((resolve, reject) => {
       this.readOf(shard).waiting.push({ resolve, reject })
@@ -83,7 +82,7 @@ export class ReadBarriers {
   private send(id: number, read: Read): void {
     const { host } = this
     const leader = host.leaderOf(read.shard)
-    // One that has not answered may be gone.
+    // A leader that did not respond may be down, so try another broker.
     const to = leader === undefined || read.sent ? host.anyone() : leader.node
     read.sent = to === leader?.node
     read.dueMs = host.clock.monotonic() + (read.sent ? ASK_AGAIN_MS : RETRY_MS)
@@ -109,7 +108,7 @@ export class ReadBarriers {
     }
   }
 
-  /** Undefined: whoever was asked does not lead. */
+  /** Handles a response. `index` is undefined if the responder is not the leader. */
   answered(id: number, index: number | undefined): void {
     const read = this.reads.get(id)
     if (read === undefined || read.index !== undefined) return

@@ -1,13 +1,13 @@
-// What a member of a shard's group keeps in the metadata journal, and what it is after a restart.
+// Encoding and recovery of Raft state in the metadata journal.
 //
-//   record    u8 1 │ hard state              hard state   i64 term │ bool voted │ 16B for whom
-//             u8 2 │ entry                   what stood at its index and behind it does not count any more, unless it is the
-//                                            same entry once more
-//             u8 3 │ members                 who founded the group: of a log that begins at entry 1
-//   snapshot  u16 version (1) │ hard state │ i64 index │ i64 term │ members │ the machine's state
+//   record      u8 1 │ hard state
+//               u8 2 │ entry        truncates the log from its index, unless it is a duplicate
+//               u8 3 │ members      initial membership of a log that starts at entry 1
+//   snapshot    u16 version (1) │ hard state │ i64 index │ i64 term │ members │ metadata state
+//   hard state  i64 term │ bool voted │ 16B candidate
 //
-// A snapshot carries the hard state, since the records it frees may have been the only ones that told it; records behind it
-// may be older than that, so the greater term counts, and in one term a vote more than none.
+// A snapshot includes the hard state because it may replace the only record of it. Later records
+// can hold an older hard state, so the higher term wins, and within a term a vote wins.
 
 import { toHex } from '../../../base/bytes.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../../base/cursor.ts'
@@ -80,7 +80,8 @@ function restore({ snapshot: bytes, records }: RecoveredShard): Restored {
     else if (kind === KIND_ENTRY) {
       const entry = readEntry(r)
       if (entry.index <= (snapshot?.index ?? 0)) continue
-      // Written again by a checkpoint, whose rest a crash may have kept back: what followed may be acknowledged.
+      // A checkpoint rewrote this entry and may have crashed midway. Do not truncate: later entries
+      // may have been acknowledged.
       if (entries[entry.index - (entries[0]?.index ?? 0)]?.term === entry.term) continue
       while ((entries.at(-1)?.index ?? 0) >= entry.index) entries.pop()
       entries.push(entry)

@@ -1,9 +1,9 @@
-// Brings the groups of the shards that this broker leads to the members that the ring gives them, and leadership to where it
-// should be. It acts only on a view of the brokers that has not moved for a while, and begins one step per shard at a time.
+// Moves the Raft members and leadership of led shards to match the hash ring. It acts only on a
+// stable membership view and takes one step per shard at a time.
 //
-//   who is there (SWIM), who is drained (shard 0) ─> the ring ─> for each shard led here: the next step ─> Shards.change
+//   live brokers (SWIM), roles (shard 0) ─> ring ─> next step per led shard ─> Shards.change
 //
-// A broker that disappears keeps its place for a time: most come back, and moving what it held costs more than waiting.
+// A failed broker stays on the ring for a grace period, because most return and moving is costly.
 
 import type { NodeRecord } from '../../../core/metadata/types.ts'
 import { type ShardStep, shardSteps } from '../../../core/placement/shard-step.ts'
@@ -15,18 +15,18 @@ import { msUntilAlignedTick } from '../../common/aligned-tick.ts'
 import type { Shards } from './shards.ts'
 
 const TICK_MS = 500
-/** Steps begun in one tick: each may send a snapshot or hold an election. A promotion does neither, and is not counted. */
+/** Steps per tick; each may cause a snapshot or an election. Promotions are not counted. */
 const STEPS_MAX = 32
 /**
- * Between two hand-overs of a shard from here: twice as long each time, up to the longest, and from the beginning when there was none for longer.
- * Brokers that see the others differently would hand it to and fro, and each time nothing can be proposed for a moment.
+ * Exponential back-off between leadership transfers of a shard. Brokers with different views would
+ * otherwise pass it back and forth, blocking proposals each time.
  */
 const HAND_OVER_PAUSE_MS = 2000
 const HAND_OVER_PAUSE_MAX_MS = 10_000
 
-/** Who is there, as far as that is known. */
+/** The live brokers according to SWIM. */
 export interface BrokerSight {
-  /** Since when nothing has changed, by the broker's clock; undefined while it changes. */
+  /** Monotonic time since which the view is stable; undefined while it is changing. */
   readonly stableSince: number | undefined
   readonly brokers: readonly RingNode[]
 }
@@ -39,24 +39,24 @@ export interface KeeperOptions {
   /** How many brokers should hold each shard. */
   readonly copies: number
   readonly vnodes: number
-  /** A view that is younger is not acted on. */
+  /** How long the view must be stable before rebalancing. */
   readonly stableMs: number
-  /** Who has been gone for longer loses its place. */
+  /** How long a broker may be down before it is replaced. */
   readonly replaceMs: number
   sight(): BrokerSight
-  /** From shard 0. */
+  /** Registered brokers, from shard 0. */
   nodes(): ReadonlyMap<NodeId, NodeRecord>
 }
 
 export class ShardRebalancer {
   private readonly options: KeeperOptions
   private timer: Timer | undefined
-  /** Who was there, and since when it is not; undefined: it is. */
+  /** Brokers seen recently. `goneSince` is undefined while the broker is alive. */
   private readonly seen = new Map<NodeId, { broker: RingNode; goneSince: number | undefined }>()
-  /** By shard: the last hand-over from here, and how long there is none after it. */
+  /** Last leadership transfer and current back-off, by shard. */
   private readonly handed = new Map<number, { readonly at: number; readonly pauseMs: number }>()
   private readonly startedAt: number
-  /** Who belongs to the cluster is known here, as of some time since the start. */
+  /** Whether the broker registry has passed a read barrier since start-up. */
   private knows: 'no' | 'asks' | 'yes' = 'no'
   private planned: readonly (readonly NodeId[])[] = []
   private plannedOf = ''
@@ -113,7 +113,7 @@ export class ShardRebalancer {
     )
   }
 
-  /** After a start of all brokers the first would take the last for gone: whoever belongs here is waited for as if seen. */
+  /** After a full cluster restart, registered brokers get `replaceMs` to appear. */
   private mayStillCome(now: number): boolean {
     if (now - this.startedAt > this.options.replaceMs) return false
     for (const [node, { role }] of this.options.nodes()) {

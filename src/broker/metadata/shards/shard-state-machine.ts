@@ -1,6 +1,5 @@
-// What this broker knows of one shard: the metadata machine, folded from the shard's log. Entries come from the shard's Raft
-// group while this broker is a member of it, and from a member's feed otherwise; both are the same committed log, so one
-// copy serves both, and whichever is ahead moves it.
+// The applied metadata of one shard. Entries come from Raft on members and from a feed elsewhere.
+// Both deliver the same committed log, so either may advance the state.
 
 import { Truncated } from '../../../base/cursor.ts'
 import { EastGuardError } from '../../../base/errors.ts'
@@ -13,11 +12,11 @@ import type { TopicId } from '../../../model/ids.ts'
 import type { Entry, Members, ProposalId, Snapshot } from '../../../model/raft.ts'
 
 export interface CopyWatcher {
-  /** Topics of this shard are other than before, or gone. */
+  /** These topics were created, changed or deleted. */
   changed(copy: ShardStateMachine, topics: readonly TopicId[]): void
-  /** A proposal took its place in the log; this is its own result. */
+  /** A proposal was applied with this result. */
   applied(copy: ShardStateMachine, id: ProposalId, result: Result): void
-  /** `appliedIndex` has moved; `jumped`: by a snapshot, so that nobody saw what lay between. */
+  /** `appliedIndex` advanced. `jumped` means that a snapshot skipped entries. */
   advanced(copy: ShardStateMachine, jumped: boolean): void
 }
 
@@ -26,7 +25,7 @@ export class ShardStateMachine {
   state: MetadataState = emptyState()
   /** The term of the entry at `appliedIndex`. */
   appliedTerm = 0
-  /** Of the group, at `appliedIndex`; undefined until something tells. */
+  /** Raft membership at `appliedIndex`; undefined until known. */
   members: Members | undefined
   private readonly watcher: CopyWatcher
 
@@ -39,7 +38,7 @@ export class ShardStateMachine {
     return this.state.appliedIndex
   }
 
-  /** Committed entries, one after another; those that the copy has already are passed over. Throws DAMAGED. */
+  /** Applies committed entries in order, skipping those already applied. Throws DAMAGED. */
   apply(entries: readonly Entry[]): void {
     const before = this.appliedIndex
     for (const entry of entries) if (entry.index > this.appliedIndex) this.one(entry)
@@ -66,12 +65,12 @@ export class ShardStateMachine {
     }
   }
 
-  /** The state after its index, when that is news. Throws DAMAGED. */
+  /** Installs a snapshot if it is ahead of the state. Throws DAMAGED. */
   install({ index, term, members, data }: Snapshot): void {
     if (index <= this.appliedIndex) return
     const before = this.state
     this.state = this.decoded(data)
-    // A state that has seen only entries without commands names none of them.
+    // The encoded index may not cover entries that carry no command.
     this.state.appliedIndex = index
     this.appliedTerm = term
     this.members = members

@@ -1,13 +1,13 @@
-// The metadata of a cluster, as this broker takes part in it: a copy of every shard, and of some of them a member of the Raft
-// group that owns it.
+// Sharded metadata store. Every broker has a state machine for every shard and is a Raft member of
+// some of them.
 //
-//   propose ─> Proposals ──offer──> the shard's leader: Memberships, here or elsewhere ─> the shard's log
-//                  ^                                                                           │
-//                  └──its own result── ShardStateMachine <──committed entries──────────────────────────┤
-//                                          ^                                                   v
-//   a broker that is no member:            └────────────── FeedFollower <── a member's FeedSource
+//   propose ─> Proposals ──> the leader's RaftGroups, local or remote ──> Raft log
+//                  ^                                                         │
+//                  └── result ── ShardStateMachine <── committed entries ────┤
+//                                        ^                                   v
+//   on non-members:                      └── FeedFollower <── a member's FeedSource
 //
-// Who is a member is decided elsewhere and comes in through `change`.
+// ShardRebalancer decides the membership and applies it through `change`.
 
 import { assert } from '../../../base/assert.ts'
 import { toHex } from '../../../base/bytes.ts'
@@ -38,10 +38,10 @@ import { ShardStateMachine } from './shard-state-machine.ts'
 import type { ShardsOptions, ShardView } from './types.ts'
 
 const TICKS_PER_HEARTBEAT = 2
-/** What is under way when it closes has so long to be answered. */
+/** Time allowed for pending proposals at shutdown. */
 const CLOSE_MS = 2000
 const HAND_OVER_POLL_MS = 50
-/** Where the numbers of what a start asks may begin. */
+/** Upper bound of the random first request id. */
 const NUMBERS = 2 ** 40
 
 export class Shards {
@@ -52,7 +52,7 @@ export class Shards {
   private readonly proposals: Proposals
   private readonly reads: ReadBarriers
   private readonly feedFollower: FeedFollower
-  /** Of this start. */
+  /** Random proposer id, unique to this boot. */
   private readonly proposer: string
   private readonly leaderless: Leaderless
   private readonly doubts: InvalidMessageReporter
@@ -62,10 +62,7 @@ export class Shards {
   private closing = false
   private ended: EastGuardError | undefined
 
-  /**
-   * `onChange` is told of changed topics, before whoever asked for the change is answered. Throws DAMAGED when what the journal
-   * holds cannot be understood.
-   */
+  /** `onChange` runs before the proposal resolves. Throws DAMAGED if the journal is unreadable. */
   constructor(
     options: ShardsOptions,
     onChange: (copy: ShardStateMachine, topics: readonly TopicId[]) => void,
@@ -86,7 +83,7 @@ export class Shards {
       timeoutMs: options.timeoutMs,
       leaderOf: (shard: number) => this.leaderOf(shard),
       anyone: () => this.anyone(),
-      // An answer to an earlier start of this broker may come late, and must not be taken for one to this.
+      // Start ids at random, so that late responses to an earlier boot match no request.
       asked: Math.floor(random.float() * NUMBERS),
     }
     this.proposals = new Proposals({
@@ -118,7 +115,7 @@ export class Shards {
     )
     this.memberships.restore()
     this.leaderless = this.measure()
-    // A lone member leads at once.
+    // Lets a sole voter become leader immediately.
     this.memberships.tick()
     this.tick()
   }
@@ -135,7 +132,7 @@ export class Shards {
       'Metadata shards that this broker leads',
       count(({ role }) => role === 'leader'),
     )
-    // A member that was removed has no leader any more, and its group may be well.
+    // Skip shards this broker was removed from: it sees no leader even if there is one.
     const withoutLeader = count(
       ({ leader }, { members }) =>
         leader === undefined && members !== undefined && isMember(members, this.options.nodeId),
@@ -153,7 +150,7 @@ export class Shards {
     return new Leaderless(log, withoutLeader)
   }
 
-  // For the rest of the broker.
+  // Public methods.
 
   get count(): number {
     return this.options.shards
@@ -165,30 +162,30 @@ export class Shards {
     return copy
   }
 
-  /** Its own result. Rejects as Proposals.propose does, and with BROKER_STOPPED or DISK_FAILED. */
+  /** Like `Proposals.propose`, but may also reject with BROKER_STOPPED or DISK_FAILED. */
   propose(shard: number, command: Uint8Array, term?: number): Promise<Result> {
     if (this.ended !== undefined) return Promise.reject(this.ended)
     if (this.closing) return Promise.reject(stopped())
     return this.proposals.propose(shard, command, term)
   }
 
-  /** The term in which this broker leads the shard, once it knows all that anybody was ever answered by it. */
+  /** The term in which this broker leads the shard, once it has applied an entry of that term. */
   leads(shard: number): number | undefined {
     return this.memberships.leads(shard)
   }
 
-  /** This broker leads the shard, and nobody else can at this moment. */
+  /** Whether this broker holds the Raft leader lease, which rules out another leader. */
   holdsLease(shard: number): boolean {
     return this.memberships.holdsLease(shard)
   }
 
-  /** Resolves when this broker's copy holds all that anybody was answered before. Rejects as Reads.fresh does. */
+  /** Resolves when all previously acknowledged changes of the shard are applied locally. */
   readBarrier(shard: number): Promise<void> {
     if (this.ended !== undefined) return Promise.reject(this.ended)
     return this.reads.readBarrier(shard)
   }
 
-  /** A step of membership, begun when this broker leads the shard. It is done when `view` shows it, settled. */
+  /** Starts a membership change on the leader. It is complete when `view` shows it as settled. */
   change(shard: number, change: MembersChange): Refusal | undefined {
     return this.memberships.change(shard, proposalId(this.proposer, -++this.changes), change)
   }
@@ -197,12 +194,12 @@ export class Shards {
     return this.memberships.handOver(shard, to)
   }
 
-  /** Somebody says who leads a shard. */
+  /** Records a leader hint. */
   hear(shard: number, node: NodeId, term: number): void {
     if (shard < this.options.shards) this.leaders.note(shard, { node, term })
   }
 
-  /** Hands over what this broker leads, to whoever takes it within the time. */
+  /** Transfers leadership of all led shards, giving up after `withinMs`. */
   async handAllOver(withinMs: number): Promise<void> {
     const { clock } = this.options.ports
     const deadline = clock.monotonic() + withinMs
@@ -219,14 +216,14 @@ export class Shards {
     return this.memberships.view(shard)
   }
 
-  /** What this broker, as a member, holds of the committed log of a shard, from an index on: for whoever judges. */
+  /** Committed entries still in the local log, starting at `from`. For invariant checks. */
   committed(shard: number, from: number): readonly Entry[] {
     return this.memberships.committed(shard, from)
   }
 
   /**
-   * Of every shard, who keeps it and who is said to lead. By the committed log: a member that was removed hears no more from its
-   * group, and its own Raft says for ever that it is one.
+   * Voters and presumed leader of every shard. Uses the applied membership, because a removed
+   * replica's Raft state may still list it as a member.
    */
   places(): readonly {
     readonly members: readonly NodeId[]
@@ -239,8 +236,8 @@ export class Shards {
   }
 
   /**
-   * Who is said to lead; nobody whose term is over as far as this broker knows. A member that hears no leader of its own term
-   * believes others who do: they may be cut from one another, or it has been removed meanwhile.
+   * The presumed leader, ignoring expired terms. Falls back to hints when the local replica knows
+   * no leader, since it may be partitioned or removed.
    */
   leaderOf(shard: number): ShardLeader | undefined {
     const view = this.memberships.view(shard)
@@ -250,17 +247,20 @@ export class Shards {
       return { node: view.leader, term: view.term }
     }
     const over = Math.max(appliedTerm, view?.term ?? 0)
-    // Of itself it knows better, if only that it has never been a member.
+    // Ignore hints that name this broker: its own Raft state is authoritative.
     const itself = told?.node === this.options.nodeId
     return told === undefined || itself || told.term < over ? undefined : told
   }
 
-  /** Waits a little for what is under way; whoever waits then is told BROKER_STOPPED. What was promised to others is on the disk. The journal stays open. */
+  /**
+   * Waits briefly for pending proposals and rejects the rest with BROKER_STOPPED. The journal stays
+   * open.
+   */
   async close(): Promise<void> {
     this.closing = true
     await this.proposals.settled(CLOSE_MS)
     this.end(stopped())
-    // A file that is being written may wait for records.
+    // A snapshot write may be waiting for a journal sync.
     this.options.journal.hurry()
     await this.memberships.close()
   }
@@ -286,7 +286,7 @@ export class Shards {
   receive(from: NodeId, messages: readonly PeerMessage[]): void {
     for (const message of messages) {
       if (this.ended !== undefined) return
-      // A shard that this cluster does not have: nothing can be meant by it.
+      // Ignore shard numbers that are out of range.
       if ('shard' in message && message.shard < this.options.shards) this.one(from, message)
     }
   }
@@ -354,7 +354,7 @@ export class Shards {
     this.feedFollower.leaderChanged(shard)
   }
 
-  // What is asked of others, who may be this broker itself.
+  // Requests to leaders, local or remote.
 
   private offer(to: NodeId, offer: Offer): ProposeAnswer | undefined {
     const message: Propose = { kind: 'propose', ...offer }

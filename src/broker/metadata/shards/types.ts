@@ -1,4 +1,4 @@
-// What the shards of a broker are told at its start, and what of a shard may be looked at.
+// Options and status types of the metadata shards.
 
 import type { Role } from '../../../core/raft/types.ts'
 import type { NodeId } from '../../../model/ids.ts'
@@ -14,7 +14,7 @@ export interface ShardTiming {
   /** A shard without a leader elects another after this long, or up to twice as long. */
   readonly electionTimeoutMs: number
   readonly heartbeatMs: number
-  /** What is asked of a shard is answered within this, or refused within half of it. */
+  /** Proposal timeout. Reads and proposals that reach no leader fail after half of it. */
   readonly timeoutMs: number
 }
 
@@ -27,30 +27,30 @@ export interface ShardsOptions extends ShardTiming {
   }
   readonly journal: Journal
   readonly nodeId: NodeId
-  /** How many there are: a power of two, fixed when the cluster was founded. */
+  /** Shard count: a power of two, fixed when the cluster is founded. */
   readonly shards: number
-  /** This broker founded the cluster: of shards that it has nothing of it is the first and only member. */
+  /** The founder creates shards missing from its journal, with itself as the only voter. */
   readonly founder: boolean
-  /** A shard's records in the journal take at least so much between snapshots. */
+  /** Minimum journal bytes per shard between snapshots. */
   readonly snapshotBytesLeast: number
   /** Entries before a snapshot that stay in memory, for members and feeds that are a little behind. */
   readonly entriesKept: number
-  /** To another broker, in order, unless it is lost on the way. */
+  /** Sends to a peer, in order but best effort. */
   send(to: NodeId, messages: readonly PeerMessage[]): void
-  /** Whether a command only takes more: such are refused when the disk is full, before deletions have no room left. */
+  /** Whether a command only adds data. These are refused first, to keep space for deletions. */
   isGrowing(command: Uint8Array): boolean
   /** This broker has begun to lead a shard. */
   onLead(shard: number, term: number): void
-  /** Other brokers that may know something. */
+  /** Peers to query for leaders and feeds. */
   others(): readonly NodeId[]
-  /** The disk failed, or what was read cannot be understood: nothing more is promised. Called once. */
+  /** Called once on a fatal disk or decoding error. */
   onFailed(error: Error): void
 }
 
 /** A shard as one of its members sees it. */
 export interface ShardView {
   readonly members: Members
-  /** The members in force have committed. */
+  /** Whether the current membership is committed. */
   readonly settled: boolean
   readonly leader: NodeId | undefined
   readonly term: number

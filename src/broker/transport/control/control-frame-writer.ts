@@ -1,6 +1,5 @@
-// Messages on their way to one peer: kept while it is dialled, up to a small bound, and while the connection has enough, up
-// to a larger one. What has no room, or whose dial fails, is dropped: it would be old by the time it arrived, and those who
-// send know how to live with loss.
+// Bounded send queue for one peer. Messages are dropped if the queue is full or the dial fails:
+// they would be stale on arrival, and senders tolerate loss.
 
 import { assert } from '../../../base/assert.ts'
 import type { NodeId } from '../../../model/ids.ts'
@@ -24,7 +23,7 @@ export class ControlFrameWriter implements FrameWriter {
   private kept: Uint8Array[] = []
   private keptBytes = 0
   private keptMessages = 0
-  /** The connection has enough, or there is none. */
+  /** True while disconnected or under backpressure. */
   private blocked = true
   private full = false
 
@@ -33,7 +32,7 @@ export class ControlFrameWriter implements FrameWriter {
     this.options = options
   }
 
-  /** All in one frame if they are not many MiB. False: some were dropped. */
+  /** Queues messages. Returns false if any were dropped. */
   send(messages: readonly PeerMessage[]): boolean {
     const { frames, tooLarge } = messageFrames(messages)
     if (tooLarge > 0) this.tellTooLarge(tooLarge)
@@ -62,7 +61,7 @@ export class ControlFrameWriter implements FrameWriter {
     const { waitingBytes } = this
     if (this.connection === undefined) return waitingBytes + bytes <= dialBytesMax
     if (waitingBytes + bytes <= outboxBytesMax) {
-      // Only after a while is it news when there is no room again.
+      // Do not warn again until the queue has drained to half its limit.
       if (waitingBytes < outboxBytesMax / 2) this.full = false
       return true
     }
@@ -76,7 +75,7 @@ export class ControlFrameWriter implements FrameWriter {
     return false
   }
 
-  /** Given and not yet taken by the operating system. */
+  /** Bytes not yet accepted by the operating system. */
   private get waitingBytes(): number {
     return this.keptBytes + (this.connection?.queuedBytes ?? 0)
   }
@@ -125,10 +124,10 @@ export class ControlFrameWriter implements FrameWriter {
   }
 }
 
-/** Pongs and what else waits to be taken by a peer. */
+/** Limit on unsent pongs, above which the connection is closed. */
 const WAITING_BYTES_MAX = 64 * 1024
 
-/** On a connection that a peer has dialled nothing goes back but pongs. */
+/** Writer for inbound connections, on which only pongs are sent. */
 export class PongWriter implements FrameWriter {
   private connection: Connection | undefined
 

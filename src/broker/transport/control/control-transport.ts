@@ -1,7 +1,8 @@
-// Messages to the other brokers on the cluster port, and from them. On each connection only its dialer sends messages.
+// Control-plane transport between brokers, on the cluster port. Only the dialer of a connection
+// sends messages on it.
 //
-// What is promised: messages that arrive come whole, in the order of their sending as long as the link holds, from the node
-// that they say. What is not: that they arrive. Whoever sends repeats, as Raft does. Nothing here blocks.
+// Delivery is best effort and never blocks, so senders must retry. Messages that arrive on one
+// connection are intact and in order.
 
 import { assert } from '../../../base/assert.ts'
 import { Truncated } from '../../../base/cursor.ts'
@@ -27,15 +28,15 @@ export interface ControlTransportOptions {
   readonly ports: LinkPorts
   readonly identity: Identity
   readonly directory: Directory
-  /** Messages of one frame, in order. What it throws is thrown on: it has no other way to be told. */
+  /** Receives the messages of one frame, in order. Exceptions are not caught. */
   receive(from: NodeId, messages: readonly PeerMessage[]): void
   readonly settings: PeersSettings
   readonly memory: StartMemory
-  /** What the wall clock of another broker shows: told before anything else that it says, and then with every ping. */
+  /** Reports a peer's wall clock before its first message and on every ping. */
   onWallClock?(node: NodeId, wallMs: number): void
   /**
-   * `by` has met a start of this node that is not in its past: this is an older copy. Called at most once; from here on
-   * nothing is sent or received.
+   * Peer `by` has seen a boot missing from this node's history, so the data directory is stale.
+   * Called at most once; all traffic then stops.
    */
   onRefusedAsOld(by: NodeId): void
 }
@@ -84,14 +85,14 @@ export class ControlTransport {
     )
   }
 
-  /** The listener knows the port that was chosen for 0; `stop` closes it. Rejects with an Error that names the address. */
+  /** Listens until `stop`. Rejects with an error that names the address. */
   listen(address: Address): Promise<Listener> {
     return this.links.listen(address)
   }
 
   /**
-   * Queues the messages, all in one frame if they are not many MiB, and dials if there is no link. False: some were dropped,
-   * because there is no link or no room on it. Calls nobody back before it returns.
+   * Queues messages and connects if needed. Returns false if any were dropped. Never invokes a
+   * callback synchronously.
    */
   send(to: NodeId, messages: readonly PeerMessage[]): boolean {
     assert(to !== this.options.identity.nodeId, 'a broker sends itself nothing')
@@ -114,12 +115,12 @@ export class ControlTransport {
     return this.links.linked(to)
   }
 
-  /** `listener` is told when a link to a node comes up and when it is lost; not of those that `stop` ends. */
+  /** Subscribes to link up and down events. `stop` emits none. */
   onLink(listener: LinkListener): void {
     this.listeners.push(listener)
   }
 
-  /** What waits on links is still sent, for a moment; nothing is received any more. */
+  /** Stops receiving and allows a short time to flush queued messages. */
   stop(): Promise<void> {
     return this.links.stop()
   }

@@ -1,12 +1,12 @@
-// How links behave on the cluster port.
+// Link settings for the cluster port.
 
 import { MIB } from '../../../model/policy.ts'
 import { LINK_SETTINGS, type LinkSettings } from '../links/settings.ts'
 
 export interface PeersSettings extends LinkSettings {
-  /** Bytes that wait on a link: more are dropped. */
+  /** Send queue limit of a connected link. Further messages are dropped. */
   readonly outboxBytesMax: number
-  /** Bytes that wait for a dial: more are dropped. */
+  /** Send queue limit while connecting. Further messages are dropped. */
   readonly dialBytesMax: number
 }
 

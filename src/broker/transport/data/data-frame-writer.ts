@@ -1,13 +1,13 @@
-// What goes out on one connection of the data port.
+// Send path of one data port connection, in priority order:
 //
-//   ping or pong, the last one ──┐
-//   receipt, the last one ───────┤
-//   words, in their order ───────┼──> connection, while it has not enough
-//   flows, in turn ──────────────┘
+//   latest ping or pong ─────────┐
+//   control messages, in order ──┤
+//   latest receipt ──────────────┼──> connection, until it applies backpressure
+//   flows, round robin ──────────┘
 //
-// No more than a turn is kept for flows: they are asked when the connection takes more, so what waits here and in the connection is
-// bounded whatever the peer does. Words are few and small, and what does not find room is dropped: their senders repeat.
-// All that becomes due while one event is handled is gathered behind it, and the connection sends a turn's writes at once.
+// Flows are polled only when the connection is writable, so memory is bounded even if the peer
+// stalls. Control messages are dropped on overflow and their senders retry. Writes caused by one
+// event are batched in a microtask.
 
 import type { Clock } from '../../../ports/clock.ts'
 import type { Connection } from '../../../ports/streams.ts'
@@ -24,11 +24,11 @@ export class DataFrameWriter implements FrameWriter {
   private readonly flows: PacedFlows
   private connection: Connection | undefined
   private lastBeat: Uint8Array | undefined
-  /** What the peer's last mark said, until it is answered. */
+  /** Byte count of the peer's latest mark, until its receipt is sent. */
   private owedReceipt: number | undefined
   private words: Uint8Array[] = []
   private wordBytes = 0
-  /** Some word must not overtake slices. */
+  /** True if a queued control message must not overtake pending slices. */
   private ordered = false
   private blocked = false
   private due = false
@@ -39,7 +39,10 @@ export class DataFrameWriter implements FrameWriter {
     this.counters = counters
   }
 
-  /** False: it was dropped. Unless it `overtakes`, it comes behind all that flows have given. */
+  /**
+   * Queues a control message; returns false if it was dropped. Unless `overtakes` is set, it
+   * follows all data already taken from flows.
+   */
   send(word: Uint8Array, overtakes: boolean): boolean {
     const { connection, wordBytes, settings } = this
     if (connection === undefined || wordBytes + word.length > settings.wordBytesMax) {
@@ -64,12 +67,12 @@ export class DataFrameWriter implements FrameWriter {
     }
   }
 
-  /** Producers wait for the words that go here. */
+  /** Enables pacing because producers are waiting for this connection's control messages. */
   leaveRoom(): void {
     this.flows.leaveRoom()
   }
 
-  /** It came on this connection. */
+  /** Handles a mark or receipt received on this connection. */
   heard({ kind, bytes }: Pacing): void {
     if (kind === 'mark') this.owedReceipt = bytes
     else this.flows.receipted(bytes)
@@ -79,7 +82,7 @@ export class DataFrameWriter implements FrameWriter {
   open(connection: Connection): void {
     connection.highWaterBytes = this.settings.queuedBytesMax
     this.connection = connection
-    // The flow that was being asked may have closed the last one.
+    // A flow may have closed the previous connection during `fill`, leaving stale state.
     this.flows.reset()
     this.blocked = false
     this.pumpSoon()
@@ -90,7 +93,7 @@ export class DataFrameWriter implements FrameWriter {
     this.pump()
   }
 
-  /** Each says as much as all before it. */
+  /** Queues a ping or pong, replacing an unsent one. */
   beat(frame: Uint8Array): boolean {
     this.lastBeat = frame
     this.pumpSoon()
@@ -120,7 +123,7 @@ export class DataFrameWriter implements FrameWriter {
 
   private pump(): void {
     const { connection } = this
-    // What is asked may send words, or close this.
+    // A flow's `fill` may queue control messages or close this writer.
     while (connection !== undefined && this.connection === connection && !this.blocked) {
       const words = this.takeWords()
       const buffers = words.length > 0 ? words : this.flows.next()
@@ -131,7 +134,7 @@ export class DataFrameWriter implements FrameWriter {
 
   private takeWords(): readonly Uint8Array[] {
     const { lastBeat, owedReceipt, words } = this
-    // Whether or not words find room: nobody repeats a mark.
+    // Receipts bypass the queue limit because marks are never resent.
     if (owedReceipt !== undefined) words.push(wordFrame({ kind: 'receipt', bytes: owedReceipt }))
     this.owedReceipt = undefined
     if (lastBeat === undefined && words.length === 0) return words

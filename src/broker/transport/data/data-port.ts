@@ -1,14 +1,14 @@
-// The data port, opened before the broker belongs to any cluster: a start that fails for want of it must leave no cluster
-// behind. Until somebody listens on its `streams` whoever connects is cut off, and dials again.
+// Binds the data port early, so that a bind failure happens before a cluster is founded or joined.
+// Connections are closed until the transport attaches through `streams`; peers reconnect.
 
 import type { Address, Connection, Listener, Streams } from '../../../ports/streams.ts'
 import { closeUnused } from '../links/link.ts'
 
 export interface DataPort {
-  /** For broker/data: connections to this port come from here. It has one listener at a time. */
+  /** Hands accepted connections to the data transport. Allows one listener at a time. */
   readonly streams: Streams
   readonly address: Address
-  /** What was handed on lives on. */
+  /** Stops accepting. Connections already handed over stay open. */
   close(): Promise<void>
 }
 

@@ -1,11 +1,11 @@
-// The links on the data port: entries to the other brokers and from them, fairly among the segments that they are of.
+// Replication transport between brokers, on the data port. Segments share a connection fairly.
 //
-//   out   open, append, watermarks, stage, stage-dropped, fetch    this broker leads, holds or asks
-//   in    opened, acks, refuse, stage-stored, fetched              the peer does
-//   both  mark, receipt, slice                                     between the outlets; nobody else hears of them
+//   out   open, append, watermarks, stage, stage-dropped, fetch    requests by this broker
+//   in    opened, acks, refuse, stage-stored, fetched              responses to the peer
+//   both  mark, receipt, slice                                     internal to the transport
 //
-// As long as a connection holds nothing of a flow is lost or comes in another order. When it breaks, both sides are told, each
-// as soon as it knows; what was on the way then may have arrived or not, and channels have to be opened anew.
+// A flow is reliable and ordered within one connection. After a disconnect, data in flight may or
+// may not have arrived, and channels must be reopened.
 
 import { assert } from '../../../base/assert.ts'
 import { Truncated } from '../../../base/cursor.ts'
@@ -37,13 +37,13 @@ export interface DataPeersOptions {
   readonly directory: Directory
   readonly settings: DataSettings
   readonly memory: StartMemory
-  /** What it throws is thrown on: it has no other way to be told. */
+  /** Receives each message. Exceptions are not caught. */
   receive: DataReceiver
-  /** As that of broker/peers. */
+  /** See `LinksOptions.onRefusedAsOld`. */
   onRefusedAsOld(by: NodeId): void
 }
 
-/** On which connection a message goes, as its sender sees it. */
+/** The connection each message kind uses, from the sender's point of view. */
 const WAYS: Readonly<Record<DataMessage['kind'], Way>> = {
   open: 'out',
   append: 'out',
@@ -88,7 +88,7 @@ function heard(message: DataFrame, way: Way): Heard {
 interface Peer {
   readonly out: DataFrameWriter
   readonly in: DataFrameWriter
-  /** Those with way `out`. */
+  /** Number of open outbound flows. */
   flows: number
 }
 
@@ -161,7 +161,7 @@ export class DataTransport implements DataLinks {
     if (way === 'out') this.links.ask(to)
     const outlet = this.peerOf(to)[way]
     if (message.kind === 'acks') outlet.leaveRoom()
-    // These speak of entries that have arrived, and so of none that is being sliced.
+    // These refer only to delivered entries, so they may overtake pending slices.
     const overtakes = message.kind === 'acks' || message.kind === 'watermarks'
     return outlet.send(wordFrame(message), overtakes)
   }
@@ -170,7 +170,7 @@ export class DataTransport implements DataLinks {
     this.listeners.push(listener)
   }
 
-  /** Words that wait are still sent, for a moment; flows are asked no more, and nothing is received. */
+  /** Stops receiving and polling flows; allows a short time to flush control messages. */
   stop(): Promise<void> {
     return this.links.stop()
   }

@@ -1,13 +1,13 @@
-// Whose turn it is to send: deficit round robin by bytes (Shreedhar and Varghese, 1995), so that a flow with large entries gets
-// no more than one with small ones.
+// Deficit round robin scheduler (Shreedhar and Varghese, 1995). Flows get equal bandwidth whatever
+// their entry sizes.
 //
-//   plain  ──> a ──> b ──> c ──┐     each turn gives a flow QUANTUM bytes of credit. What an entry was larger than its credit
-//            ^─────────────────┘     is owed, and turns are passed over until it is paid; some of what was left over is kept
+//   plain  ──> a ──> b ──> c ──┐     each turn adds QUANTUM_BYTES of credit; a flow that
+//            ^─────────────────┘     overdraws skips turns until its credit is positive
 //   bulk   ──> d ──> e ──┐
-//            ^───────────┘           goes when nothing plain is ready; else for each three plain bytes one
+//            ^───────────┘           one byte per three plain bytes while both are ready
 //
-// Bulk is what nobody waits for: copies for repair, staged state. So it never delays what producers wait for by more than a
-// third, and never starves either.
+// Bulk flows carry repair copies and range snapshots. They delay replication by at most a third and
+// never starve.
 
 import { assert } from '../../../base/assert.ts'
 import { Fifo } from '../../../base/fifo.ts'
@@ -22,9 +22,9 @@ export interface Source {
   fill(budgetBytes: number): readonly Uint8Array[]
 }
 
-/** A flow among the others. */
+/** Handle to a scheduled flow. */
 export interface Turn {
-  /** There is something to send. */
+  /** Signals that the flow has data to send. */
   ready(): void
   close(): void
 }
@@ -39,7 +39,7 @@ interface Waiting {
 export class FlowScheduler {
   private readonly plain = new Fifo<Waiting>(FLOWS_MAX)
   private readonly bulk = new Fifo<Waiting>(FLOWS_MAX)
-  /** Bytes that bulk may send although plain ones are ready. */
+  /** Bytes that bulk flows may send ahead of ready plain flows. */
   private bulkCredit = 0
 
   add(source: Source): Turn {
@@ -59,7 +59,7 @@ export class FlowScheduler {
     assert(ring.push(waiting), `there are fewer than ${FLOWS_MAX} flows`)
   }
 
-  /** What goes next; nothing when no flow has anything. */
+  /** Returns the next buffers to write; empty if no flow has data. */
   next(turnBytesMax: number = QUANTUM_BYTES): readonly Uint8Array[] {
     const quantum = Math.min(turnBytesMax, QUANTUM_BYTES)
     for (;;) {
@@ -69,7 +69,7 @@ export class FlowScheduler {
       if (waiting === undefined) return []
       waiting.queued = false
       if (waiting.closed) continue
-      // Alone it owes nobody anything.
+      // A flow without competitors carries no deficit.
       waiting.credit = ring.size === 0 ? quantum : waiting.credit + quantum
       if (waiting.credit <= 0) {
         this.queue(waiting)

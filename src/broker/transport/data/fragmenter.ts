@@ -1,23 +1,23 @@
-// Turns of large flows on their way out in slices, so that small flows wait for a slice and not for an entry. One turn after
-// another: the slices of a connection, put together, are whole frames again.
+// Fragments large writes into slices to limit head-of-line blocking of small flows. Writes are
+// sliced one at a time, so concatenating a connection's slices restores the frames.
 
 import { sliceFrame } from '../../../wire/data/load.ts'
 
 interface Rest<F> {
   readonly flow: F
-  /** The last first. */
+  /** Unsent buffers, in reverse order. */
   readonly buffers: Uint8Array[]
 }
 
 export class Fragmenter<F> {
-  /** One for a flow at most. */
+  /** Partly sent writes, at most one per flow. */
   private readonly rests: Rest<F>[] = []
 
   get empty(): boolean {
     return this.rests.length === 0
   }
 
-  /** Then it is not to be asked for more. */
+  /** Whether the flow has unsent slices. If so, it must not be polled for more data. */
   has(flow: F): boolean {
     return this.rests.some((rest) => rest.flow === flow)
   }
@@ -26,7 +26,7 @@ export class Fragmenter<F> {
     this.rests.push({ flow, buffers: buffers.toReversed() })
   }
 
-  /** The frame of the next slice; there must be one. */
+  /** Returns the next slice frame. The fragmenter must not be empty. */
   next(bytesMax: number): readonly Uint8Array[] {
     const { buffers } = this.rests[0] as Rest<F>
     const pieces: Uint8Array[] = []

@@ -1,9 +1,8 @@
-// Large flows leave room for small ones. All take their turns (flow-scheduler.ts); while small ones use the connection, what the
-// large ones send counts against a window (window.ts), and when that is shut only small ones are asked. An entry that is
-// much longer than a turn goes in slices (fragmenter.ts).
+// Paces large flows to keep latency low for small ones. While both share a connection, large flows
+// are limited by a congestion window and their big entries are fragmented. Otherwise nothing is
+// paced.
 //
-// A flow is large by what it has sent of late, not by its backlog: that is in the operating system's buffer, where nobody sees
-// it. Without both kinds on a connection nothing is marked or held back.
+// Flows are classified by recent throughput, because their backlog is hidden in the socket buffer.
 
 import type { Clock } from '../../../ports/clock.ts'
 import { wordFrame } from '../../../wire/data/word.ts'
@@ -11,21 +10,21 @@ import { FlowScheduler, type Source, sizeOf, type Turn } from './flow-scheduler.
 import { Fragmenter } from './fragmenter.ts'
 import { SendWindow } from './window.ts'
 
-/** A small flow's allowance: this rate and this share of what all flows send. It may be a burst ahead of that. */
+/** A flow is small while it stays within this rate plus this share of traffic plus a burst. */
 const SMALL_BYTES_PER_MS = 1024
 const SMALL_SHARE = 1 / 32
 const SMALL_BURST_BYTES: number = 64 * 1024
-/** So a large flow that rests is small again within a second. */
+/** Caps a flow's excess, so that an idle large flow counts as small again within a second. */
 const AHEAD_BYTES_MAX: number = 1000 * SMALL_BYTES_PER_MS
-/** For so long after something small more of it is expected. */
+/** How long pacing stays on after the last small write. */
 const SHARED_MS = 10_000
 const SLICE_BYTES_MAX: number = 64 * 1024
 
 interface Metered {
   readonly source: Source
-  /** The allowance that covers all that it has sent. */
+  /** The value of `allowedBytes` at which this flow's traffic is paid off. */
   usedBytes: number
-  /** Its last turn was. It does not pass then: nobody else has a turn until the slices run out. */
+  /** Its last write was fragmented, so it may not bypass the scheduler and starve other flows. */
   sliced: boolean
   closed: boolean
 }
@@ -33,15 +32,15 @@ interface Metered {
 export class PacedFlows {
   private readonly clock: Clock
   private readonly flows = new FlowScheduler()
-  /** Small and ready. They wait for a turn too, and take what comes first. */
+  /** Small, ready flows that may bypass the scheduler. They also keep their regular turn. */
   private readonly passing = new Set<Metered>()
   private window = new SendWindow()
   private slices = new Fragmenter<Metered>()
   private filled: Metered | undefined
-  /** How far small flows are ahead of slices that could have gone. Beyond a burst the two share the link evenly. */
+  /** Bytes that overtook sendable slices. Beyond one burst, both share the link evenly. */
   private passedBytes = 0
   private sentBytes = 0
-  /** Of the last call of `next`. */
+  /** Time of the last call to `next`. */
   private nowMs = 0
   private sharedUntilMs = 0
   private lastSmall: Metered | undefined
@@ -70,7 +69,7 @@ export class PacedFlows {
     }
   }
 
-  /** What goes next; nothing when no flow has anything, or may send it. */
+  /** Returns the next buffers to write; empty if no flow can send. */
   next(): readonly Uint8Array[] {
     const { flows, window, slices } = this
     this.nowMs = this.clock.monotonic()
@@ -89,14 +88,14 @@ export class PacedFlows {
     return this.marked(slices.next(this.sliceBytes))
   }
 
-  /** All that wait, whatever the window says. */
+  /** Returns all pending slices, ignoring the window. */
   takeSlices(): readonly Uint8Array[] {
     const all: Uint8Array[] = []
     while (!this.slices.empty) all.push(...this.slices.next(SLICE_BYTES_MAX))
     return all
   }
 
-  /** Something that is no flow is as urgent as a small one. */
+  /** Enables pacing for urgent traffic that is not a flow. */
   leaveRoom(): void {
     this.sharedUntilMs = this.clock.monotonic() + SHARED_MS
   }
@@ -105,7 +104,7 @@ export class PacedFlows {
     this.window.receipted(bytes, this.clock.monotonic())
   }
 
-  /** No receipt comes for what was sent until now, and nobody waits for the rest of it. */
+  /** Discards pending slices and window state when the connection changes. */
   reset(): void {
     this.slices = new Fragmenter()
     this.window = new SendWindow()
@@ -131,12 +130,12 @@ export class PacedFlows {
       this.sharedUntilMs = nowMs + SHARED_MS
       return buffers
     }
-    // Every flow begins small, and need not leave room for itself.
+    // Every flow starts out small. Undo the pacing that this flow itself enabled.
     if (this.lastSmall === flow) this.sharedUntilMs = this.othersUntilMs
     return buffers
   }
 
-  /** Of the turn that was filled last. */
+  /** Applies pacing and fragmentation to the result of the last `fill`. */
   private paced(buffers: readonly Uint8Array[]): readonly Uint8Array[] {
     const flow = this.filled
     this.filled = undefined
@@ -161,7 +160,7 @@ export class PacedFlows {
     return Math.min(this.window.turnBytes, SLICE_BYTES_MAX)
   }
 
-  /** Only grows. */
+  /** Cumulative allowance of a small flow. Never decreases. */
   private get allowedBytes(): number {
     return this.nowMs * SMALL_BYTES_PER_MS + this.sentBytes * SMALL_SHARE
   }

@@ -1,11 +1,11 @@
-// How links behave on the data port.
+// Link settings for the data port.
 
 import { LINK_SETTINGS, type LinkSettings } from '../links/settings.ts'
 
 export interface DataSettings extends LinkSettings {
-  /** Of flows, given to a connection and not yet taken by the operating system. Higher: fewer stalls. Lower: what comes later waits behind less. */
+  /** Write buffer high-water mark. Higher means fewer stalls but more queueing delay. */
   readonly queuedBytesMax: number
-  /** Words that wait on a connection: more are dropped. */
+  /** Queue limit for control messages per connection. Further ones are dropped. */
   readonly wordBytesMax: number
 }
 

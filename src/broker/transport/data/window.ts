@@ -1,38 +1,39 @@
-// How much large flows may have under way, so that the link is busy and yet little waits before it: what a connection has
-// taken cannot be overtaken, and an operating system takes megabytes.
+// Congestion window for large flows. It keeps the link busy and the socket buffer short: the kernel
+// accepts megabytes, and urgent messages cannot overtake them.
 //
-//   turn │ mark │ turn │ mark │ ──>          window = rate × (GAIN round trips + half of what a silence is longer than one)
+//   data │ mark │ data │ mark │ ──>      window = rate × (GAIN × RTT + max(0, silence - RTT) / 2)
 //                  <── receipt
 //
-//   rate         the best of late: bytes that were under way with marks, over the time until their receipts
-//   round trip   of a turn that travels alone, for which the link is let run empty now and then
+//   rate      recent maximum of bytes in flight at a mark / time until its receipt
+//   RTT       round-trip time, probed periodically after draining the link
+//   silence   decaying maximum of the gap between receipts
 //
-// That is the model of BBR (Cardwell and others, 2016), but receipts come from an event loop, which pauses. With the least round
-// trip ever seen the link would idle in every pause. So the window also covers part of the longest silence between receipts,
-// which fades.
+// This is the BBR model (Cardwell et al., 2016) plus the silence term, without which the link would
+// idle whenever the peer's event loop pauses.
 //
-// There is no timer: the window is shut only while a receipt is owed, and a connection brings that or breaks.
+// No timer is needed: the window closes only while a receipt is outstanding, and the connection
+// either delivers it or fails.
 
-/** Above 1, or a higher rate would never be found. What is above 1 waits before the link. */
+/** Must exceed 1 to discover higher rates. The excess queues at the bottleneck. */
 const GAIN = 1.25
-/** Below 1: on real TCP silences grow with the queue, and a window that covers all of one brings about the next. */
+/** Must be below 1: receipt gaps grow with the TCP queue, which would feed back on itself. */
 const SILENCE_SHARE = 1 / 2
-/** Of a silence, per millisecond. */
+/** Decay of the silence estimate, in ms per elapsed ms. */
 const FADING = 1 / 8
-/** Beyond it there is no window: one grows by round trips, and would take as long as a follower may. */
+/** Above this RTT the window is unlimited: growing it could time out a follower. */
 const ROUND_TRIP_MS_MAX = 50
-/** Beyond it the link is not even let run empty to be measured: a flow that is held back looks like a silent follower. */
+/** Above this RTT probing stops too: a paused flow would look like an unresponsive follower. */
 const HELD_MS_MAX = 250
-/** A round trip is trusted for the longer of these. Measuring it idles the link for two. */
+/** An RTT sample is valid for the longer of these. A probe idles the link for two RTTs. */
 const TRUSTED_MS = 1000
 const TRUSTED_ROUND_TRIPS = 64
-/** One that is much longer than the last may have met a pause or a queue. */
+/** Shorter validity for an RTT sample that jumped, perhaps because of a pause or a queue. */
 const DOUBTED_ROUND_TRIPS = 16
-/** Of earlier marks in a rate. Receipts come in bunches, and one alone shows more than the link carries. */
+/** Smoothing factor for the rate. Receipts come in bursts, so single samples overestimate. */
 const KEPT = 7 / 8
-/** Between two marks, at least. */
+/** Minimum bytes between two marks. */
 const MARK_BYTES = 4096
-/** Without a receipt. */
+/** Limit on unacknowledged marks. */
 const MARKS_MAX = 4096
 const TURNS_PER_WINDOW = 8
 
@@ -40,12 +41,11 @@ interface Mark {
   readonly bytes: number
   readonly underWayBytes: number
   readonly atMs: number
-  /** In which those under way were sent. They have arrived no faster, however late their receipts are read. */
+  /** Time spent sending the bytes in flight; a lower bound on their delivery time. */
   readonly sendingMs: number
   readonly measures: boolean
 }
 
-/** Of one connection. */
 export class SendWindow {
   private readonly marks: Mark[] = []
   private sentBytes = 0
@@ -58,11 +58,11 @@ export class SendWindow {
   private trustedUntilMs = 0
   private recentBytes = 0
   private recentMs = 0
-  /** Bytes per millisecond, since the round trip was last measured and in the period before. */
+  /** Peak bytes per ms in the current and the previous RTT probe period. */
   private rate = 0
   private rateBefore = 0
 
-  /** Small turns fill a small window more exactly; and a long one would count as part of a round trip that is measured anew. */
+  /** Bytes per scheduler turn. Small turns fit the window better and distort RTT probes less. */
   get turnBytes(): number {
     if (this.marks.length === 0 && this.receiptAtMs > this.trustedUntilMs) return 2 * MARK_BYTES
     return Math.max(2 * MARK_BYTES, Math.floor(this.bytes / TURNS_PER_WINDOW))
@@ -82,12 +82,12 @@ export class SendWindow {
     if (Math.max(this.roundTripMs, this.silenceMs) > HELD_MS_MAX) return true
     if (oldest.measures) return this.bytes === Number.POSITIVE_INFINITY
     const underWayBytes = this.sentBytes - this.receiptedBytes
-    // A link that was let run empty is filled in two steps: a whole window at once would wait before it.
+    // Refill a drained link in two steps; a whole window at once would build a queue.
     const refillBytes = this.bytes / 2 + this.receiptedBytes - this.measuredAtBytes
     return nowMs < this.trustedUntilMs && underWayBytes < Math.min(this.bytes, refillBytes)
   }
 
-  /** What the mark behind these bytes says, if one is due. */
+  /** Records sent bytes. If a mark is due, returns the byte count it must carry. */
   sent(bytes: number, nowMs: number): number | undefined {
     this.sentBytes += bytes
     if (this.sentBytes - this.markedBytes < MARK_BYTES) return undefined
@@ -103,7 +103,7 @@ export class SendWindow {
     return this.sentBytes
   }
 
-  /** For all marks up to that which said `bytes`. */
+  /** Acknowledges all marks up to `bytes`. */
   receipted(bytes: number, nowMs: number): void {
     const { marks } = this
     for (let mark = marks[0]; mark !== undefined && mark.bytes <= bytes; mark = marks[0]) {

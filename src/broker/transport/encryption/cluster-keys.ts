@@ -1,35 +1,33 @@
-// The keys of a cluster: the first seals all that this broker sends, and each of them opens. With one key on all brokers that
-// is all; with two a key is changed while the cluster runs:
+// The cluster key ring. The first key encrypts and any key decrypts, which allows key rotation with
+// one rolling restart per column:
 //
-//   every broker has    old          old, new      new, old      new
-//   it seals with       old          old           new           new
-//   it opens            old          both          both          new
+//   configured keys     old          old, new      new, old      new
+//   encrypts with       old          old           new           new
+//   decrypts with       old          both          both          new
 //
-// From one column to the next brokers are restarted one after another: whatever two neighbouring columns seal, both open.
-//
-// Nothing is ever sealed with a key itself, but with what is derived from it for one use: a packet, or one direction of a
-// connection. What a key is called on the wire is derived as well.
+// A key is never used directly. Subkeys are derived per packet and per connection direction, and so
+// is the key id sent on the wire.
 
 import { EMPTY, equalBytes } from '../../../base/bytes.ts'
 import type { Random } from '../../../ports/random.ts'
 import type { Secrets } from '../../../ports/secrets.ts'
 import { KEY_NAME_BYTES } from '../../../wire/peer/key-hello.ts'
 
-/** Of the secret and of this program: another use of the same secret elsewhere derives other keys. */
+/** Derivation label for key ids; separates them from other uses of the same secret. */
 const NAME = 'eastguard cluster key name 1'
 
 export interface ClusterKey {
   readonly secret: Uint8Array
-  /** Tells keys apart, and says nothing about them. */
+  /** Public key id. It reveals nothing about the secret. */
   readonly name: Uint8Array
 }
 
 export class ClusterKeys {
   readonly secrets: Secrets
   readonly random: Random
-  /** Seals. */
+  /** The key used to encrypt. */
   readonly first: ClusterKey
-  /** Open. */
+  /** The keys accepted for decryption. */
   readonly all: readonly ClusterKey[]
 
   constructor(

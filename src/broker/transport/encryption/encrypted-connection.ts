@@ -1,25 +1,22 @@
-// A connection on which both sides have proved that they have the cluster key, and on which nobody else can read, change,
-// repeat or leave out anything.
+// Encrypted connection, mutually authenticated with the pre-shared cluster key.
 //
 //   dialer                                   acceptor
-//     │ ── key hello: which key, chance ──────> │    in the clear, wire/peer/key-hello.ts
-//     │ <───────────── key welcome: chance ──── │    or a refusal with its reason, and the end
-//     │ <───────────────────── record 0 ─────── │    empty: it opens, so the acceptor has the key
-//     │ ── record 0 ──────────────────────────> │    with what was waiting: it opens, so the dialer has the key
+//     │ ── key hello: key id, nonce ──────────> │    plaintext, wire/peer/key-hello.ts
+//     │ <────────────── key welcome: nonce ──── │    or a refusal, then close
+//     │ <───────────────────── record 0 ─────── │    empty; authenticates the acceptor
+//     │ ── record 0 ──────────────────────────> │    queued data; authenticates the dialer
 //     │ <────────────────── records 1, ... ───> │
 //
 //   record   u32 length │ up to 64 KiB, encrypted │ 16B tag
 //
-// Each direction has a key of its own, derived from the cluster key and everything that both have said in the clear. Chance
-// from both sides is in it, so what was caught on another connection does not open on this one, and what goes one way does
-// not open the other way. A record's number is not sent: it is the count of those before it, so one that is missing, doubled
-// or out of place does not open. What does not open ends the connection.
+// Each direction's key is derived from the cluster key, its id and both nonces, which prevents
+// replay and reflection. Sequence numbers are implicit, so a missing, repeated or reordered record
+// fails authentication and closes the connection.
 //
-// Only the end is not proved: who can cut the wire can also make it look like an orderly end. Frames inside have lengths, and
-// none of the protocols above takes an end for an answer.
+// The close is not authenticated. Truncation is harmless because inner frames carry lengths and no
+// protocol treats a close as a response.
 //
-// It may be written to at once; what is written waits for the other side's proof. Nothing here waits for a time: whoever
-// connects or listens gives up by a clock of its own.
+// Writes are queued until the peer is authenticated. The caller enforces the handshake timeout.
 
 import { concatBytes, putU32 } from '../../../base/bytes.ts'
 import { Truncated } from '../../../base/cursor.ts'
@@ -53,10 +50,10 @@ const LABELS: Readonly<Record<Role, string>> = {
   acceptor: 'eastguard connection 1, of the acceptor',
 }
 
-/** One direction. */
+/** Cipher state of one direction. */
 interface Way {
   readonly key: Uint8Array
-  /** Records that went this way. */
+  /** Sequence number of the next record. */
   count: number
 }
 
@@ -67,7 +64,7 @@ export class EncryptedConnection implements Connection {
   private readonly refusals: KeyRefusals
   private readonly reader = new FrameReader(PEER_HELLO_BYTES_MAX)
   private readonly chance: Uint8Array
-  /** `proving`: the keys are there, and nothing has come that was sealed with them. */
+  /** `proving`: keys are derived, but the peer's first record has not arrived. */
   private state: 'greeting' | 'proving' | 'open' | 'closed' = 'greeting'
   private out: Way | undefined
   private in: Way | undefined
@@ -76,7 +73,7 @@ export class EncryptedConnection implements Connection {
   private waitingBytes = 0
   private ending = false
   private fault: Error | undefined
-  /** It has closed before anybody listened. */
+  /** Set if the connection closed before `handle` was called. */
   private unheard: { readonly error: Error | undefined } | undefined
 
   constructor(connection: Connection, role: Role, keys: ClusterKeys, refusals: KeyRefusals) {
@@ -95,11 +92,11 @@ export class EncryptedConnection implements Connection {
     }
   }
 
-  // What comes.
+  // Receiving.
 
   private onData(chunk: Uint8Array): void {
     if (this.state === 'closed') return
-    // All that the chunk holds is opened before any of it is passed on, so that what a receiver throws is its own.
+    // Decrypt first, deliver afterwards, so that a handler's exception is not blamed on the peer.
     const opened: Uint8Array[] = []
     let fault: string | undefined
     try {
@@ -118,7 +115,7 @@ export class EncryptedConnection implements Connection {
     return this.state === 'closed'
   }
 
-  /** False: nothing is read any more. */
+  /** Returns false to stop reading. */
   private onFrame(frame: Uint8Array, opened: Uint8Array[]): boolean {
     if (this.state !== 'greeting') {
       const plain = this.unsealed(frame)
@@ -174,12 +171,12 @@ export class EncryptedConnection implements Connection {
     const { waiting } = this
     this.waiting = []
     this.waitingBytes = 0
-    // It is the dialer's proof, whatever it has to say.
+    // The dialer authenticates with its first record, so it sends one even without data.
     if (this.role === 'dialer' || waiting.length > 0) this.connection.write(this.sealed(waiting))
     if (this.ending) this.connection.end()
   }
 
-  // The ends.
+  // Closing.
 
   private refuse(refusal: HelloRefusal): void {
     this.refusals.tell(this.connection.remote, refusal)
@@ -217,7 +214,7 @@ export class EncryptedConnection implements Connection {
     else this.handlers.onClose(why)
   }
 
-  // What its user does.
+  // The Connection interface.
 
   get remote(): Address {
     return this.connection.remote
@@ -270,7 +267,7 @@ export class EncryptedConnection implements Connection {
 
   // Records.
 
-  /** As records, each as full as can be; at least one, which may be empty. */
+  /** Encrypts into as few records as possible; always at least one, possibly empty. */
   private sealed(buffers: readonly Uint8Array[]): readonly Uint8Array[] {
     const records: Uint8Array[] = []
     let parts: Uint8Array[] = []

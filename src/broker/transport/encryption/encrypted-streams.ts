@@ -1,4 +1,4 @@
-// Streams whose connections are sealed: whoever gets one speaks on it as on any other, and need not know.
+// Wraps `Streams` so that every connection is transparently encrypted.
 
 import type { Streams } from '../../../ports/streams.ts'
 import type { ClusterKeys } from './cluster-keys.ts'

@@ -1,5 +1,5 @@
-// What is said to, and of, those who have no cluster key, or another one. Both sides log it, and one of them is to be
-// changed: so the sentence says what has to hold, for whoever reads it.
+// Reports missing or mismatched cluster keys. Both brokers log the same text, so it must make sense
+// on either side.
 
 import type { Log } from '../../../ports/log.ts'
 import type { Counter, Metrics } from '../../../ports/metrics.ts'
@@ -21,10 +21,10 @@ export const OTHER_KEY: HelloRefusal = {
   text: `two brokers have different cluster keys: ${SAME}`,
 }
 
-/** Places that are remembered as told of. */
+/** Limit on remembered (host, reason) pairs. */
 const TOLD_MAX = 256
 
-/** One line for each place and reason, not for each attempt; the attempts are counted. */
+/** Counts every refusal, but logs only once per host and reason. */
 export class KeyRefusals {
   private readonly log: Log
   private readonly counter: Counter
@@ -38,7 +38,7 @@ export class KeyRefusals {
     )
   }
 
-  /** Nobody is answered: what came is not from a broker that has the key, or was changed on its way. */
+  /** Reports failed authentication: the peer lacks the key or the data was altered. */
   tellUnproved(from: Address, why: string): void {
     this.count(
       from,

@@ -1,5 +1,5 @@
-// The bytes of a connection as frames: the links' own, and those of the protocol that is spoken on them. All whole frames of a
-// chunk are decoded before the first is acted on, so that what their receiver throws is never taken for the sender's fault.
+// Frame decoder for one connection. A chunk is fully decoded before any frame is handled, so that a
+// handler's exception is not mistaken for a protocol error.
 
 import { Truncated } from '../../../base/cursor.ts'
 import { EastGuardError } from '../../../base/errors.ts'
@@ -13,7 +13,7 @@ export type AnyFrame<M> = LinkFrame | { readonly kind: 'messages'; readonly mess
 
 export interface CutFrames<M> {
   readonly frames: readonly AnyFrame<M>[]
-  /** Why nothing can be read after these. */
+  /** The decoding error that followed `frames`, if any. */
   readonly fault: string | undefined
 }
 
@@ -32,7 +32,7 @@ export class Frames<M> {
     this.way = way
   }
 
-  /** It has said who it is: from now on it may send messages, and frames as large as those are. */
+  /** Accepts messages and full-size frames once the peer has identified itself. */
   greeted(from: NodeId): void {
     this.from = from
     this.reader.frameBytesMax = this.protocol.frameBytesMax
@@ -53,7 +53,7 @@ export class Frames<M> {
 
   private read(frame: Uint8Array): AnyFrame<M> {
     const own = readLinkFrame(frame, this.protocol.magic)
-    // What the acceptor says comes right behind its welcome.
+    // Messages may follow the welcome in the same chunk.
     if (own?.kind === 'welcome' && this.way === 'out') this.greeted(own.welcome.nodeId)
     if (own !== undefined) return own
     const { from, self, way } = this

@@ -1,18 +1,13 @@
-// A connection that a peer has dialled. It is greeted, or refused; from then on its pings are answered, what it says is passed
-// on, and what this broker has to answer goes out.
+// Inbound connection from a peer: handshake, pongs and message delivery.
 //
-//   connected ── hello ──> remembering ── its start is kept ──> greeted ── replaced, garbage, silence, closed ──> closed
+//   connected ── hello ──> remembering ── boot persisted ──> greeted ──> closed
 //
-//   a start that is news is kept durably before the peer is greeted: whatever it says from then on, an older copy of it will
-//   not be let in, also after a crash of this broker. The peer waits so long, nobody else does
+// A new boot of the peer is persisted before the welcome, so that a stale copy of that peer is
+// rejected even after this broker crashes.
 //
-//   no hello in time                       closed
-//   hello that is not for us               refused with a reason, closed
-//   its start cannot be kept               closed
-//   bytes that no broker writes            closed, counted; nobody else is disturbed
-//   silent: not even a ping                closed: the peer is gone and nobody has told us
-//   bytes, and a ping is still behind them told, now and then: the link is slow and not dead
-//   pongs are not taken                    closed
+// A mismatched hello is refused with a reason. The connection is also closed on a handshake or idle
+// timeout, a malformed frame, unread pongs, a failure to persist the boot, or a newer connection
+// from the same peer.
 
 import { messageOf } from '../../../base/errors.ts'
 import type { NodeId } from '../../../model/ids.ts'
@@ -30,16 +25,16 @@ import type { FrameWriter, Shared } from './types.ts'
 
 export interface InboundOwner<M> {
   refusalOf(hello: Hello): HelloRefusal | undefined
-  /** Others of its node are to be closed: what still came on them would mix with what comes on this one. */
+  /** Handshake complete. Must close the peer's older connections to preserve message order. */
   greeted(inbound: Inbound<M>, hello: Hello): void
-  /** Its connection is closed. */
+  /** Called when the connection has closed. */
   gone(inbound: Inbound<M>): void
 }
 
 export class Inbound<M> {
-  /** Once it is greeted. */
+  /** The peer; undefined until the handshake completes. */
   from: NodeId | undefined
-  /** And which start of it. */
+  /** The peer's boot count. */
   boot = 0
   private outlet: FrameWriter | undefined
   private readonly connection: Connection
@@ -49,7 +44,7 @@ export class Inbound<M> {
   private state: 'connected' | 'remembering' | 'greeted' | 'refused' | 'closed' = 'connected'
   private silentTicks = 0
   private lastPing = 0
-  /** Since the last pong. */
+  /** Whether data has arrived since the last pong. */
   private gotBytes = false
 
   constructor(connection: Connection, shared: Shared<M>, owner: InboundOwner<M>) {
@@ -72,7 +67,7 @@ export class Inbound<M> {
     })
   }
 
-  /** It has not said who it is. */
+  /** True until the peer sends its hello. */
   get isMute(): boolean {
     return this.state === 'connected'
   }
@@ -94,7 +89,7 @@ export class Inbound<M> {
     else if (this.state === 'greeted') this.silentTicks = 0
   }
 
-  /** It is greeted no more, if it was. */
+  /** Enters a final state and reports the link as down if it was up. */
   private leave(state: 'refused' | 'closed'): void {
     const { from, boot } = this
     const greeted = this.state === 'greeted'
@@ -140,7 +135,7 @@ export class Inbound<M> {
 
   private welcome(hello: Hello): void {
     if (this.state !== 'remembering') return
-    // Meanwhile a later start may have said hello.
+    // Check again: a newer boot may have connected during the disk write.
     const refusal = this.owner.refusalOf(hello)
     if (refusal !== undefined) return this.refuse(hello, refusal)
     const { options } = this.shared
@@ -196,7 +191,7 @@ export class Inbound<M> {
     return this.from ?? this.connection.remote.host
   }
 
-  /** `about`: what is told once in a while. */
+  /** Logs with a rate limit keyed by `about`. */
   private tell(
     level: 'info' | 'warn',
     about: string,
@@ -211,11 +206,11 @@ export class Inbound<M> {
     ports.log[level](text, { port, ...fields, ...more })
   }
 
-  /** Called every `pingMs`: ends what says nothing, not even who it is or that it has read its refusal. */
+  /** Called every `pingMs`. Enforces timeouts and sends a pong if data is still arriving. */
   tick(): void {
     if (this.state === 'closed') return
     const { pingMs, pongTimeoutMs, dialTimeoutMs } = this.shared.options.settings
-    // One tick more than it takes, since the first comes at any time after the last byte.
+    // Allow one extra tick, because the first may come right after the last byte.
     const timeoutMs = this.state === 'greeted' ? pingMs + pongTimeoutMs : dialTimeoutMs
     if (this.silentTicks++ * pingMs >= timeoutMs) this.silent()
     else if (this.state === 'greeted' && this.gotBytes) this.answer(this.lastPing)

@@ -1,20 +1,19 @@
-// The way to one peer: a connection that this broker dials when it first has something to send. What the other side says on
-// it are answers, at least to pings.
+// Outbound connection to one peer, dialled on first use and redialled with back-off.
 //
 //          send                 welcome
 //   idle ────────> dialling ─────────────> up ──┐
 //    ^                │ failed, refused,        │ closed, bad frame, no pong,
-//    │                │ too late                │ the peer has started anew
-//    │ nothing asked  v                         │
+//    │                │ timed out               │ peer restarted
+//    │ no demand      v                         │
 //    └──────────── pausing <────────────────────┘
-//                     │ pause is over, and something was asked meanwhile, or a link was lost, or is wanted in any case
+//                     │ back-off elapsed, and the link is needed or was just lost
 //                     └──────> dialling
 //
-// What is to be sent, and what becomes of it while there is no connection, is the outlet's.
+// Queueing and dropping are left to the FrameWriter.
 //
-// A link may be half open: the peer's machine is gone and nobody has told us. So a ping goes out now and then, and something
-// must come back. Where bytes arrive only slowly a ping waits behind them; so the peer also says that it gets bytes. The
-// time is counted in ticks of our own: a pause of this process must not be taken for the peer's.
+// Pings detect half-open connections. On a slow link a ping can be stuck in the queue, so the peer
+// also sends pongs while it receives data. The timeout counts local ticks, so that a pause of this
+// process is not blamed on the peer.
 
 import { Backoff } from '../../../base/backoff.ts'
 import { messageOf } from '../../../base/errors.ts'
@@ -27,7 +26,7 @@ import { helloFrame, type Welcome } from '../../../wire/peer/hello.ts'
 import { type AnyFrame, Frames } from './frames.ts'
 import type { FrameWriter, LinksOptions, Shared } from './types.ts'
 
-/** `away`: it would be dialled, but for a pause after a failure. */
+/** `away`: backing off after a failure, or stopped. */
 export type LinkState = 'up' | 'dialling' | 'away'
 
 export class Link<M> {
@@ -37,7 +36,7 @@ export class Link<M> {
   private readonly outlet: FrameWriter
   private readonly backoff: Backoff
   private state: 'idle' | 'dialling' | 'up' | 'pausing' | 'stopped' = 'idle'
-  /** Of this dial or of this pause. */
+  /** The dial timeout or the back-off timer. */
   private timer: Timer | undefined
   private dial: AbortController | undefined
   private connection: Connection | undefined
@@ -47,7 +46,7 @@ export class Link<M> {
   private upSince = 0
   private failures = 0
   private pings = 0
-  /** Since something came back. */
+  /** Ticks since data was last received. */
   private silentTicks = 0
 
   constructor(to: NodeId, shared: Shared<M>) {
@@ -64,20 +63,20 @@ export class Link<M> {
     return this.state === 'up'
   }
 
-  /** There is something to send: dials if there is no link. Calls nobody back. */
+  /** Dials if idle and returns the state. Never invokes a callback synchronously. */
   ask(): LinkState {
     if (this.state === 'idle') this.startDial()
     if (this.state === 'pausing') this.askedWhilePausing = true
     return this.state === 'up' || this.state === 'dialling' ? this.state : 'away'
   }
 
-  /** Whether it is to be dialled again and again, asked or not. */
+  /** Sets whether to keep reconnecting even with nothing to send. */
   want(wanted: boolean): void {
     this.wanted = wanted
     if (wanted) this.ask()
   }
 
-  /** The peer has dialled this broker: it lives, and since that start. */
+  /** The peer connected to this broker: drops a link to its older boot and skips the back-off. */
   heardFrom(bootCount: number): void {
     if (this.state === 'up' && bootCount > this.peerBoot) this.lose('the broker has started anew')
     if (this.state !== 'pausing') return
@@ -163,7 +162,7 @@ export class Link<M> {
         `its start ${start.bootCount} answers, and another was met that is not before it`,
       )
     }
-    // Nobody need wait: what the peer has to say it says on a link that it dials itself.
+    // No need to await this: the peer's requests use the inbound connection, which does wait.
     this.shared.remember(welcome.nodeId, start).catch(() => undefined)
     this.state = 'up'
     this.dial = undefined
@@ -172,7 +171,7 @@ export class Link<M> {
     this.upSince = ports.clock.monotonic()
     this.failures = 0
     this.silentTicks = 0
-    // Before all else: the peer knows this broker's wall clock when it hears anything of it.
+    // Ping first, so that the peer knows this broker's wall clock before any message.
     connection.write([this.nextPing()])
     this.outlet.open(connection)
     const { bootCount } = start
@@ -180,7 +179,7 @@ export class Link<M> {
     this.options.changed(this.to, 'out', true, this.peerBoot)
   }
 
-  // The ends of a dial and of a link.
+  // Failure handling.
 
   private bad(fault: string): void {
     this.options.counters.badFrames.add(1)
@@ -247,7 +246,7 @@ export class Link<M> {
     return pingFrame({ number: this.pings, wallMs: Math.max(0, this.options.ports.clock.wall()) })
   }
 
-  /** What waits on the link is still sent; nothing else is, from now on. */
+  /** Flushes queued data and closes permanently. */
   stop(): void {
     const { connection } = this
     if (this.state !== 'up' || connection === undefined) return this.cut()
@@ -259,14 +258,14 @@ export class Link<M> {
     this.connection = undefined
   }
 
-  /** Nothing is sent any more, from now on. */
+  /** Closes permanently without flushing. */
   cut(): void {
     this.disconnect()
     this.state = 'stopped'
   }
 }
 
-/** For one that nobody wants. */
+/** Closes a connection that has no handlers yet. */
 export function closeUnused(connection: Connection): void {
   connection.handle({ onData: () => {}, onClose: () => {} })
   connection.destroy()

@@ -1,13 +1,11 @@
-// The other brokers, as far as one port reaches them: one link to each that this broker has something for, and one connection
-// from each that has something for this one. A pair of brokers so has up to two connections, and neither side has to decide
-// whose stays when both dial at once.
+// Connection manager for one port. Each broker dials its own link to a peer, so a pair has up to
+// two connections and simultaneous dials need no tie-break.
 //
-//   this broker ── link ──────────> peer          messages, pings;  back: welcome, pongs, and answers if the protocol has such
-//   this broker <── inbound ─────── peer          the same the other way round
+//   this broker ── link ──────────> peer     messages, pings; back: welcome, pongs, responses
+//   this broker <── inbound ─────── peer     the same in reverse
 //
-// What is promised: messages that arrive come whole, in the order of their sending as long as the connection holds, from the
-// node that they say. Nothing here blocks, and a peer that is slow, gone or mad disturbs no other. What goes out, when, and
-// what is dropped, is up to the outlets (types.ts).
+// Messages on one connection arrive intact and in order. Nothing blocks, and a slow or faulty peer
+// does not affect others. Queueing and dropping are left to each FrameWriter.
 
 import { assert } from '../../../base/assert.ts'
 import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
@@ -21,9 +19,9 @@ import { Inbound, type InboundOwner } from './inbound.ts'
 import { closeUnused, Link, type LinkState } from './link.ts'
 import type { LinksOptions, Shared } from './types.ts'
 
-/** What waits on links when the broker stops gets so long. */
+/** Time allowed for flushing at shutdown. */
 const STOP_MS = 1000
-/** A connection that is not wanted is logged once in so long for each address, or broker and reason; of so many of these. */
+/** Minimum interval between log lines about rejected connections, per peer and reason. */
 const UNWANTED_TOLD_MS = 60_000
 const UNWANTED_MAX = 256
 
@@ -34,13 +32,13 @@ export class Links<M> {
   private readonly links = new Map<NodeId, Link<M>>()
   private readonly inbounds = new Set<Inbound<M>>()
   private readonly inboundOf = new Map<NodeId, Inbound<M>>()
-  /** Both kinds, until each has told its end. */
+  /** Inbound and outbound connections that have not reported their close. */
   private readonly open = new Set<Connection>()
   private readonly listening: Listener[] = []
   private watchTimer: Timer | undefined
   private stopping: Promise<void> | undefined
   private emptied: (() => void) | undefined
-  /** As an older copy: it is silent from then on. */
+  /** A peer rejected this node as a stale copy, so all traffic has stopped. */
   private refused = false
 
   constructor(options: LinksOptions<M>) {
@@ -64,7 +62,7 @@ export class Links<M> {
     }
   }
 
-  /** The listener knows the port that was chosen for 0; `stop` closes it. Rejects with an Error that names the address. */
+  /** Listens until `stop`. Rejects with an error that names the address. */
   async listen(address: Address): Promise<Listener> {
     const { streams } = this.options.ports
     const listener = await streams.listen(address, (connection) => this.accept(connection))
@@ -73,12 +71,12 @@ export class Links<M> {
     return listener
   }
 
-  /** There is something to send: dials if there is no link. Calls nobody back. */
+  /** Dials if idle and returns the link state. Never invokes a callback synchronously. */
   ask(to: NodeId): LinkState {
     return this.silent ? 'away' : this.linkTo(to).ask()
   }
 
-  /** Whether the node is to be dialled again and again, asked or not. */
+  /** Sets whether to keep reconnecting even with nothing to send. */
   want(to: NodeId, wanted: boolean): void {
     if (!this.silent) this.linkTo(to).want(wanted)
   }
@@ -102,7 +100,7 @@ export class Links<M> {
     return this.inbounds.size
   }
 
-  /** What waits on links is still sent, for a moment; nothing is received any more. */
+  /** Stops receiving and allows a short time to flush queued data. */
   stop(): Promise<void> {
     this.stopping ??= this.stopAll()
     return this.stopping
@@ -150,7 +148,7 @@ export class Links<M> {
     this.inbounds.add(new Inbound(connection, this.shared, this.owner))
   }
 
-  /** Whoever says nothing makes room, the oldest first: a broker says who it is at once, and may be kept out by nobody's silence. */
+  /** At the limit, evicts the oldest connection without a hello so it cannot block brokers. */
   private hasRoom(): boolean {
     if (this.inbounds.size < this.options.settings.connectionsMax) return true
     for (const inbound of this.inbounds) {
@@ -192,7 +190,9 @@ export class Links<M> {
     return undefined
   }
 
-  /** A machine may have been copied, or its disk restored: what has forgotten a start has forgotten what was promised in it. */
+  /**
+   * Detects a cloned or restored disk: a node that forgot a boot also forgot its votes and acks.
+   */
   private isOld(node: NodeId, starts: Starts): boolean {
     const met = this.options.memory.met(node)
     return met !== undefined && !inPast(met, starts)
@@ -212,7 +212,7 @@ export class Links<M> {
     if (from !== undefined && this.inboundOf.get(from) === inbound) this.inboundOf.delete(from)
   }
 
-  // The watch over all that is open.
+  // Keep-alive timer.
 
   private opened(connection: Connection): void {
     this.open.add(connection)

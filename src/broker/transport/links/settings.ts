@@ -1,15 +1,18 @@
-// How links behave. The operator sees none of these: they follow from what the protocols above ask of a link.
+// Link timeouts and limits. They are not exposed as configuration.
 
 export interface LinkSettings {
-  /** From the beginning of a dial to the answer to its hello. Longer: a slow network gets its links; a dead peer is found later. */
+  /** Timeout for connecting plus the handshake. */
   readonly dialTimeoutMs: number
-  /** The first pause after a failure, and the longest. */
+  /** Initial reconnect back-off. */
   readonly backoffMs: number
   readonly backoffMaxMs: number
   readonly pingMs: number
-  /** A ping that is not answered for so long ends the link. */
+  /** The link is closed after this long without a response. */
   readonly pongTimeoutMs: number
-  /** Connections that are taken from peers. When there are more, the oldest that has not said who it is makes room, or else the newest is closed. */
+  /**
+   * Inbound connection limit. At the limit the oldest connection without a hello is evicted; if
+   * there is none, the new one is closed.
+   */
   readonly connectionsMax: number
 }
 

@@ -1,4 +1,4 @@
-// What links between brokers are made with, what is spoken on them, and what they count.
+// Options, interfaces and metrics of links between brokers.
 
 import type { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import type { NodeId } from '../../../model/ids.ts'
@@ -19,43 +19,40 @@ export interface LinkPorts {
   readonly metrics: Metrics
 }
 
-/** Knows where nodes are to be found, as far as it knows. */
+/** Resolves node ids to addresses. */
 export interface Directory {
   addressOf(node: NodeId): Address | undefined
 }
 
-/** `out`: on a connection that this broker has dialled. `in`: on one that the peer has. */
+/** Connection direction: `out` was dialled by this broker, `in` by the peer. */
 export type Way = 'out' | 'in'
 
-/** What is spoken on the links of one port. */
+/** The message protocol of one port. */
 export interface Protocol<M> {
-  /** Of its hellos, so that who reaches another port is told apart. */
+  /** Handshake magic number; detects connections to the wrong port. */
   readonly magic: number
   readonly version: number
   readonly frameBytesMax: number
-  /**
-   * For one connection: what a frame of another kind than the links' own says (wire/peer/frame.ts), with the node that it came from and the one
-   * that it came to. `way`: of the connection that it came on. Throws Truncated.
-   */
+  /** Creates one connection's decoder for message frames. The decoder throws Truncated. */
   decoder(): (frame: Uint8Array, from: NodeId, to: NodeId, way: Way) => readonly M[]
 }
 
-/** What this broker has to send on one connection, and when there is none, on the next. */
+/** Send queue for one peer and direction. It may outlive a connection. */
 export interface FrameWriter {
-  /** From now on it may write, until `close`. */
+  /** Attaches a connection, which may be written to until `close`. */
   open(connection: Connection): void
   drained(): void
-  /** A ping or a pong. False: the peer has not taken those before. */
+  /** Sends a ping or pong. Returns false if the peer is not reading earlier ones. */
   beat(frame: Uint8Array): boolean
-  /** Gives all that waits to the connection, whether or not that has enough. */
+  /** Writes everything queued, ignoring backpressure. */
   flush(): void
-  /** There is no connection, nor will be one from this dial: what waits for it is dropped. */
+  /** Drops queued data after a disconnect or a failed dial. */
   close(): void
 }
 
 export interface LinksOptions<M> {
   readonly ports: LinkPorts
-  /** What the log calls the port: a broker has links to two ports of each other one. */
+  /** Port name for log lines. */
   readonly port: 'cluster' | 'data'
   readonly identity: Identity
   readonly directory: Directory
@@ -63,32 +60,32 @@ export interface LinksOptions<M> {
   readonly memory: StartMemory
   readonly counters: LinkCounters
   readonly protocol: Protocol<M>
-  /** One for each link, and one at a time for each connection that a peer has dialled. */
+  /** Supplies a writer: once per outbound link and once per inbound connection. */
   outletOf(node: NodeId, way: Way): FrameWriter
-  /** `boot` is the peer's. What it throws is thrown on: it has no other way to be told. */
+  /** `boot` is the peer's boot count. Exceptions are not caught. */
   receive(from: NodeId, boot: number, messages: readonly M[]): void
-  /** What the wall clock of a peer shows: told before anything else that it says, and then with every ping. */
+  /** Reports a peer's wall clock before its first message and on every ping. */
   onWallClock?(node: NodeId, wallMs: number): void
-  /** Not of what `stop` ends. Nothing is received before it is up, nor after it is down. */
+  /** Reports a link going up or down, except on `stop`. Messages arrive only while it is up. */
   changed(node: NodeId, way: Way, up: boolean, boot: number): void
   /**
-   * `by` has met a start of this node that is not in its past: this is an older copy. Called at most once; from here on
-   * nothing is sent or received.
+   * Peer `by` has seen a boot missing from this node's history, so the data directory is stale.
+   * Called at most once; all traffic then stops.
    */
   onRefusedAsOld(by: NodeId): void
 }
 
-/** What both kinds of connections need of their owner. */
+/** Services that `Links` provides to inbound and outbound connections. */
 export interface Shared<M> {
   readonly options: LinksOptions<M>
-  /** Of connections that are not let in, or are no broker's: whoever dials may do so as often as he likes. */
+  /** Rate-limits log lines about rejected connections, which any remote host can trigger. */
   readonly unwanted: LogRateLimiter
-  /** A connection is open from here on; until `closed` it keeps the watch going. */
+  /** Registers a connection. The keep-alive timer runs while any is registered. */
   opened(connection: Connection): void
   closed(connection: Connection): void
-  /** A start of the node was met that is not among these nor before them. */
+  /** Whether this broker has seen a boot of the node that is missing from its history. */
   isOld(node: NodeId, starts: Starts): boolean
-  /** Resolves when it would outlive a crash of this broker. */
+  /** Persists a peer's boot. Resolves when it is durable. */
   remember(node: NodeId, start: Start): Promise<void>
   refusedAsOld(by: NodeId): void
 }
@@ -103,7 +100,7 @@ export interface LinkCounters {
   readonly refusals: Counter
 }
 
-/** `name` begins those of the metrics; `what` says in their help texts what the links are for. */
+/** `name` is the metric name prefix; `what` is appended to each help text. */
 export function makeLinkCounters(metrics: Metrics, name: string, what: string): LinkCounters {
   const counter = (last: string, help: string): Counter =>
     metrics.counter(`eastguard_${name}_${last}_total`, `${help}${what}`)
