@@ -1,14 +1,25 @@
 # Everything a developer types. `make help` lists it.
 
-.PHONY: help test test-install build run stop bench clean
+.PHONY: help lint check test soak test-install build run stop bench clean
+
+MINUTES ?= 30
 
 help: ## list these targets
 	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
 
-test: ## install, build, check (format, lint, dead code) and test
-	@bash scripts/check-node.sh
-	npm ci --no-audit --no-fund --loglevel=error
-	npm run -s check
+lint: build ## check types, formatting, lint rules and dead code
+	npm run -s format
+	npm run -s lint
+	npm run -s dead
+
+check: lint ## lint, then run the quick tests
+	npm run -s test -- --quick
+
+test: lint ## check, plus real-process tests, regression seeds and a sample of each simulation
+	npm run -s test
+
+soak: build ## long tests, fresh seeds, torture and network partitions for MINUTES (30)
+	npm run -s soak -- --minutes $(MINUTES)
 
 test-install: build ## install the last commit into an empty project and use it
 	node --enable-source-maps --test-reporter=spec build/test/package/main.js

@@ -1,115 +1,75 @@
-// npm test: two queues at once, so that no processor is idle and no real broker waits long for one.
-//
-//   seeds   [sim/cluster sim/replication ...]                       workers on all processors, at a low priority
-//   others  torture/replicated  docs/cluster ... [broker/...] ...   as many files at a time as processors, the longest first
-//
-// Files in brackets share a process. Small ones, since to start one and load a broker's code takes longer than most of them do;
-// the seeds, since their workers take twice as long for a run until all code is compiled.
+// The test runner (`npm test`): one process per test file, several files at a time.
 
-import { readdirSync, writeFileSync } from 'node:fs'
 import { availableParallelism } from 'node:os'
-import { join, relative, sep } from 'node:path'
-import { run } from 'node:test'
-import { spec, type TestEvent } from 'node:test/reporters'
+import { Command } from 'commander'
+import { wholeNumber } from '../src/cli/commands/arguments.ts'
+import { printResult, type RunResult, runNode } from './support/run-node.ts'
+import { SOAK } from './support/seed-count.ts'
+import { compiled, filesMatching, isQuick } from './support/test-files.ts'
+import { secondsSince } from './support/time.ts'
 
-const ROOT = import.meta.dirname
-const HANGS_MS = 1_800_000
+// One more than the cores, because real-process tests spend much of their time waiting.
+const JOBS = availableParallelism() + 1
+const SLOWEST_SHOWN = 10
 
-/** Whole brokers in simulated worlds, seed after seed. */
-const SEEDS = ['cluster', 'membership', 'replication', 'storage'].map(
-  (name) => `sim/${name}.test.js`,
+const command = new Command('npm test --')
+  .argument('[prefix...]', 'run only the files whose path starts with a prefix, such as core/raft')
+  .option('--quick', 'leave out real-process tests and simulation scenarios', false)
+  .option('--verbose', 'print the output of passing files too', false)
+  .option('--jobs <n>', 'files to run at a time', wholeNumber(1), JOBS)
+  .option('--timeout <seconds>', 'fail a file that runs longer', wholeNumber(1), SOAK ? 1800 : 240)
+  .parse()
+const options = command.opts<{ quick: boolean; verbose: boolean; jobs: number; timeout: number }>()
+
+function select(prefix: string): string[] {
+  const names = filesMatching(prefix).filter((name) => !options.quick || isQuick(name))
+  if (names.length === 0) command.error(`no test file matches "${prefix}"`, { exitCode: 2 })
+  return names
+}
+
+const files = [...new Set(command.args.length === 0 ? select('') : command.args.flatMap(select))]
+const quick = files.filter(isQuick)
+const slow = files.filter((name) => !quick.includes(name))
+const results: (RunResult & { readonly name: string })[] = []
+
+async function drain(queues: readonly string[][]): Promise<void> {
+  for (const queue of queues) {
+    for (let name = queue.shift(); name !== undefined; name = queue.shift()) {
+      const args = [...process.execArgv, '--test-reporter=spec', compiled(name)]
+      const result = await runNode(args, options.timeout * 1000)
+      results.push({ name, ...result })
+      printResult(name, result)
+      if (options.verbose && result.failure === undefined) console.log(result.output)
+    }
+  }
+}
+
+/** Adds up one line of the files' summaries, such as `pass 24`. */
+function total(kind: string): number {
+  const line = new RegExp(`ℹ ${kind} (\\d+)`)
+  return results.reduce((sum, { output }) => sum + Number(line.exec(output)?.[1] ?? 0), 0)
+}
+
+const began = performance.now()
+// Half of the jobs start with the slow files, so that waiting overlaps with computing.
+await Promise.all(
+  Array.from({ length: options.jobs }, (_, i) =>
+    drain(i % 2 === 0 ? [slow, quick] : [quick, slow]),
+  ),
 )
 
-/** What takes more than 40 s, or nearly. Begun last, one of these would run on alone. */
-const LONGEST = [
-  'torture/replicated/replicated',
-  'cluster/local',
-  'docs/cluster',
-  'cluster/partition',
-  'torture/metadata/metadata',
-  'cluster/replication',
-].map((name) => `${name}.test.js`)
-
-/** Folders of small files that compute, and neither start processes nor change anything for the whole one. */
-const SMALL = [
-  'base',
-  'broker',
-  'client',
-  'core',
-  'doors',
-  'io',
-  'model',
-  'ports',
-  'server',
-  'sim',
-  'storage',
-  'wire',
-]
-const TOGETHER = 12
-
-/** What each run of a queue says at its end: `tests 24`. */
-const TOTAL = /^(\w+) ([\d.]+)$/
-
-const report = new spec()
-const totals = new Map<string, number>()
-
-async function runAll(files: readonly string[], concurrency: number): Promise<void> {
-  const paths = files.map((file) => join(ROOT, file))
-  // The report takes one test after another: what belongs to one is told at its end, in one go.
-  let untold: TestEvent[] = []
-  for await (const event of run({ files: paths, concurrency, timeout: HANGS_MS })) {
-    const total = event.type === 'test:diagnostic' && event.data.file === undefined
-    const [, name, number] = (total && TOTAL.exec(event.data.message)) || []
-    if (name === undefined) untold.push(event)
-    else if (name !== 'duration_ms') totals.set(name, (totals.get(name) ?? 0) + Number(number))
-    if (event.type !== 'test:pass' && event.type !== 'test:fail') continue
-    if (event.type === 'test:fail' && !event.data.todo) process.exitCode = 1
-    if (event.data.nesting > 0) continue
-    for (const each of untold) report.write(each)
-    untold = []
+if (results.length > SLOWEST_SHOWN) {
+  console.log('\nSlowest files:')
+  results.sort((a, b) => b.seconds - a.seconds)
+  for (const { name, seconds } of results.slice(0, SLOWEST_SHOWN)) {
+    console.log(`${seconds.toFixed(1).padStart(11)} s  ${name}`)
   }
-  for (const each of untold) report.write(each)
 }
-
-const found = (readdirSync(ROOT, { recursive: true }) as string[])
-  .filter((file) => file.endsWith('.test.js'))
-  .sort()
-const missing = [...SEEDS, ...LONGEST].filter((file) => !found.includes(file))
-if (missing.length > 0)
-  throw new Error(`${missing.join()} is not in ${relative('.', ROOT)}: mend SEEDS or LONGEST`)
-
-/** One file for several: it runs them one after another. */
-function together(some: readonly string[], number: number): string {
-  const file = `together-${number}.js`
-  const list = `together-${number}.list.js`
-  const imports = some.map((one) => `import './${one.replaceAll(sep, '/')}'\n`)
-  writeFileSync(join(ROOT, list), imports.join(''))
-  const lines = [
-    "import { tuneForSimulations } from './support/engine.js'",
-    "import { untracked } from './support/untracked.js'",
-    'tuneForSimulations()',
-    `await untracked(() => import('./${list}'))`,
-  ]
-  writeFileSync(join(ROOT, file), lines.join('\n'))
-  return file
+const failed = results.filter(({ failure }) => failure !== undefined)
+const tests = ['pass', 'fail', 'cancelled', 'skipped'].map((kind) => `${total(kind)} ${kind}`)
+console.log(`\nTests: ${tests.join(', ')}`)
+console.log(`Files: ${results.length} in ${secondsSince(began)} s, ${failed.length} failed`)
+if (failed.length > 0) {
+  console.log(`Run them again: npm test -- ${failed.map(({ name }) => name).join(' ')}`)
+  process.exitCode = 1
 }
-
-const rest = found.filter((file) => !(SEEDS.includes(file) || LONGEST.includes(file)))
-const isSmall = (file: string): boolean => SMALL.includes(file.split(sep)[0] ?? '')
-const small = rest.filter(isSmall)
-const groups: string[] = []
-for (let i = 0; i < small.length; i += TOGETHER) {
-  groups.push(together(small.slice(i, i + TOGETHER), groups.length + 1))
-}
-
-// No test speaks TLS, and with this each of some hundred processes would begin by reading all certificates.
-delete process.env['NODE_EXTRA_CA_CERTS']
-report.pipe(process.stdout)
-await Promise.all([
-  runAll([together(SEEDS, 0)], 1),
-  runAll([...LONGEST, ...rest.filter((file) => !isSmall(file)), ...groups], availableParallelism()),
-])
-for (const [name, number] of totals) {
-  report.write({ type: 'test:diagnostic', data: { nesting: 0, message: `${name} ${number}` } })
-}
-report.end()

@@ -11,6 +11,7 @@ import { openOf, segmentsOf } from '../../src/core/metadata/lookup.ts'
 import { type DiskImage, simDisk } from '../../src/sim/ports/disk.ts'
 import { HEADER_PAGE_BYTES } from '../../src/storage/segment/format.ts'
 import { settle } from '../storage/support/ports.ts'
+import { SOAK } from '../support/seed-count.ts'
 import {
   fill,
   makeTopic,
@@ -25,7 +26,7 @@ import {
 
 const ALL: boolean = process.env['EASTGUARD_FLIP_ALL'] === '1'
 /** A byte among zeros counts 1, others 8; a position is taken whenever so much has come together. */
-const STRIDE = 180
+const STRIDE = SOAK ? 180 : 720
 
 interface Written {
   readonly image: DiskImage

@@ -12,6 +12,7 @@ import { type DiskImage, type SimDisk, simDisk } from '../../src/sim/ports/disk.
 import type { DirSurvey } from '../../src/storage/repair/survey.ts'
 import { keptLog, manualClock, seededRandom, settle } from '../storage/support/ports.ts'
 import { untilCrash } from '../storage/support/until-crash.ts'
+import { SOAK, seedCount } from '../support/seed-count.ts'
 import {
   fill,
   makeTopic,
@@ -27,7 +28,7 @@ import {
 } from './support/stored-broker.ts'
 
 const ALL: boolean = process.env['EASTGUARD_FLIP_ALL'] === '1'
-const STRIDE = 1500
+const STRIDE = SOAK ? 1500 : 6000
 const CRASH_STRIDE = 23
 
 interface Written {
@@ -193,7 +194,7 @@ test('a bit flipped anywhere: what repair says is lost is lost, all else is serv
 
 test('many bits flipped in segments and write-ahead log at once: no record wrong, no loss untold', async () => {
   const all = await written()
-  for (let seed = 1; seed <= (ALL ? 1000 : 25); seed++) {
+  for (let seed = 1; seed <= (ALL ? 1000 : seedCount(25, 5)); seed++) {
     const chance = prng(seed)
     const sim = simDisk({ image: all.image })
     const paths = sim.paths().filter((path) => /^topics.*(log|index)$|^wal/.test(path))

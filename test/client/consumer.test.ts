@@ -4,6 +4,7 @@ import fc from 'fast-check'
 import { xxh32 } from '../../src/base/checksum.ts'
 import { prng } from '../../src/base/prng.ts'
 import type { Consumer, ConsumerOptions, ConsumerRecord } from '../../src/client/api.ts'
+import { seedCount } from '../support/seed-count.ts'
 import { code } from './support/code.ts'
 import type { FakePartition } from './support/fake-log.ts'
 import { ADDRESS, type World, world } from './support/world.ts'
@@ -432,6 +433,6 @@ test('property: connections may break at any moment; each record comes once, in 
       assert.deepEqual(read, sent)
       await w.until(w.client.close())
     }),
-    { numRuns: 40, includeErrorInReport: true },
+    { numRuns: seedCount(40, 10), includeErrorInReport: true },
   )
 })

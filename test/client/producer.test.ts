@@ -8,6 +8,7 @@ import type { ConsumerRecord, RecordPlace } from '../../src/client/api.ts'
 import { readRecords } from '../../src/model/batch/decode.ts'
 import { producerEpoch, recordCount } from '../../src/model/batch/header.ts'
 import { partitionOf } from '../../src/model/partitioner.ts'
+import { seedCount } from '../support/seed-count.ts'
 import { code } from './support/code.ts'
 import type { Fate } from './support/fake-broker.ts'
 import { FakePartition, type FakeTopic } from './support/fake-log.ts'
@@ -250,7 +251,7 @@ test('property: under passing faults every record is stored once, in order, at t
       })
       for (const sent of all) assert.ok(sent.place !== undefined, sent.error?.message)
     }),
-    { numRuns: 40, includeErrorInReport: true },
+    { numRuns: seedCount(40, 10), includeErrorInReport: true },
   )
 })
 
@@ -269,7 +270,7 @@ test('property: refused and overdue batches leave holes, and still nothing is do
         quietAfterMs: 5000,
       })
     }),
-    { numRuns: 40, includeErrorInReport: true },
+    { numRuns: seedCount(40, 10), includeErrorInReport: true },
   )
 })
 

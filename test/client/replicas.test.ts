@@ -5,6 +5,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { prng } from '../../src/base/prng.ts'
+import { seedCount } from '../support/seed-count.ts'
 import { code } from './support/code.ts'
 import { type ClusterWorld, clusterWorld } from './support/world.ts'
 
@@ -216,7 +217,7 @@ test('a reader that had to leave the nearest replica goes back to it', async () 
 test('property: leaders move, brokers die, lag and stop; each record is stored once, in order, and read so', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer({ min: 0, max: 2 ** 31 }), (seed) => underFaults(seed)),
-    { numRuns: 25, includeErrorInReport: true },
+    { numRuns: seedCount(25, 10), includeErrorInReport: true },
   )
 })
 

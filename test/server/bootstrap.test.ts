@@ -13,6 +13,7 @@ import { membershipOf } from '../../src/sim/membership/brokers.ts'
 import { brokerSettings } from '../../src/sim/storage/machine.ts'
 import { simWorld, type World } from '../../src/sim/world.ts'
 import { driven } from '../ports/support.ts'
+import { seedCount } from '../support/seed-count.ts'
 import { SIZES } from './brokers.ts'
 
 const ALL = [0, 1, 2]
@@ -114,7 +115,7 @@ scenario('empty brokers wait for every seed, then become ready together', async 
   assert.equal(lab.logged(FOUNDED), 1)
 })
 
-for (let seed = 1; seed <= 12; seed++) {
+for (let seed = 1; seed <= seedCount(12, 3); seed++) {
   const body = async (lab: Lab): Promise<void> => {
     const chance = prng(seed)
     const seeds = [0, 1, 2, 3, 4].slice(0, 2 + (seed % 4))

@@ -16,11 +16,12 @@ import { DATA_MAGIC } from '../../src/wire/data/frame.ts'
 import { messageFrames } from '../../src/wire/peer/frame.ts'
 import { helloFrame, PEER_MAGIC } from '../../src/wire/peer/hello.ts'
 import { driven } from '../ports/support.ts'
+import { seedCount } from '../support/seed-count.ts'
 import { dataMessage, written } from '../wire/data/arbitraries.ts'
 import { peerMessage, raft } from '../wire/peer/arbitraries.ts'
 import { threeBrokers } from './brokers.ts'
 
-const SEEDS = 4
+const SEEDS = seedCount(4, 1)
 const CONNECTIONS = 12
 const MESSAGES = 80
 const SHARDS = 4

@@ -3,9 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { membershipPlan } from '../../src/sim/membership/plan.ts'
+import { SOAK, seedCount } from '../support/seed-count.ts'
 import { findNothing, sameHere } from './checks.ts'
 
-const SEEDS = 100
+const SEEDS = seedCount(100, 4)
 
 /** What must have happened somewhere. */
 const KINDS = [
@@ -59,7 +60,8 @@ test('who is there is known by all, and metadata follows the ring, whoever comes
   const { counts, digests } = await findNothing('membership', SEEDS)
   assert.ok((counts['moves'] ?? 0) > 10 * SEEDS)
   assert.ok((counts['answered'] ?? 0) > 0.6 * (counts['operations'] ?? 0))
-  for (const kind of KINDS) assert.ok((counts[kind] ?? 0) > 0, `${kind} never struck`)
+  // Only the full seed count reaches every kind of fault.
+  for (const kind of SOAK ? KINDS : []) assert.ok((counts[kind] ?? 0) > 0, `${kind} never struck`)
   await t.test('one seed gives one story, byte for byte, here and in a worker', () =>
     sameHere('membership', digests, 2, 300),
   )

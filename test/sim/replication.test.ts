@@ -3,9 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { replicationPlan } from '../../src/sim/replication/plan.ts'
+import { SOAK, seedCount } from '../support/seed-count.ts'
 import { findNothing, sameHere, testBugbase } from './checks.ts'
 
-const SEEDS = 150
+const SEEDS = seedCount(150, 6)
 
 /** What must have struck somewhere. */
 const KINDS = [
@@ -66,7 +67,8 @@ test('what is acknowledged stays, and is what all replicas have, whatever the br
   assert.ok((counts['acknowledged'] ?? 0) > 0.4 * (counts['operations'] ?? 0))
   assert.ok((counts['segments'] ?? 0) > 20 * SEEDS)
   assert.ok((counts['looks'] ?? 0) > 10 * SEEDS)
-  for (const kind of KINDS) assert.ok((counts[kind] ?? 0) > 0, `${kind} never struck`)
+  // Only the full seed count reaches every kind of fault.
+  for (const kind of SOAK ? KINDS : []) assert.ok((counts[kind] ?? 0) > 0, `${kind} never struck`)
   await t.test('one seed gives one story, byte for byte, here and in a worker', () =>
     sameHere('replication', digests, 2, 300),
   )

@@ -2,7 +2,6 @@
 
 import { availableParallelism } from 'node:os'
 import { Worker } from 'node:worker_threads'
-import { tuneForSimulations } from '../support/engine.ts'
 import type { SeedsReport, SeedsTask } from './worker.ts'
 
 export interface SeedsResult {
@@ -22,8 +21,6 @@ export interface SeedsOptions {
   /** Default: as many as processors. */
   readonly workers?: number
 }
-
-tuneForSimulations()
 
 /**
  * Nothing is explained in a worker: a seed that fails is run again to be told. And a run throws much away at once, which costs

@@ -4,12 +4,13 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { storagePlan } from '../../src/sim/storage/plan.ts'
+import { seedCount } from '../support/seed-count.ts'
 import { findNothing, testBugbase } from './checks.ts'
 import { crashWorkload } from './crash-points.ts'
 import { run } from './run.ts'
 import { runSeeds } from './seeds.ts'
 
-const SEEDS = 2000
+const SEEDS = seedCount(2000, 60)
 
 test('one seed gives one story, to the letter', async () => {
   for (const seed of [1, 2, 3]) {
@@ -52,13 +53,15 @@ test('nothing acknowledged is lost and nothing else is there, whatever the disk 
   assert.ok(acknowledged > SEEDS * 20, `${acknowledged} records were acknowledged`)
 })
 
-test('a crash at every disk operation of a workload, and again in the start that follows', async () => {
+test('a crash at each disk operation of a workload, and again in the start that follows', async () => {
   const { troubledOperations, violations } = await run(crashWorkload())
   assert.deepEqual(violations, [])
   assert.ok(troubledOperations > 300, `${troubledOperations} operations`)
-  const result = await runSeeds('storage', 1, troubledOperations, { runs: 'crash points' })
+  const points = seedCount(troubledOperations)
+  const first = 1 + Math.floor((troubledOperations - points) / 2)
+  const result = await runSeeds('storage', first, points, { runs: 'crash points' })
   assert.equal(result.failed, undefined)
-  assert.equal(result.seeds, troubledOperations)
+  assert.equal(result.seeds, points)
 })
 
 testBugbase('storage', 'test/bugbase')

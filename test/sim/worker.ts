@@ -2,6 +2,7 @@
 
 import { constants, getPriority, setPriority } from 'node:os'
 import { parentPort } from 'node:worker_threads'
+import { SOAK } from '../support/seed-count.ts'
 import { crashPlan } from './crash-points.ts'
 import { digestOf, type Plan, SCENARIOS, type Scenario, type Told } from './scenarios.ts'
 
@@ -21,8 +22,8 @@ export interface SeedsReport extends Pick<Told, 'counts'> {
 
 // Brokers refuse and disks fail thousands of times in a run, and nobody reads here where that was.
 Error.stackTraceLimit = 0
-// Virtual time can wait; real brokers beside it cannot.
-setPriority(Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL))
+// A soak keeps every core busy, and the real brokers running beside it have deadlines.
+if (SOAK) setPriority(Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL))
 
 async function told({ scenario, runs, seed }: SeedsTask): Promise<SeedsReport> {
   const { planOf, run } = SCENARIOS[scenario] as Scenario

@@ -12,6 +12,7 @@ import { keyText, type SegmentKey } from '../../src/model/segment-key.ts'
 import { type SimDisk, simDisk } from '../../src/sim/ports/disk.ts'
 import { openLogStore } from '../../src/storage/log-store.ts'
 import type { LogStore, SegmentLog } from '../../src/storage/types.ts'
+import { seedCount } from '../support/seed-count.ts'
 import { batchOf, plain, scanAll } from './segment/rig.ts'
 import { keptLog, type ManualClock, manualClock, seededRandom } from './support/ports.ts'
 import { shuffled } from './support/shuffled.ts'
@@ -329,7 +330,7 @@ test('a crash at every operation of a replica, and of its recovery: what it told
 })
 
 test('many lives that end anywhere add up to whole segments, the same on all replicas', async () => {
-  for (let seed = 1; seed <= 60; seed++) {
+  for (let seed = 1; seed <= seedCount(60, 10); seed++) {
     const chance = prng(seed)
     const world = new Replica(seed)
     for (let life = 0; life < 8; life++) {

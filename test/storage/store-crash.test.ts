@@ -13,6 +13,7 @@ import { DiskError } from '../../src/ports/disk.ts'
 import { type Crash, type SimDisk, simDisk } from '../../src/sim/ports/disk.ts'
 import { openLogStore } from '../../src/storage/log-store.ts'
 import type { LogStore, SegmentLog } from '../../src/storage/types.ts'
+import { seedCount } from '../support/seed-count.ts'
 import { batchOf, plain, scanAll } from './segment/rig.ts'
 import { keptLog, type ManualClock, manualClock, seededRandom } from './support/ports.ts'
 import { shuffled } from './support/shuffled.ts'
@@ -231,7 +232,7 @@ test('a crash at every operation, in recovery again and again, loses nothing tha
 })
 
 test('many lives that end anywhere, each with other work, add up to one history', async () => {
-  for (let seed = 1; seed <= 60; seed++) {
+  for (let seed = 1; seed <= seedCount(60, 10); seed++) {
     const chance = prng(seed)
     const world = new World(seed)
     for (let life = 0; life < 6; life++) {
@@ -270,7 +271,7 @@ function ailing(world: World, work: number, at: number, crash: Crash): Promise<v
 }
 
 test('what a sync that failed has left readable is not taken for durable by the process after it', async () => {
-  for (let seed = 1; seed <= 60; seed++) {
+  for (let seed = 1; seed <= seedCount(60, 10); seed++) {
     const chance = prng(seed)
     const world = new World(seed)
     for (let life = 0; life < 6; life++) {

@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Prng, prng } from '../../../src/base/prng.ts'
+import { seedCount } from '../../support/seed-count.ts'
 import { agreed, type Broker, Net } from './support.ts'
 
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f']
@@ -38,7 +39,7 @@ async function restart(net: Net, name: string, chance: Prng): Promise<void> {
   await net.start(name, [NAMES[chance.below(NAMES.length)] as string])
 }
 
-for (let seed = 1; seed <= 6; seed++) {
+for (let seed = 1; seed <= seedCount(6, 2); seed++) {
   test(`after trouble of every kind all see all again (seed ${seed})`, async () => {
     const net = new Net(seed)
     const chance = prng(seed)

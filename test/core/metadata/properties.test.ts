@@ -9,6 +9,7 @@ import { segmentAt, segmentsOf } from '../../../src/core/metadata/lookup.ts'
 import { apply, emptyState } from '../../../src/core/metadata/machine.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../src/core/metadata/snapshot.ts'
 import type { Topic } from '../../../src/core/metadata/types.ts'
+import { seedCount } from '../../support/seed-count.ts'
 import { randomCommand, randomRun } from './support.ts'
 
 const seeds = fc.integer({ min: 0, max: 2 ** 31 })
@@ -22,7 +23,7 @@ test('I9: active ranges tile every topic, segment numbers are dense and offsets 
         assert.equal(stateFault(state), undefined, command.kind)
       })
     }),
-    { numRuns: 150 },
+    { numRuns: seedCount(150, 40) },
   )
 })
 
@@ -40,7 +41,7 @@ test('any command but AllocateProducerIds, applied twice, has the effect of once
         assert.deepEqual(second.subarray(10), first.subarray(10), command.kind)
       })
     }),
-    { numRuns: 60 },
+    { numRuns: seedCount(60, 15) },
   )
 })
 
@@ -58,7 +59,7 @@ test('a snapshot and the commands after it give the same state as all commands, 
       for (const { command, index } of after) apply(replayed, decodeCommand(command), index)
       assert.deepEqual(encodeSnapshot(replayed), encodeSnapshot(state))
     }),
-    { numRuns: 80 },
+    { numRuns: seedCount(80, 20) },
   )
 })
 
@@ -69,7 +70,7 @@ test('commands keep their meaning through their bytes', () => {
         assert.deepEqual(decodeCommand(encodeCommand(command)), command)
       })
     }),
-    { numRuns: 60 },
+    { numRuns: seedCount(60, 15) },
   )
 })
 
@@ -87,7 +88,7 @@ test('bytes that are no command or snapshot are refused as such, and change noth
         assert.equal(stateFault(state), undefined)
       }
     }),
-    { numRuns: 400 },
+    { numRuns: seedCount(400) },
   )
 })
 
@@ -100,7 +101,7 @@ test('I11: every offset above the log start lies in exactly the segment that the
         for (const topic of state.topics.values()) checkLineage(topic)
       })
     }),
-    { numRuns: 60 },
+    { numRuns: seedCount(60, 15) },
   )
 })
 

@@ -9,6 +9,7 @@ import { changed } from '../../../src/core/raft/members.ts'
 import { type NodeId, nodeId } from '../../../src/model/ids.ts'
 import type { Members } from '../../../src/model/raft.ts'
 import { shardPlan } from '../../../src/model/ring.ts'
+import { seedCount } from '../../support/seed-count.ts'
 
 const COPIES = 3
 const IDS: readonly NodeId[] = Array.from({ length: 6 }, (_, i) => nodeId(`${i + 1}`.repeat(32)))
@@ -85,7 +86,7 @@ function trouble(world: World, chance: Prng): void {
 }
 
 test('no step leaves less than a quorum alive, and the steps end at the members that are wanted', () => {
-  for (let seed = 1; seed <= 400; seed++) {
+  for (let seed = 1; seed <= seedCount(400); seed++) {
     const chance = prng(seed)
     const [first] = IDS as [NodeId]
     const world: World = {

@@ -4,6 +4,7 @@ import fc from 'fast-check'
 import { Truncated } from '../../../src/base/cursor.ts'
 import { type Prng, prng } from '../../../src/base/prng.ts'
 import { RangeState } from '../../../src/core/producers/range-state.ts'
+import { seedCount } from '../../support/seed-count.ts'
 import { batchOf, entryOf, type Made } from './support.ts'
 
 const EXPIRY_MS = 50
@@ -134,7 +135,7 @@ function refold(run: Run, state: RangeState, from: number): RangeState {
 test('I10: every verdict is the one of a model that remembers everything', () => {
   fc.assert(
     fc.property(seeds, (seed) => void drive(seed, 150, true)),
-    { numRuns: 400 },
+    { numRuns: seedCount(400) },
   )
 })
 
@@ -148,7 +149,7 @@ test('a state folds from entries alone: leader, follower and recovery end with e
       assert.equal(folded.digest(), run.state.digest())
       assert.equal(RangeState.decode(folded.encode(), EXPIRY_MS).digest(), run.state.digest())
     }),
-    { numRuns: 100 },
+    { numRuns: seedCount(100, 25) },
   )
 })
 
@@ -163,7 +164,7 @@ test('a state goes on from its bytes as if it had never been encoded', () => {
       again.begin(at)
       assert.deepEqual(refold(run, again, at).encode(), run.state.encode())
     }),
-    { numRuns: 100 },
+    { numRuns: seedCount(100, 25) },
   )
 })
 
@@ -183,7 +184,7 @@ test('splitting and joining again changes nothing, and a part judges as the whol
         assert.equal(part.nextOffset(made.partition), state.nextOffset(made.partition))
       }
     }),
-    { numRuns: 100 },
+    { numRuns: seedCount(100, 25) },
   )
 })
 
@@ -200,24 +201,42 @@ test('states that differ in a single byte have different digests', () => {
         if (!(error instanceof Truncated)) throw error
       }
     }),
-    { numRuns: 400 },
+    { numRuns: seedCount(400) },
   )
 })
 
-test('bytes that are no state are refused as such', () => {
+test('decoding rejects truncated input, trailing bytes and an unknown version', () => {
   fc.assert(
-    fc.property(seeds, fc.uint8Array({ maxLength: 100 }), (seed, noise) => {
-      const chance = prng(seed)
-      const bytes = drive(seed, 30, false).state.encode().slice()
-      bytes[chance.below(bytes.length)] = chance.below(256)
-      for (const one of [noise, bytes, bytes.subarray(0, chance.below(bytes.length))]) {
-        try {
-          RangeState.decode(one, EXPIRY_MS)
-        } catch (error) {
-          assert.ok(error instanceof Truncated, String(error))
-        }
+    fc.property(seeds, fc.uint8Array({ minLength: 1, maxLength: 100 }), (seed, noise) => {
+      const bytes = drive(seed, 30, false).state.encode()
+      const truncated = bytes.subarray(0, prng(seed).below(bytes.length))
+      const unknownVersion = Uint8Array.from(bytes).fill(0xff, 0, 2)
+      for (const invalid of [truncated, Buffer.concat([bytes, noise]), unknownVersion]) {
+        assert.throws(() => RangeState.decode(invalid, EXPIRY_MS), Truncated)
       }
     }),
-    { numRuns: 300 },
+    { numRuns: seedCount(300) },
+  )
+})
+
+// The encoding has no checksum of its own, so a changed byte can yield another valid state.
+test('corrupt input is either rejected with a typed error or decoded in full', () => {
+  fc.assert(
+    fc.property(seeds, fc.uint8Array({ maxLength: 100 }), (seed, noise) => {
+      const random = prng(seed)
+      const corrupt = drive(seed, 30, false).state.encode().slice()
+      corrupt[random.below(corrupt.length)] = random.below(256)
+      for (const bytes of [noise, corrupt]) {
+        let state: RangeState
+        try {
+          state = RangeState.decode(bytes, EXPIRY_MS)
+        } catch (error) {
+          assert.ok(error instanceof Truncated, String(error))
+          continue
+        }
+        assert.equal(state.encode().length, bytes.length)
+      }
+    }),
+    { numRuns: seedCount(300), seed: 1 },
   )
 })

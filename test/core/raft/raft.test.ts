@@ -2,9 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { seedCount } from '../../support/seed-count.ts'
 import { runRaft } from './cluster.ts'
 
-const SEEDS = 500
+const SEEDS = seedCount(500)
 
 test('one leader per term, one history, nothing acknowledged lost, no stale read; and then all is well again', () => {
   let [acknowledged, reads, leaders, conflicts] = [0, 0, 0, 0]

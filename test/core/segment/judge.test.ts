@@ -2,9 +2,10 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { seedCount } from '../../support/seed-count.ts'
 import { runSegment } from './judge/world.ts'
 
-const SEEDS = 300
+const SEEDS = seedCount(300)
 
 test('nothing visible is lost, hidden or numbered twice; and then all replicas are whole and written to', () => {
   let [acknowledged, segments] = [0, 0]

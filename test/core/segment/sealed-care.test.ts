@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { SEGMENT_TIMING } from '../../../src/core/segment/types.ts'
 import type { NodeId } from '../../../src/model/ids.ts'
+import { seedCount } from '../../support/seed-count.ts'
 import { idOf, nameOf } from './care-script.ts'
 import { PART, WHOLE, World } from './sealed-world.ts'
 
@@ -252,6 +253,6 @@ test('whatever comes and goes: nothing is dropped that leaves too few whole copi
       assert.equal(world.view.segment.replicas.length, 3)
       assert.equal(world.view.segment.digest, 'd')
     }),
-    { numRuns: 150 },
+    { numRuns: seedCount(150, 40) },
   )
 })

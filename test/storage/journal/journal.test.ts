@@ -7,6 +7,7 @@ import type { Disk } from '../../../src/ports/disk.ts'
 import { type Crash, simDisk } from '../../../src/sim/ports/disk.ts'
 import { readWhole } from '../../../src/storage/checked-file.ts'
 import { type Journal, openJournal } from '../../../src/storage/journal/journal.ts'
+import { seedCount } from '../../support/seed-count.ts'
 import { keptLog, manualClock, seededRandom } from '../support/ports.ts'
 import { untilCrash } from '../support/until-crash.ts'
 
@@ -150,7 +151,7 @@ for (const keepUnsynced of [true, false, 'some'] as const) {
 }
 
 test('a recovery that crashes is repeated and finds the same, and what it makes is not lost later', async () => {
-  for (let seed = 1; seed <= 150; seed++) {
+  for (let seed = 1; seed <= seedCount(150); seed++) {
     const sim = simDisk({ seed })
     const truth: Truth = { shards: [], acked: 0 }
     const chance = prng(seed)

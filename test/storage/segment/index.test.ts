@@ -10,6 +10,7 @@ import {
   PIECE_LINE_BYTES,
   type Piece,
 } from '../../../src/storage/segment/format.ts'
+import { seedCount } from '../../support/seed-count.ts'
 
 const pieceOf = fc.record({
   partition: fc.integer({ min: 0, max: 3 }),
@@ -96,6 +97,6 @@ test('what the index finds by offset, time and entry number is what a linear sea
         }
       },
     ),
-    { numRuns: 500 },
+    { numRuns: seedCount(500) },
   )
 })

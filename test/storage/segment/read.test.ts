@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { simDisk } from '../../../src/sim/ports/disk.ts'
+import { seedCount } from '../../support/seed-count.ts'
 import { settle } from '../support/ports.ts'
 import {
   appendAll,
@@ -154,7 +155,7 @@ test('whatever is appended, committed, flushed and evicted: reads give what the 
       assert.deepEqual(r.failures, [])
       await r.engine.close()
     }),
-    { numRuns: 150, examples: [[LOOKED_UP_WHILE_WRITTEN]] },
+    { numRuns: seedCount(150, 40), examples: [[LOOKED_UP_WHILE_WRITTEN]] },
   )
 })
 

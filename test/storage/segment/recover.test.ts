@@ -10,6 +10,7 @@ import type { Disk } from '../../../src/ports/disk.ts'
 import { simDisk } from '../../../src/sim/ports/disk.ts'
 import { inspectSegment } from '../../../src/storage/segment/inspect.ts'
 import type { StoredSegment } from '../../../src/storage/segment/types.ts'
+import { seedCount } from '../../support/seed-count.ts'
 import { CUT, KILL, settleWhileAlive, untilCrash } from '../support/until-crash.ts'
 import { appendAll, BASE, KEY, LISTENER, Model, plain, type Rig, rig, scanAll } from './rig.ts'
 
@@ -71,7 +72,7 @@ test('crashed at any operation, by kill or power cut, and again while recovering
         assert.equal(seen.fault, undefined)
       },
     ),
-    { numRuns: 300 },
+    { numRuns: seedCount(300) },
   )
 })
 

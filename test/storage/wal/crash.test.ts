@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { type Prng, prng } from '../../../src/base/prng.ts'
 import { beginRecordLog } from '../../../src/storage/wal/record-log.ts'
 import type { RecordLog } from '../../../src/storage/wal/types.ts'
+import { seedCount } from '../../support/seed-count.ts'
 import {
   beginOptions,
   KIND,
@@ -81,7 +82,7 @@ async function lifeAndDeath(seed: number): Promise<void> {
 }
 
 test('any part of the last group may survive: all that was acknowledged is there, nothing else comes back, and it is no damage', async () => {
-  for (let seed = 1; seed <= 400; seed++) await lifeAndDeath(seed)
+  for (let seed = 1; seed <= seedCount(400); seed++) await lifeAndDeath(seed)
 })
 
 test('a crash at every operation of one workload, and of the recovery after it, loses nothing', async () => {

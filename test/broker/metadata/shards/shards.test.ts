@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { seedCount } from '../../../support/seed-count.ts'
 import { runSeed } from './trouble.ts'
 
-const SEEDS = 200
+const SEEDS = seedCount(200)
 
 test('whatever happens to brokers, disks and links, metadata that was answered stays as it was answered', async () => {
   let answered = 0

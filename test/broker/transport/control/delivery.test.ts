@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
+import { seedCount } from '../../../support/seed-count.ts'
 import { Net, numbered } from './support.ts'
 
 describe('links between brokers', () => {
@@ -39,7 +40,7 @@ describe('links between brokers', () => {
         }
       }
     })
-    await fc.assert(holds, { numRuns: 40 })
+    await fc.assert(holds, { numRuns: seedCount(40, 10) })
   })
 
   it('tell the wall clock of a broker before anything that it says, and again and again', async () => {

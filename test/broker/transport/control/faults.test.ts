@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
+import { seedCount } from '../../../support/seed-count.ts'
 import { Net, type Node, numbered } from './support.ts'
 
 function increasing(numbers: readonly number[]): boolean {
@@ -276,6 +277,6 @@ describe('whatever happens between three brokers', () => {
         for (const node of nodes) assert.equal(await node.metric('bad_frames_total'), 0)
       },
     )
-    await fc.assert(holds, { numRuns: 20 })
+    await fc.assert(holds, { numRuns: seedCount(20, 5) })
   })
 })

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
+import { seedCount } from '../../../support/seed-count.ts'
 import { DataNet, type DataNode, type Sender } from './support.ts'
 
 async function allArrive(net: DataNet, withinMs: number = 20_000): Promise<void> {
@@ -47,7 +48,7 @@ describe('links on the data port', () => {
       }
       await allArrive(net)
     })
-    await fc.assert(holds, { numRuns: 20 })
+    await fc.assert(holds, { numRuns: seedCount(20, 5) })
   })
 
   it('are made when a flow is, and told to both sides with the starts', async () => {
@@ -191,6 +192,6 @@ describe('whatever happens between three brokers', () => {
         for (const node of nodes) assert.equal(await node.metric('bad_frames_total'), 0)
       },
     )
-    await fc.assert(holds, { numRuns: 15 })
+    await fc.assert(holds, { numRuns: seedCount(15, 5) })
   })
 })

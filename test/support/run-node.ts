@@ -1,0 +1,71 @@
+// Runs a Node program in its own process group, so a timeout or Ctrl-C also stops its brokers.
+
+import { type ChildProcess, spawn } from 'node:child_process'
+import { constants } from 'node:os'
+
+export interface RunResult {
+  /** Why the program failed, or undefined if it exited with code 0. */
+  readonly failure: string | undefined
+  /** The tail of standard output and standard error. */
+  readonly output: string
+  readonly seconds: number
+}
+
+const OUTPUT_CHARS_MAX = 1_000_000
+const running = new Set<ChildProcess>()
+
+process.once('exit', () => running.forEach(killGroup))
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
+  process.once(signal, () => process.exit(128 + constants.signals[signal]))
+}
+
+export function runNode(args: readonly string[], timeoutMs: number): Promise<RunResult> {
+  const began = performance.now()
+  const child = spawn(process.execPath, args, {
+    detached: true,
+    stdio: ['ignore', 'pipe', 'pipe'],
+    // With extra certificates, each of several hundred processes loads the whole trust store.
+    env: { ...process.env, NODE_EXTRA_CA_CERTS: undefined, NODE_TEST_CONTEXT: undefined },
+  })
+  running.add(child)
+  let output = ''
+  let failure: string | undefined
+  const streams = [child.stdout, child.stderr]
+  for (const stream of streams) {
+    stream.setEncoding('utf8').on('data', (text: string) => {
+      output = (output + text).slice(-OUTPUT_CHARS_MAX)
+    })
+  }
+  const timer = setTimeout(() => {
+    failure = `timed out after ${timeoutMs / 1000} s`
+    killGroup(child)
+    // A process outside the group may still hold the pipes open.
+    for (const stream of streams) stream.destroy()
+  }, timeoutMs)
+  return new Promise((resolve, reject) => {
+    child.once('error', reject)
+    child.once('exit', () => killGroup(child))
+    child.once('close', (code, signal) => {
+      clearTimeout(timer)
+      running.delete(child)
+      if (code !== 0) failure ??= `exited with ${code ?? signal}`
+      resolve({ failure, output, seconds: (performance.now() - began) / 1000 })
+    })
+  })
+}
+
+/** Prints one line, followed by the whole output of a failure or the skipped tests of a pass. */
+export function printResult(name: string, { failure, output, seconds }: RunResult): void {
+  const line = `${seconds.toFixed(1).padStart(6)} s  ${name}`
+  const skipped = output.match(/^ *﹣ .*/gm) ?? []
+  if (failure === undefined) console.log([`ok   ${line}`, ...skipped].join('\n  skipped: '))
+  else console.log(`FAIL ${line}: ${failure}\n${output}`)
+}
+
+function killGroup({ pid }: ChildProcess): void {
+  try {
+    if (pid !== undefined) process.kill(-pid, 'SIGKILL')
+  } catch {
+    // Every process in the group has already exited.
+  }
+}

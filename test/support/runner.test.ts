@@ -1,0 +1,25 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { runNode } from './run-node.ts'
+import { filesMatching, isQuick } from './test-files.ts'
+
+test('a program fails if it exits with an error or hangs', async () => {
+  assert.equal((await runNode(['-e', '0'], 60_000)).failure, undefined)
+  const thrown = await runNode(['-e', 'throw new Error("broken")'], 60_000)
+  assert.equal(thrown.failure, 'exited with 1')
+  assert.match(thrown.output, /Error: broken/)
+  assert.equal((await runNode(['-e', 'for (;;);'], 100)).failure, 'timed out after 0.1 s')
+})
+
+test('files are selected by prefix, source path or build path', () => {
+  for (const path of ['support', './test/support/run', 'build/test/support/runner.test.js']) {
+    assert.ok(filesMatching(path).includes('support/runner.test.ts'), path)
+  }
+  assert.deepEqual(filesMatching('cluster/partition.'), [])
+  assert.deepEqual(filesMatching('cluster/partition.soak'), ['cluster/partition.soak.ts'])
+})
+
+test('real-process tests and simulations are not quick', () => {
+  const names = ['base/bytes.test.ts', 'cli/end-to-end.test.ts', 'sim/storage.test.ts']
+  assert.deepEqual(names.filter(isQuick), ['base/bytes.test.ts'])
+})
