@@ -1,13 +1,13 @@
-// What a data directory has lost, and the way on without it. One look (storage/repair/) says what is missing; accepting it
-// is a start of the broker without doors, so that all that is whole is in files, and then each damaged segment made anew:
+// Offline repair: reports the data that a directory has lost and, if the operator accepts the loss,
+// rebuilds the damaged segments without it.
 //
-//   lock ─> look ─> report ──accepted──> open as a start does (WAL into files, a new WAL) ─> close the store
-//     ─> look again ─> segments made anew, one by one ─> the list of damage goes
+//   lock ─> survey ─> report ──accepted──> replay the WAL into segment files ─> close the store
+//     ─> survey again ─> rebuild segments ─> clear the damage list
 //
-// Segments that other brokers hold too are passed over: their marks stay, so that nobody believes what is here of an open one,
-// and the broker copies what is damaged anew.
+// Replicated segments are skipped and stay marked as damaged, so that the broker does not trust the
+// local copy and repairs it from another replica.
 //
-// Every step can be broken off and done again: what was done is whole to the next look, what was not is still marked.
+// An interrupted repair can be run again: unfinished segments remain marked.
 
 import { catalogOf } from '../broker/metadata/catalog.ts'
 import { freshState, segmentFacts } from '../broker/metadata/segment-facts.ts'
@@ -38,11 +38,14 @@ export interface RepairOptions {
     readonly displayName: string
     readonly journalFileBytes: number
   }
-  /** Told what is wrong before anything is changed; resolves with whether to go on. */
+  /** Receives the findings before anything is changed. Resolves to true to proceed. */
   accept(found: DirSurvey): Promise<boolean>
 }
 
-/** Resolves with whether something was changed. Rejects as a start does, with DAMAGED when the metadata is. */
+/**
+ * Resolves to true if the repair ran. Rejects with start-up errors, such as DAMAGED for corrupt
+ * metadata.
+ */
 export async function repairDataDir(options: RepairOptions): Promise<boolean> {
   const { disk, random } = options.ports
   const locked = await lockDataDir({
@@ -63,7 +66,7 @@ export async function repairDataDir(options: RepairOptions): Promise<boolean> {
   }
 }
 
-/** Of a directory that no broker has begun. */
+/** The catalog of an uninitialised data directory. */
 const NOTHING: Catalog = { topicName: () => undefined, segments: () => [] }
 
 async function look(disk: Disk): Promise<DirSurvey> {

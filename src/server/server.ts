@@ -1,119 +1,125 @@
-// A whole broker on the ports that it is given: the data directory, metadata, the log store, the broker and its doors, in
-// the order in which each needs the one before. Ending goes the other way round. app/ gives it the machine's ports, sim/
-// simulated ones; nothing here knows which.
+// Broker start-up, one function per phase. Each phase registers its cleanup on the shutdown stack,
+// so shutdown runs in reverse order.
 //
-//   HTTP (alive, not ready) ─> data dir (lock, identity) ─> client port ─> neighbours (cluster known)
-//     ─> journal ─> metadata (up to date) ─> log store (recovery)
-//     ─> confirmed ─> broker ─> native door ─> ready
-//
-// The HTTP door opens first, so that a long recovery looks like what it is: alive and not ready. All ports are taken before a
-// cluster is founded or joined: a start that fails for want of one leaves no cluster of its own behind.
+// The admin listener opens first, so that a long recovery reports as alive but not ready.
 
 import { assert } from '../base/assert.ts'
-import { Broker } from '../broker/broker.ts'
+import type { Broker } from '../broker/broker.ts'
 import { WallClocks } from '../broker/common/wall-clocks.ts'
-import { settleRecovered, sweepStrays } from '../broker/maintenance/recovery.ts'
-import { catalogOf } from '../broker/metadata/catalog.ts'
-import type { ShardedLog } from '../broker/metadata/sharded-log.ts'
-import type { BrokerParts } from '../broker/parts.ts'
+import { sweepStrays } from '../broker/maintenance/recovery.ts'
 import { serveAdmin } from '../doors/admin/admin.ts'
-import { NativeDoor } from '../doors/native/door.ts'
-import type { NodeId } from '../model/ids.ts'
+import type { Address } from '../ports/streams.ts'
 import { type DataDir, openDataDir } from '../storage/datadir/data-dir.ts'
 import { JOURNAL_DIR, openJournal } from '../storage/journal/journal.ts'
-import { openLogStore, WAL_DIR } from '../storage/log-store.ts'
-import type { LogStore } from '../storage/types.ts'
-import { DecommissionWatcher, segmentsHeld } from './lifecycle/decommission-watcher.ts'
+import { WAL_DIR } from '../storage/log-store.ts'
 import { FatalErrorHandler } from './lifecycle/fatal-error-handler.ts'
-import { advertisedAddress } from './startup/advertised.ts'
-import { openControl } from './startup/control.ts'
-import { dataLinks } from './startup/data.ts'
+import { ShutdownStack } from './lifecycle/shutdown-stack.ts'
+import { type StartedBroker, startBroker } from './startup/broker.ts'
 import { activateDeferredShards } from './startup/deferred-shards.ts'
-import { openDiscovery } from './startup/discovery.ts'
-import { joinMetadata, openMetadata } from './startup/metadata.ts'
-import type { BrokerHooks, RunningBroker, ServerPorts, ServerSettings } from './types.ts'
+import { type Discovery, openDiscovery } from './startup/discovery.ts'
+import { bindListeners, type Listeners } from './startup/listeners.ts'
+import {
+  joinMetadata,
+  type MetadataOptions,
+  type OpenedMetadata,
+  openMetadata,
+} from './startup/metadata.ts'
+import { watchRemoval } from './startup/removal.ts'
+import type { Startup } from './startup/state.ts'
+import type { RunningBroker, ServerOptions } from './types.ts'
 
-export interface ServerOptions {
-  readonly ports: ServerPorts
-  readonly settings: ServerSettings
-  readonly version: string
-  readonly hooks: BrokerHooks
-  /** When it resolves, a start that waits for other brokers ends: it rejects with BROKER_STOPPED. */
-  readonly stopping?: Promise<unknown>
-}
-
-/** What was opened, to be closed in the opposite order. */
-class ShutdownStack {
-  private readonly closers: (() => Promise<void>)[] = []
-
-  add(close: () => Promise<void>): void {
-    this.closers.push(close)
-  }
-
-  /** Closes all, whatever fails; rejects with the first failure. */
-  async close(): Promise<void> {
-    const failures: unknown[] = []
-    for (let close = this.closers.pop(); close !== undefined; close = this.closers.pop()) {
-      await close().catch((error: unknown) => failures.push(error))
-    }
-    if (failures.length > 0) throw failures[0]
-  }
-}
-
-/** Rejects with what openDataDir, openJournal or openLogStore reject with, or an Error that names an address. */
+/** If a phase fails, closes everything opened so far and rejects with that phase's error. */
 export async function startServer(options: ServerOptions): Promise<RunningBroker> {
-  const opened = new ShutdownStack()
+  const shutdown = new ShutdownStack()
+  const fatal = new FatalErrorHandler(options.ports.log, options.hooks)
+  void options.stopping?.then(() => fatal.stopStart())
   try {
-    return await start(options, opened)
+    return await runPhases({ ...options, shutdown, fatal, notReady: 'the broker is starting' })
   } catch (error) {
-    await opened.close().catch(() => undefined)
+    await shutdown.close().catch(() => undefined)
     throw error
   }
 }
 
-async function start(options: ServerOptions, opened: ShutdownStack): Promise<RunningBroker> {
-  const { ports, settings } = options
-  const { disk, log } = ports
-  let notReady: string | undefined = 'the broker is starting'
-  let removal: DecommissionWatcher | undefined
-  // During start-up a failure of the disk makes the start reject, too.
-  const breakdown = new FatalErrorHandler(log, options.hooks)
-  const onFailed = (error: Error): void => breakdown.diskFailed(error)
-  void options.stopping?.then(() => breakdown.stopStart())
+async function runPhases(startup: Startup): Promise<RunningBroker> {
+  const http = await startAdminListener(startup)
+  const dataDir = await openDataDirectory(startup)
+  const listeners = await bindListeners(startup, startup.shutdown)
+  const discovery = await joinCluster(startup, dataDir)
+  const member = await loadJournal(startup, dataDir, discovery)
+  const metadata = await catchUpMetadata(startup, member)
+  const started = await startBroker(startup, member, metadata, listeners.addresses.client)
+  await finishRecovery(startup, discovery, metadata, started.broker)
+  await serve(startup, member, metadata, started, listeners)
+  let stopped: Promise<void> | undefined
+  return {
+    ...listeners.addresses,
+    http,
+    cluster: metadata.cluster,
+    data: discovery.data?.address,
+    shards: metadata.log.shards,
+    nodeId: dataDir.nodeId,
+    clusterId: member.cluster.id,
+    stop: () => {
+      startup.notReady ??= 'the broker is stopping'
+      stopped ??= startup.shutdown.close()
+      return stopped
+    },
+  }
+}
+
+async function startAdminListener(startup: Startup): Promise<Address> {
+  const { ports, settings, shutdown, fatal } = startup
   const http = await serveAdmin(
     ports.http,
     { host: settings.host, port: settings.httpPort },
-    { metrics: ports.metrics, notReady: () => breakdown.reason ?? notReady ?? removal?.reason },
+    {
+      metrics: ports.metrics,
+      notReady: () => fatal.reason ?? startup.notReady ?? startup.removal?.reason,
+    },
   )
-  opened.add(() => http.close())
+  shutdown.add(() => http.close())
+  return http.address
+}
 
+async function openDataDirectory({ ports, settings, shutdown }: Startup): Promise<DataDir> {
   const dataDir = await openDataDir({
-    disk,
+    disk: ports.disk,
     random: ports.random,
     displayName: settings.displayName,
     journalDir: JOURNAL_DIR,
     walDir: WAL_DIR,
   })
-  opened.add(() => dataDir.close())
+  shutdown.add(() => dataDir.close())
+  return dataDir
+}
 
-  const door = new NativeDoor(ports, settings)
-  opened.add(() => door.stop(0))
-  const client = await door.listen({ host: settings.host, port: settings.clientPort })
-
-  notReady =
-    'the broker looks for its cluster: none of join_seed_nodes has answered as a member, and a new cluster needs all of them'
-  const neighbourhood = await openDiscovery({
+async function joinCluster(startup: Startup, dataDir: DataDir): Promise<Discovery> {
+  const { ports, settings, shutdown, fatal } = startup
+  startup.notReady =
+    'the broker is looking for its cluster: none of join_seed_nodes has responded as a member, and founding a new cluster requires all of them'
+  const discovery = await openDiscovery({
     ports,
     settings,
     dataDir,
-    onFatal: (error) => breakdown.mustStop(error),
-    onFailed,
-    unlessEnded: (work) => breakdown.unlessEnded(work),
+    onFatal: (error) => fatal.mustStop(error),
+    onFailed: (error) => fatal.diskFailed(error),
+    unlessEnded: (work) => fatal.unlessEnded(work),
   })
-  opened.add(() => neighbourhood.stop())
+  shutdown.add(() => discovery.stop())
+  return discovery
+}
+
+async function loadJournal(
+  startup: Startup,
+  dataDir: DataDir,
+  discovery: Discovery,
+): Promise<MetadataOptions> {
+  const { ports, settings, fatal } = startup
   const { cluster } = dataDir
-  assert(cluster !== undefined, 'a broker with neighbours knows its cluster')
-  notReady = 'the broker reads the metadata that it keeps'
+  assert(cluster !== undefined, 'the cluster id must be known after discovery')
+  startup.notReady = 'the broker is reading its metadata journal'
+  const onFailed = (error: Error): void => fatal.diskFailed(error)
   const journal = await openJournal({
     ...ports,
     fileBytes: settings.journalFileBytes,
@@ -121,161 +127,71 @@ async function start(options: ServerOptions, opened: ShutdownStack): Promise<Run
     mayHoldNothing: !cluster.founder,
     onFailed,
   })
-  const wallClocks = new WallClocks(ports)
-  const metadataOptions = {
+  return {
     ports,
-    wallClocks,
+    wallClocks: new WallClocks(ports),
     settings,
     dataDir,
     cluster,
-    neighbourhood,
+    discovery,
     journal,
     onFailed,
-    onRefusedAsOld: (by: NodeId) => breakdown.refusedAsOld(dataDir, by),
-  }
-  const part = await openMetadata(metadataOptions)
-  const leave = async (then: () => Promise<void>): Promise<void> => {
-    // Said first, or a keeper that still counts on this broker would give back what it hands over.
-    const left = neighbourhood.leave()
-    await then()
-    await left
-  }
-  opened.add(() => leave(() => part.close()))
-  const { log: metadata, cluster: address } = part
-  notReady = 'the broker waits for its metadata: too few of the brokers that keep it answer'
-  options.hooks.onMetadata?.({
-    nodeId: dataDir.nodeId,
-    cluster: address,
-    shards: metadata.shards,
-  })
-  await breakdown.unlessEnded(joinMetadata(metadataOptions, metadata))
-  await neighbourhood.metadataLoaded(metadata.state)
-  const recovering = (step: string, done: number, of: number): void => {
-    notReady = `the broker recovers its records: ${step}, ${done} of ${of}`
-  }
-  notReady = 'the broker recovers its records'
-  let broker: Broker | undefined
-  const store = await openStore(options, dataDir, metadata, breakdown, {
-    roomAgain: () => broker?.roomAgain(),
-    recovering,
-    failed: onFailed,
-  })
-  opened.add(() => store.close())
-  const links = dataLinks(metadataOptions, (from, boot, message) =>
-    broker?.received(from, boot, message),
-  )
-  if (links !== undefined) opened.add(() => links.stop())
-  let control: ReturnType<typeof openControl> | undefined
-  const parts: BrokerParts = {
-    ports,
-    wallClocks,
-    metadata,
-    store,
-    space: () => disk.space(),
-    ...(links !== undefined && { data: links }),
-    control: (replicas) => (control = openControl(metadataOptions, part, store, replicas)),
-  }
-  await settleRecovered(parts, (done, of) => recovering('segments take their ends', done, of))
-  await breakdown.unlessEnded(dataDir.confirm('wal'))
-
-  broker = new Broker(
-    {
-      nodeId: dataDir.nodeId,
-      clusterId: cluster.id,
-      displayName: settings.displayName,
-      hostLabel: settings.hostLabel,
-      rackLabel: settings.membership?.rackLabel ?? '',
-      shards: () => metadata.shards.places(),
-      version: options.version,
-      advertised: advertisedAddress(settings, 'client', client.port),
-      defaultPolicy: settings.defaultPolicy,
-      defaultReplicationFactor: settings.defaultReplicationFactor,
-      retentionCheckMs: settings.retentionCheckMs,
-      scrub: settings.scrub,
-      producerIdExpiryMs: settings.producerIdExpiryMs,
-      heldBytesMax: settings.unflushedBytesMax,
-      boot: dataDir.bootCount,
-      others: () => neighbourhood.known(),
-      segmentTiming: settings.segmentTiming,
-      leaseSyncMs: settings.leaseSyncMs,
-      hwStaleMs: settings.hwStaleMs,
-    },
-    parts,
-  )
-  const running = broker
-  opened.add(() => running.stop())
-  // What is in memory takes its time to the disk: without a coordinator meanwhile, others could not go on with what they lead.
-  opened.add(() => leave(() => part.handOver()))
-  // Behind the broker, which hears from now on of what is deleted, and before others may stage here what is not known here yet.
-  await sweepStrays(parts)
-  opened.add(activateDeferredShards(metadata, parts, running, onFailed))
-  opened.add(() => door.stop(breakdown.reason !== undefined ? 0 : settings.drainTimeoutMs))
-  if (neighbourhood.data !== undefined) await links?.listen(neighbourhood.data.address)
-  door.open(broker)
-  neighbourhood.clientPort(client.port)
-  removal = watchRemoval(options, dataDir, metadata)
-  opened.add(async () => removal?.stop())
-  // First of all others lead what this broker leads: no produce fails for it.
-  opened.add(async () => {
-    if (breakdown.reason === undefined) await control?.drain(settings.drainTimeoutMs)
-  })
-  notReady = undefined
-  let stopped: Promise<void> | undefined
-  return {
-    client,
-    http: http.address,
-    cluster: address,
-    data: neighbourhood.data?.address,
-    shards: metadata.shards,
-    nodeId: dataDir.nodeId,
-    clusterId: cluster.id,
-    stop: () => {
-      notReady ??= 'the broker is stopping'
-      stopped ??= opened.close()
-      return stopped
-    },
+    onRefusedAsOld: (by) => fatal.refusedAsOld(dataDir, by),
   }
 }
 
-/** Undefined when nobody would stop the broker. */
-function watchRemoval(
-  { ports, hooks }: ServerOptions,
-  { nodeId }: DataDir,
-  { state, shards, deferred }: ShardedLog,
-): DecommissionWatcher | undefined {
-  if (hooks.onRemoved === undefined) return undefined
-  return new DecommissionWatcher({
-    clock: ports.clock,
-    log: ports.log,
-    removed: () => state.nodes.get(nodeId)?.role === 'removed',
-    held: () => {
-      const kept = shards.places().filter(({ members }) => members.includes(nodeId))
-      return deferred.size + kept.length + segmentsHeld(state.topics.values(), nodeId)
-    },
-    onEmpty: () => hooks.onRemoved?.(),
-  })
+async function catchUpMetadata(startup: Startup, member: MetadataOptions): Promise<OpenedMetadata> {
+  const { dataDir, discovery } = member
+  const metadata = await openMetadata(member)
+  startup.shutdown.add(() => whileLeaving(discovery, () => metadata.close()))
+  const { log, cluster } = metadata
+  startup.notReady = 'the broker is waiting for a metadata quorum'
+  startup.hooks.onMetadata?.({ nodeId: dataDir.nodeId, cluster, shards: log.shards })
+  await startup.fatal.unlessEnded(joinMetadata(member, log))
+  await discovery.metadataLoaded(log.state)
+  return metadata
 }
 
-function openStore(
-  { ports, settings }: ServerOptions,
-  dataDir: DataDir,
-  metadata: ShardedLog,
-  breakdown: FatalErrorHandler,
-  listener: Parameters<typeof openLogStore>[0]['listener'],
-): Promise<LogStore> {
-  return openLogStore({
-    ...ports,
-    identity: dataDir.identity,
-    catalog: {
-      ...catalogOf(metadata.state, dataDir.nodeId),
-      ...(metadata.deferred.size > 0 && {
-        unavailable: {
-          has: (topicId) => metadata.isDeferred(topicId),
-          waitForAll: () => breakdown.unlessEnded(metadata.activateAll()),
-        },
-      }),
-    },
-    listener,
-    options: settings,
+async function finishRecovery(
+  { shutdown, fatal }: Startup,
+  discovery: Discovery,
+  metadata: OpenedMetadata,
+  broker: Broker,
+): Promise<void> {
+  // Hand over shard leadership before the final flush, so that peers keep a coordinator during it.
+  shutdown.add(() => whileLeaving(discovery, () => metadata.handOver()))
+  // Sweep after the Broker has subscribed to deletions, and before peers can stage segments that
+  // the local metadata does not list yet.
+  await sweepStrays(broker.parts)
+  shutdown.add(
+    activateDeferredShards(metadata.log, broker.parts, broker, (error) => fatal.diskFailed(error)),
+  )
+}
+
+async function serve(
+  startup: Startup,
+  { dataDir, discovery }: MetadataOptions,
+  metadata: OpenedMetadata,
+  started: StartedBroker,
+  listeners: Listeners,
+): Promise<void> {
+  const { settings, shutdown, fatal } = startup
+  shutdown.add(() => listeners.stop(fatal.reason === undefined ? settings.drainTimeoutMs : 0))
+  await started.listenForPeers()
+  listeners.open(started.broker.api)
+  discovery.clientPort(listeners.addresses.client.port)
+  startup.removal = watchRemoval(startup, dataDir, metadata.log)
+  shutdown.add(async () => startup.removal?.stop())
+  // The first shutdown step transfers range leadership, so that no produce request fails.
+  shutdown.add(async () => {
+    if (fatal.reason === undefined) await started.drain()
   })
+  startup.notReady = undefined
+}
+
+/** Announces the leave first; otherwise a peer's rebalancer would hand leadership back. */
+async function whileLeaving(discovery: Discovery, work: () => Promise<void>): Promise<void> {
+  const left = discovery.leave()
+  await work()
+  await left
 }

@@ -1,4 +1,4 @@
-// What a whole broker stands on, what it is told, and what its owner gets back.
+// The ports, settings and hooks passed to `startServer`, and the handle it returns.
 
 import type { BrokerOptions, PeerInfo, ReplicationOptions } from '../broker/common/options.ts'
 import type { MembersOptions } from '../broker/membership/types.ts'
@@ -32,7 +32,7 @@ export interface ServerPorts {
   readonly metrics: Metrics
 }
 
-/** By the names of the configuration, docs/reference/config.md. */
+/** Named after the configuration keys in docs/reference/config.md. */
 export interface ServerSettings
   extends LogStoreOptions,
     NativeDoorSettings,
@@ -47,26 +47,26 @@ export interface ServerSettings
       | 'producerIdExpiryMs'
     > {
   readonly host: string
-  /** Brokers with the same one are taken to fail together. */
+  /** Failure domain: brokers with the same label are assumed to fail together. */
   readonly hostLabel: string
   readonly advertiseHost: string
   /** Absent or 0: the port that the listener is bound to. */
   readonly advertisePorts?: Readonly<Record<'client' | 'cluster' | 'data', number>>
   readonly clientPort: number
-  /** Opened only by a broker that has others. */
+  /** The replication port. A stand-alone broker does not bind it. */
   readonly dataPort: number
   readonly httpPort: number
   readonly drainTimeoutMs: number
-  /** A file of the metadata journal; when one is full a snapshot frees those before it. */
+  /** The size of one metadata journal file. Snapshots allow older files to be deleted. */
   readonly journalFileBytes: number
-  /** A power of two; counts when this broker founds its cluster. */
+  /** A power of two. Used only when this broker founds the cluster. */
   readonly metadataShards: number
   readonly metadataTiming: ShardTiming
-  /** Entries of each shard that stay in memory behind a snapshot; default: as many as seldom anybody lacks. */
+  /** Raft log entries per shard that stay in memory after a snapshot. */
   readonly metadataEntriesKept?: number
-  /** How it finds the others and they it. Absent: it stays alone, or is told who they are. */
+  /** Gossip membership. If absent, the broker uses `cluster` or runs stand-alone. */
   readonly membership?: MembershipSettings
-  /** Told by hand, for tests: who the others are, and what becomes of the shards' members is decided there too. */
+  /** A static peer list, for tests. The caller then manages shard members too. */
   readonly cluster?: ClusterSettings
 }
 
@@ -75,32 +75,32 @@ type SwimChanges = NonNullable<MembersOptions['settings']>
 export interface MembershipSettings {
   /** UDP and TCP. */
   readonly port: number
-  /** Cluster addresses; without any but its own a new broker founds a cluster. */
+  /** Cluster port addresses. A new broker with no seed other than itself founds a cluster. */
   readonly seeds: readonly Address[]
-  /** Racks fail together. Empty: not known. */
+  /** The rack failure domain. Empty if unknown. */
   readonly rackLabel: string
-  /** Brokers that hold each metadata shard, if there are so many. */
+  /** Replicas per metadata shard, capped at the number of brokers. */
   readonly metadataReplicationFactor: number
-  /** Tokens of each broker on the ring. */
+  /** Virtual nodes per broker on the hash ring. */
   readonly vnodesPerNode: number
-  /** A view of the brokers must have stood still for so long before the members of shards follow it. */
+  /** How long membership must be unchanged before shards are rebalanced. */
   readonly stableMs: number
-  /** A broker that has been gone for longer loses its place in the shards. */
+  /** How long a broker may be absent before it is replaced in its shards. */
   readonly replaceMs: number
   readonly swim?: SwimChanges
-  /** What brokers say to one another is sealed with the first; all of them open. None: it goes in the clear. */
+  /** The first key encrypts inter-broker traffic; all keys can decrypt. No keys: plaintext. */
   readonly clusterKeys?: readonly Uint8Array[]
 }
 
 interface ClusterSettings {
   readonly port: number
-  /** The cluster that a new broker becomes part of; absent: it founds one. */
+  /** The cluster that a new broker joins. If absent, it founds one. */
   readonly joins?: ClusterId
-  /** All brokers of the cluster that are known; this one may be among them. Asked again and again. */
+  /** All known brokers, possibly including this one. Called frequently. */
   neighbours(): readonly PeerInfo[]
 }
 
-/** The shards of a broker, as far as its owner may have to do with them. */
+/** The shard operations exposed to the caller of `startServer`. */
 type ShardsControl = Pick<
   Shards,
   'count' | 'view' | 'leaderOf' | 'change' | 'handOver' | 'copyOf' | 'committed'
@@ -108,13 +108,16 @@ type ShardsControl = Pick<
 
 export interface BrokerHooks {
   /**
-   * The broker cannot go on: the disk failed and nothing more is acknowledged, or other brokers have refused the data
-   * directory as an older copy (DATA_DIR_MISMATCH). The process should end, see app/broker/exit-codes.ts. Called at most once.
+   * Called at most once, on a fatal error such as a disk failure or DATA_DIR_MISMATCH. The process
+   * should exit; see app/broker/exit-codes.ts.
    */
   onFatal(error: Error): void
-  /** It was removed from its cluster and holds no shard and no segment any more: to be stopped. Without it nobody looks. */
+  /**
+   * Called when a removed broker holds no more data and should be stopped. Without this hook,
+   * removal is not monitored.
+   */
   onRemoved?(): void
-  /** The broker takes part in the metadata, before it is up to date and long before it is ready. */
+  /** Called when the metadata shards are open, before they have caught up. */
   onMetadata?(part: {
     readonly nodeId: NodeId
     readonly cluster: Address | undefined
@@ -122,17 +125,33 @@ export interface BrokerHooks {
   }): void
 }
 
-export interface RunningBroker {
-  /** The native door, with the port that was chosen when 0 was asked for. */
+export interface ServerOptions {
+  readonly ports: ServerPorts
+  readonly settings: ServerSettings
+  readonly version: string
+  readonly hooks: BrokerHooks
+  /** Resolve it to abort a start-up that is waiting for peers, with BROKER_STOPPED. */
+  readonly stopping?: Promise<unknown>
+}
+
+/** The addresses to which the protocol listeners are bound. */
+export interface ListenerAddresses {
+  /** The native listener. */
   readonly client: Address
-  /** Health, readiness and metrics; undefined when that door is off. */
+}
+
+export interface RunningBroker extends ListenerAddresses {
+  /** The health, readiness and metrics listener. Undefined if disabled. */
   readonly http: Address | undefined
-  /** Where other brokers reach it, and where what they replicate goes; undefined when it stays alone. */
+  /** The cluster port and the replication port. Undefined for a stand-alone broker. */
   readonly cluster: Address | undefined
   readonly data: Address | undefined
   readonly shards: ShardsControl
   readonly nodeId: NodeId
   readonly clusterId: ClusterId
-  /** Stops taking requests, answers those in flight within the drain time, flushes and closes. */
+  /**
+   * Stops accepting requests, finishes those in flight within the drain timeout, flushes and
+   * closes.
+   */
   stop(): Promise<void>
 }

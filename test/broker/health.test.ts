@@ -41,7 +41,7 @@ test('nothing is amiss while every segment has its replicas and all of them are 
 })
 
 test('a range with a missing replica, or a segment that opened on fewer, is under-replicated', () => {
-  const why = 'under-replicated 1: 2 of 3 replicas are there'
+  const why = 'under-replicated 1: 2 of 3 replicas are alive'
   assert.deepEqual(issues(stateWith(ALL), [ONE, TWO]), [why])
   assert.deepEqual(issues(stateWith([ONE, TWO], ALL), ALL), [why])
 })
@@ -50,7 +50,7 @@ test('a range is unavailable when nobody has it, or too few are there for a succ
   const nobody = 'unavailable 1: no broker that holds it is alive'
   assert.deepEqual(issues(stateWith(ALL), [node(4)]), [nobody])
   const [few] = issues(stateWith(ALL), [ONE])
-  assert.match(few ?? '', /^unavailable 1: .*1 of at least 2 brokers are there/)
+  assert.match(few ?? '', /^unavailable 1: .*only 1 of the 2 brokers required/)
 })
 
 test('what a coordinator cannot help is told when a broker is missing that it waits for', () => {

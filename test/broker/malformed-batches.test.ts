@@ -34,8 +34,14 @@ test('a seek by time passes neither a max timestamp of -1 nor an undecodable bat
       gzipBatch((records) => records),
     ),
   ])
-  assert.deepEqual(await running.broker.findOffset(topic, 0, 1001), { offset: 1, timestamp: 1001 })
-  assert.deepEqual(await running.broker.findOffset(topic, 0, 2001), { offset: 2, timestamp: -1 })
+  assert.deepEqual(await running.broker.partitions.findOffset(topic, 0, 1001), {
+    offset: 1,
+    timestamp: 1001,
+  })
+  assert.deepEqual(await running.broker.partitions.findOffset(topic, 0, 2001), {
+    offset: 2,
+    timestamp: -1,
+  })
 })
 
 test('a seek over 32 batches of 200 MiB stops at the decompression limit', async () => {
@@ -50,5 +56,8 @@ test('a seek over 32 batches of 200 MiB stops at the decompression limit', async
     code: 'DECODE_FAILED',
     message: /seek by time .* decompression limit of 256 MiB/,
   })
-  assert.deepEqual(await running.broker.findOffset(topic, 0, 2001), { offset: 1, timestamp: 2001 })
+  assert.deepEqual(await running.broker.partitions.findOffset(topic, 0, 2001), {
+    offset: 1,
+    timestamp: 2001,
+  })
 })

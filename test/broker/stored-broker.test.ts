@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { requestContext } from '../../src/broker/api.ts'
 import type { Disk, DiskFile } from '../../src/ports/disk.ts'
 import { simDisk } from '../../src/sim/ports/disk.ts'
 import { RECORDS_AT } from '../../src/storage/wal/header.ts'
@@ -177,7 +178,7 @@ test('a deleted topic of which a crash left only range states or empty directori
     .filter((path) => path.endsWith('.state'))
     .map((path) => [path, sim.bytesOf(path).slice()] as const)
   assert.equal(states.length, 1)
-  await first.broker.deleteTopic({ topicId: topic })
+  await first.broker.api.topics.delete(requestContext(), { topicId: topic })
   await makeTopic(first, 'stays', { partitions: 1 })
   await first.close()
   // The crash: the range state is back, and so is another topic's empty directory.

@@ -1,10 +1,10 @@
-// The cluster as this broker knows it: itself, the brokers it has heard of, and how the metadata is spread over them.
+// Builds this broker's view of the cluster: brokers, metadata shards and range health.
 
 import type { MetadataView } from '../../core/metadata/types.ts'
+import type { DescribeClusterResponse } from '../../model/cluster-admin.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { RedirectBroker } from '../../model/redirect.ts'
 import type { DiskSpace } from '../../ports/disk.ts'
-import type { DescribeClusterResponse } from '../../wire/native/describe-cluster.ts'
 import type { BrokerOptions, PeerInfo } from '../common/options.ts'
 import type { RangeAlert } from '../coordinator/types.ts'
 import type { ReplicaIndex } from '../range/replica-index.ts'
@@ -53,7 +53,7 @@ export function describeCluster(
   }
 }
 
-/** Known before whoever coordinates them has ended them, or told that it cannot. */
+/** Alerts for damaged local replicas, which the coordinator may not have reported yet. */
 export function brokenHere({ unfit }: Pick<ReplicaIndex, 'unfit'>): readonly RangeAlert[] {
   return Array.from(unfit).flatMap(({ key, status, fault }) => {
     return status === 'broken' ? [{ key, text: `damaged here: ${fault?.message ?? ''}` }] : []
@@ -131,7 +131,7 @@ function describeBrokers(
   return brokers.sort((a, b) => a.nodeNumber - b.nodeNumber)
 }
 
-/** Those of `nodes` whose addresses are known, this broker among them: where a client may be sent. */
+/** The client addresses of `nodes`, for redirects. Nodes with unknown addresses are omitted. */
 export function reachable(
   options: BrokerOptions,
   nodes: readonly NodeId[],
@@ -144,7 +144,7 @@ export function reachable(
   })
 }
 
-/** Who has followed nobody else since its leader died still names it, and it answers nobody. */
+/** Shard members and leaders. A last known leader that is dead or has left counts as no leader. */
 function leaderships(options: BrokerOptions): ReturnType<BrokerOptions['shards']> {
   const others = options.others().filter(({ state }) => state === 'dead' || state === 'left')
   const silent = new Set(others.map(({ nodeId }) => nodeId))
@@ -157,7 +157,7 @@ function leaderships(options: BrokerOptions): ReturnType<BrokerOptions['shards']
     )
 }
 
-/** A broker that was only stopped still has its part of the metadata: it is missed until somebody removes it. */
+/** A stopped broker is still listed until an operator removes it, because it still holds shards. */
 function isGone({ nodeId, state }: PeerInfo, nodes: MetadataView['nodes']): boolean {
   return state === 'left' && (nodes.get(nodeId)?.role ?? 'removed') === 'removed'
 }

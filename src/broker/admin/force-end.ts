@@ -1,15 +1,15 @@
-// FORCE_END as a broker answers it: the segment that is meant is looked up, and whoever coordinates the topic decides.
+// Handles FORCE_END: finds the range's open segment and passes the request to the coordinator.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { openOf } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
-import type { NodeId } from '../../model/ids.ts'
-import { type RedirectBroker, redirectError, SEGMENT_UNKNOWN } from '../../model/redirect.ts'
 import {
+  FORCE_END_DRY_RUN,
   type ForceEndRequest,
   type ForceEndResponse,
-  ONLY_TOLD,
-} from '../../wire/native/force-end.ts'
+} from '../../model/cluster-admin.ts'
+import type { NodeId } from '../../model/ids.ts'
+import { type RedirectBroker, redirectError, SEGMENT_UNKNOWN } from '../../model/redirect.ts'
 import type { CoordinatorClient } from '../range/types.ts'
 
 /** Throws END_NOT_FORCED, METADATA_UNAVAILABLE, or NOT_LEADER with the broker that coordinates the topic. */
@@ -26,15 +26,15 @@ export function forceEnd(
     const message = `topic ${asked.topic} has no active range ${number}`
     throw new EastGuardError('END_NOT_FORCED', message, { hint: 'describe-topic shows its ranges' })
   }
-  if (end !== ONLY_TOLD && asked.segment !== segment) {
+  if (end !== FORCE_END_DRY_RUN && asked.segment !== segment) {
     const message = `segment ${asked.segment} of range ${number} is not the open one: that is ${segment}`
     throw new EastGuardError('END_NOT_FORCED', message)
   }
   const key = { topicId: topic.topicId, range: number, segment }
-  const known = control.forceEnd(key, end === ONLY_TOLD ? undefined : end)
+  const known = control.forceEnd(key, end === FORCE_END_DRY_RUN ? undefined : end)
   if ('answers' in known) return { segment, ...known }
   if (known.coordinator === undefined) {
-    const message = `nobody coordinates topic ${topic.name} at the moment`
+    const message = `topic ${topic.name} currently has no coordinator`
     throw new EastGuardError('METADATA_UNAVAILABLE', message)
   }
   const message = `topic ${topic.name} is coordinated by node ${known.coordinator}`

@@ -1,9 +1,9 @@
-// Which ranges lack something: from the metadata, which every broker has, and who lives; and from what coordinators say
-// that they cannot help.
+// Range health, computed from the metadata, broker liveness and coordinator alerts.
 //
-//   unavailable        nothing can be written: no replica of the open segment lives, or one is missing and too few brokers are
-//                      there for a successor; or records cannot be read: no replica of a sealed segment lives
-//   under-replicated   some segment of it has fewer replicas that live than the topic's replication factor
+//   unavailable        not writable (the open segment has no live replica, or has lost one and
+//                      too few brokers remain for a successor), or not fully readable (a sealed
+//                      segment has no live replica)
+//   under-replicated   a segment has fewer live replicas than the replication factor
 
 import { openOf } from '../../core/metadata/lookup.ts'
 import type { MetadataView, Range, Segment, Topic } from '../../core/metadata/types.ts'
@@ -14,13 +14,13 @@ import type { RangeAlert } from '../coordinator/types.ts'
 export interface Health {
   readonly underReplicated: number
   readonly unavailable: number
-  /** Some of them, the unavailable first. */
+  /** At most ISSUES_MAX issues, unavailable ranges first. */
   readonly issues: readonly RangeIssue[]
 }
 
 export interface Living {
   alive(node: NodeId): boolean
-  /** How many brokers could be given a segment. */
+  /** The number of brokers eligible for new segments. */
   readonly usable: number
 }
 
@@ -53,7 +53,7 @@ export function healthOf(
   }
 }
 
-/** Of the open segment of a range, and of sealed ones, there may be several. */
+/** Groups alerts by range. A range can have alerts for several segments. */
 function byRange(troubles: readonly RangeAlert[]): ReadonlyMap<string, readonly RangeAlert[]> {
   const all = new Map<string, RangeAlert[]>()
   for (const trouble of troubles) {
@@ -74,7 +74,7 @@ function issueOf(
   const at = { topic: topic.name, range: range.range }
   const open = openOf(range)
   const ofOpen = troubles.find(({ key }) => key.segment === open?.segment)
-  // Records that cannot be believed: worse than that some copies are missing.
+  // An alert on a sealed segment means suspect records, which outranks missing replicas.
   const ofSealed = troubles.find(({ key }) => key.segment !== open?.segment)
   if (open !== undefined) {
     const why = whyUnavailable(topic, open, living, ofOpen)
@@ -98,7 +98,7 @@ function issueOf(
   for (const { segment, replicas } of replicaSetsOf(range)) {
     const count = replicas.filter((node) => living.alive(node)).length
     if (count >= replicationFactor) continue
-    const why = `${count} of ${replicationFactor} replicas are there`
+    const why = `${count} of ${replicationFactor} replicas are alive`
     return { ...at, segment, kind: 'under-replicated', why }
   }
   if (ofOpen === undefined) return undefined
@@ -116,12 +116,15 @@ function whyUnavailable(
   if (trouble?.stuck === true) return trouble.text
   if (there === replicas.length) return undefined
   if (living.usable < policy.minInsyncReplicas) {
-    return `a broker that holds it is missing, and ${living.usable} of at least ${policy.minInsyncReplicas} brokers are there to go on`
+    return `a replica is down, and only ${living.usable} of the ${policy.minInsyncReplicas} brokers required for writes are available`
   }
   return trouble?.text
 }
 
-/** By the first segment that has it, and the first empty one, which no reader misses. Mostly the same brokers hold all of a range, and ranges are many. */
+/**
+ * The first segment of each distinct replica set; most ranges have just one. Empty segments are
+ * listed separately because losing them affects no reader.
+ */
 type ReplicaSets = readonly Pick<Segment, 'segment' | 'replicas' | 'endEntry'>[]
 const SETS = new WeakMap<Range, ReplicaSets>()
 

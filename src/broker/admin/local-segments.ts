@@ -1,4 +1,4 @@
-// A topic as it is shown: what the metadata says, and of each segment what this broker has of it and can serve.
+// Adds the sizes of this broker's undamaged segment replicas to a topic description.
 
 import type { Topic } from '../../core/metadata/types.ts'
 import type { SegmentView, TopicView } from '../../model/metadata.ts'

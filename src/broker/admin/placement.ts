@@ -1,4 +1,4 @@
-// On which brokers the ranges of a new topic begin (core/placement says how they are chosen), and which there are to choose from.
+// Initial replica placement for new ranges. The algorithm is in core/placement.
 
 import { placeSegment } from '../../core/placement/segment-placement.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -12,7 +12,7 @@ export interface Place {
   readonly rackLabel: string
 }
 
-/** Brokers that may be given something new. */
+/** Live brokers that are neither draining nor removed. */
 export function usablePlaces(
   options: Pick<BrokerOptions, 'nodeId' | 'hostLabel' | 'rackLabel' | 'others'>,
   nodes: ReadonlyMap<NodeId, { readonly role: NodeRole }>,
@@ -29,7 +29,10 @@ export function usablePlaces(
   ].filter((place) => (nodes.get(place.node)?.role ?? 'member') === 'member')
 }
 
-/** The replicas of `ranges` new segments, each with its leader first. What one of them is given counts for the next. */
+/**
+ * Chooses replicas, leader first, for each new range. Each choice adds to the load seen by the
+ * next.
+ */
 export function placeRanges(
   ranges: number,
   replicas: number,

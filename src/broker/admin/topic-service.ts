@@ -1,5 +1,5 @@
-// Topics as clients manage them: every change is one command to the metadata log, and what this broker runs follows from
-// what was applied, never from what was asked. So a crash between the two heals at the next start.
+// Topic administration. Each change is one metadata command. Local state follows only applied
+// metadata, so a restart completes a change that a crash interrupted.
 
 import { assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -12,6 +12,7 @@ import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../model/shards.ts'
 import { checkTopicName } from '../../model/topic-name.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { LogStore } from '../../storage/types.ts'
+import type { CreateTopicRequest } from '../api/topics.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import { type NodeLoad, SegmentLoad } from '../metadata/segment-load.ts'
@@ -28,32 +29,24 @@ export interface TopicServiceDeps {
 
 type BrokerStatus = Pick<CoordinatorClient, 'isStopping' | 'diskFull'>
 
-export interface CreateTopicRequest {
-  readonly name: string
-  /** What is absent is the broker's default; a replication factor of 0 is "as many as there are, at most the default". */
-  readonly policy: Partial<TopicPolicy>
-  /** Hexadecimal; empty: none. A retry with the same token gets the first's result. */
-  readonly creationToken: string
-  readonly ifNotExists: boolean
-}
-
 export interface CreatedTopic {
   readonly topic: Topic
   readonly existing: boolean
 }
 
-/** Producer ids given to one asker at a time. */
+/** Producer ids that a broker reserves at a time. */
 const PRODUCER_IDS_BLOCK = 1000
 const ROUTE_FRESH_MS = 500
-/** For those who have asked for an equal policy to count as success already. */
-const OTHER_POLICY_HINT = 'use another name, the policy that it has, or change it with alter-topic'
+/** The hint for TOPIC_EXISTS when `ifNotExists` was set but the policies differ. */
+const OTHER_POLICY_HINT =
+  'use another name, request the existing policy, or change it with alter-topic'
 
 export class TopicService {
   private readonly options: BrokerOptions
   private readonly parts: TopicServiceDeps
   private readonly load: SegmentLoad
   private readonly brokers: BrokerStatus
-  /** Until something changes. */
+  /** The cached result of `list`, cleared on any metadata change. */
   private sorted: readonly Topic[] | undefined
   private nextProducerId = 0
   private producerIdsLeft = 0
@@ -71,7 +64,7 @@ export class TopicService {
 
   async create(request: CreateTopicRequest): Promise<CreatedTopic> {
     checkTopicName(request.name)
-    // One that exists takes no space, and whoever asks again is told so.
+    // An existing topic needs no space, so a retry gets its usual result on a full disk.
     if (!this.parts.metadata.state.topicsByName.has(request.name)) this.checkSpace()
     const policy = this.policyOf(request.policy)
     const random = this.parts.ports.random.bytes(TOPIC_ID_RANDOM_BYTES)
@@ -97,7 +90,7 @@ export class TopicService {
     this.checkBrokers(replicationFactor)
     const ranges = given.ranges ?? 1
     const defaults = this.options.defaultPolicy(replicationFactor)
-    // Who got fewer replicas than the operator meant need not stop writing with the first that is lost.
+    // With fewer replicas than the default, lower min ISR so that one failure need not stop writes.
     const fewer = replicationFactor < this.options.defaultReplicationFactor
     const minInsyncMost = fewer ? minInsyncDefault(replicationFactor) : replicationFactor
     const policy: TopicPolicy = {
@@ -118,7 +111,10 @@ export class TopicService {
     return Math.max(1, Math.min(this.options.defaultReplicationFactor, this.members()))
   }
 
-  /** Brokers that are away count: a topic that is made while one restarts has as many replicas as any other, the last of them later. */
+  /**
+   * Counts offline members too, so that a topic created during a restart gets the usual replication
+   * factor.
+   */
   private members(): number {
     const members = new Set(this.places().map(({ node }) => node))
     for (const [node, { role }] of this.parts.metadata.state.nodes) {
@@ -132,8 +128,8 @@ export class TopicService {
   }
 
   /**
-   * Without brokers that would have to give away at once what they are given, if there are enough others to write to: a replica
-   * that is missing is added later. A broker that is about to stop would wait for as long as topics are made.
+   * Excludes stopping brokers and full disks if enough others remain; missing replicas are added
+   * later. Otherwise new topics could delay a graceful shutdown indefinitely.
    */
   private fitPlaces(leastReplicas: number): readonly Place[] {
     const places = this.places()
@@ -147,7 +143,7 @@ export class TopicService {
     const brokers = this.members()
     if (asked <= brokers) return
     const there = brokers === 1 ? '1 broker' : `${brokers} brokers`
-    const message = `${asked} replicas are asked for, but the cluster has ${there} to hold them`
+    const message = `${asked} replicas were requested, but the cluster has ${there} to hold them`
     throw new EastGuardError('NOT_ENOUGH_BROKERS', message, { detail: { asked, brokers } })
   }
 
@@ -195,21 +191,21 @@ export class TopicService {
     return result.answer.topic
   }
 
-  /** What only takes more is refused on a full disk, before it uses up what deletions need. */
+  /** Rejects growth on a full disk, keeping the remaining space for deletions. */
   private checkSpace(): void {
     if (this.parts.store.room(0) !== 'full') return
     throw new EastGuardError('STORAGE_FULL', 'the disk of the broker is full')
   }
 
-  /** As it is after all that anybody was answered. Rejects with UNKNOWN_TOPIC or METADATA_UNAVAILABLE. */
+  /** A linearizable lookup. Rejects with UNKNOWN_TOPIC or METADATA_UNAVAILABLE. */
   async findFresh(ref: TopicRef): Promise<Topic> {
     await this.parts.metadata.readBarrier(ref)
     return this.find(ref)
   }
 
   /**
-   * For routing: fresh if the shard's leader says so soon, else what this broker knows. Who is cut off from the leader may
-   * still read what is here, and a route that is out of date is told so. Rejects with UNKNOWN_TOPIC or METADATA_UNAVAILABLE.
+   * Like `findFresh`, but falls back to local metadata after ROUTE_FRESH_MS, so that local data
+   * stays readable during a partition. Redirects correct a stale route.
    */
   async findRoute(ref: TopicRef): Promise<Topic> {
     const { metadata, ports } = this.parts
@@ -224,7 +220,7 @@ export class TopicService {
     return this.find(ref)
   }
 
-  /** As far as this broker knows. Throws UNKNOWN_TOPIC. */
+  /** Looks up local metadata, which may be stale. Throws UNKNOWN_TOPIC. */
   find(ref: TopicRef): Topic {
     const { state } = this.parts.metadata
     const topic =
@@ -234,7 +230,7 @@ export class TopicService {
     throw new EastGuardError('UNKNOWN_TOPIC', `there is no topic ${what}`)
   }
 
-  /** By name. */
+  /** All topics, sorted by name. */
   list(): readonly Topic[] {
     this.sorted ??= [...this.parts.metadata.state.topics.values()].sort((a, b) =>
       a.name < b.name ? -1 : 1,
@@ -242,7 +238,7 @@ export class TopicService {
     return this.sorted
   }
 
-  /** Fresh for ever: ids of a block that a crash left unused are skipped. */
+  /** Never reuses an id: after a restart, the rest of the reserved block is skipped. */
   async allocateProducerId(): Promise<number> {
     while (this.producerIdsLeft === 0) {
       this.allocating ??= this.allocateBlock().finally(() => {
@@ -271,7 +267,7 @@ function refused(refusal: Refusal, existsHint?: string): EastGuardError {
   return new EastGuardError(code, message, { detail, ...(hint === undefined ? {} : { hint }) })
 }
 
-/** Resolves when the promise has settled, either way, or the time is over. */
+/** Resolves when the promise settles or after `ms`, whichever is first. */
 function settledWithin(clock: Clock, promise: Promise<unknown>, ms: number): Promise<void> {
   return new Promise((resolve) => {
     const timer = clock.after(ms, resolve)

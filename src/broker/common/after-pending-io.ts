@@ -1,6 +1,6 @@
-// A timer for whoever draws conclusions from silence. When the process got no time for a while, timers fire before what the network
-// has brought meanwhile is read: so a late one runs only a turn later, behind that. A broker that stood still for a second would
-// otherwise take the leaders of all its shards for dead, whose beats lie in its sockets.
+// A timer for failure detection. After a process pause, timers fire before pending network input is
+// read, so a late timer is deferred by one event loop turn. Otherwise the broker would declare
+// leaders dead while their heartbeats wait in its socket buffers.
 
 import type { Clock, Timer } from '../../ports/clock.ts'
 

@@ -1,7 +1,7 @@
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { DiskError } from '../../ports/disk.ts'
 
-/** What a client is told of an error that something below the broker threw. */
+/** Converts any thrown value to the error reported to clients. */
 export function toEastGuardError(error: unknown): EastGuardError {
   if (error instanceof EastGuardError) return error
   if (error instanceof DiskError) {

@@ -1,4 +1,4 @@
-// What a broker is told at its start: the part of the configuration that it needs, and the ports it runs on.
+// The broker's configuration and ports.
 
 import { SEGMENT_TIMING, type SegmentTiming } from '../../core/segment/types.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -19,7 +19,7 @@ export interface BrokerPorts {
   readonly metrics: Metrics
 }
 
-/** Who keeps a part of the metadata, as far as is known. */
+/** The last known members and leader of a metadata shard. */
 interface ShardPlace {
   readonly members: readonly NodeId[]
   readonly leader: NodeId | undefined
@@ -32,20 +32,20 @@ export interface PeerInfo {
   readonly hostLabel: string
   readonly rackLabel: string
   readonly state: MemberState
-  /** Of its present start, as far as known. */
+  /** The peer's boot count, if known. */
   readonly boot: number | undefined
-  /** Where brokers reach it, where clients do, and where what brokers replicate goes. */
+  /** The peer's cluster, client and replication addresses. */
   readonly cluster: Address
   readonly client: Address
   readonly data: Address
 }
 
-/** How replicas deal with one another. */
+/** Replication timing. */
 export interface ReplicationOptions {
   readonly segmentTiming: SegmentTiming
-  /** How often leases are asked for. */
+  /** The lease renewal interval. */
   readonly leaseSyncMs: number
-  /** A replica without news of its segment's high watermark for so long sends readers elsewhere. */
+  /** A replica redirects readers after this long without a high watermark update. */
   readonly hwStaleMs: number
 }
 
@@ -60,23 +60,23 @@ export interface BrokerOptions extends ReplicationOptions {
   readonly clusterId: string
   readonly displayName: string
   readonly version: string
-  /** Where clients are told to connect. */
+  /** The address advertised to clients. */
   readonly advertised: Address
   readonly hostLabel: string
   readonly rackLabel: string
   /** The other brokers of the cluster, as far as they are known. */
   others(): readonly PeerInfo[]
-  /** How the metadata is spread over them. */
+  /** The members and leader of each metadata shard. */
   shards(): readonly ShardPlace[]
-  /** The policy of a topic whose creator decides nothing but the number of replicas. */
+  /** The default topic policy for a replication factor. */
   readonly defaultPolicy: (replicationFactor: number) => TopicPolicy
   readonly defaultReplicationFactor: number
   readonly retentionCheckMs: number
   /** Absent: no background scrub, and no rate limit for requested ones. */
   readonly scrub?: { readonly intervalMs: number; readonly bytesPerSecond: number } | undefined
   readonly producerIdExpiryMs: number
-  /** How often this node has started, this start included. */
+  /** This node's boot count, including the current boot. */
   readonly boot: number
-  /** Bytes of produces that may wait for a range to load or roll, or for room, over the whole broker. */
+  /** Broker-wide limit on produce bytes queued for a range load, a roll or storage capacity. */
   readonly heldBytesMax: number
 }

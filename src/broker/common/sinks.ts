@@ -1,26 +1,26 @@
-// Where answers of the hot path go. A door implements a sink once per connection; requests carry a slot, a small
-// number with which the door finds its own bookkeeping. So the broker keeps no promise, closure or map per request:
+// Callbacks of the hot path. A listener implements one sink per connection and tags each batch with
+// a slot, an index into its own state, so that no promise or closure is allocated per batch.
 //
-//   door ── produce(..., sink, slot) ──> range leader ── group commit ──> sink.produced(slot, ...)
+//   listener ── produce(..., sink, slot) ──> leader ── group commit ──> sink.produced(slot, ...)
 //
-// Every produce is answered exactly once, also those with acks 0, whose answers the door throws away: it counts them to
-// bound what one connection may have in flight.
+// Every batch completes exactly once, even with acks=0, so that the listener can limit the requests
+// in flight.
 
 import type { ErrorCode } from '../../base/errors.ts'
 import type { Redirect } from '../../model/redirect.ts'
 
 export interface ProduceSink {
   produced(slot: number, baseOffset: number, logTimeMs: number): void
-  /** `redirect`: where to go instead, with NOT_LEADER. */
+  /** With NOT_LEADER, `redirect` names the leader. */
   refused(slot: number, code: ErrorCode, message: string, redirect?: Redirect): void
 }
 
-/** Numbers, not names, because they travel in every produce. */
+/** Acknowledgement levels, as encoded in a native produce request. */
 export const ACKS_NONE = 0
 export const ACKS_LEADER = 1
 export const ACKS_ALL = 255
 
-/** Something that waits until a partition has more to read. Woken once; it registers again when it wants to. */
+/** Waits for new records in a partition. It is woken once per registration. */
 export interface Watcher {
   wake(): void
 }

@@ -1,23 +1,21 @@
-// What time it is, though a wall clock may be wrong, by days or years. Brokers tell one another theirs with every ping on a link,
-// and whatever goes by age goes by the clock in the middle of all that this broker hears, its own among them:
+// Cluster time that tolerates clock skew of any size. Brokers send their wall clock with every
+// ping, and age-based decisions such as retention use the median.
 //
-//   three:   one that is wrong is never in the middle, whatever it shows
-//   two:     nobody knows which is wrong, and both are in the middle. Segments are stamped by the later one, and their age is
-//            told by the earlier one: records stay for longer than they need, never for less
-//   one:     the second is what its own clock said a day or two ago, and the time since: one that is set while the broker runs
-//            has the operator's attention for a day before anything goes by it
-//
-// So there is no bound that a clock may be off by, and no state that a broker must find its way out of.
+//   3+ brokers   a single outlier is never the median
+//   2 brokers    segments are stamped with the later clock and aged by the earlier one, so
+//                records may be kept too long but are never deleted early
+//   1 broker     the second clock is a local reading from one or two days ago plus the elapsed
+//                monotonic time, which gives the operator a day to correct a clock jump
 
 import type { NodeId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 
-/** A clock that was not heard of for so long counts no more: its broker may be gone for good. */
+/** A peer's clock reading expires after this time, since the peer may be gone permanently. */
 const HEARD_MS = 600_000
 const DAY_MS = 86_400_000
-/** Links and pauses make a clock look late by seconds. */
+/** The minimum skew that is logged. Network delays and pauses can account for seconds. */
 const TOLD_FROM_MS = 60_000
 const TOLD_EVERY_MS = 3_600_000
 
@@ -35,7 +33,7 @@ export interface WallClocksPorts {
 export class WallClocks {
   private readonly ports: WallClocksPorts
   private readonly heard = new Map<NodeId, Reading>()
-  /** Of the own clock: the second is a day old at least, unless the broker is younger. */
+  /** Two local readings. The second is at least a day old, or dates from start-up. */
   private own: readonly [Reading, Reading]
   private toldMs = Number.NEGATIVE_INFINITY
 
@@ -45,7 +43,7 @@ export class WallClocks {
     this.own = [now, now]
     ports.metrics.gauge(
       'eastguard_wall_clock_off_seconds',
-      "How far the wall clock is ahead of the other brokers'; below 0: behind them",
+      'Seconds by which the wall clock is ahead of the other brokers; negative if it is behind',
       () => this.offMs() / 1000,
     )
   }
@@ -59,19 +57,22 @@ export class WallClocks {
     this.heard.set(node, { wallMs, atMs: this.ports.clock.monotonic() })
   }
 
-  /** For the age of what exists. `alone`: there is no other broker; where there are some and none is heard, nothing is old. */
+  /**
+   * The lower median, for computing ages. -Infinity, so that nothing expires, if the broker has
+   * peers (`alone` is false) but no reading from any.
+   */
   earliest(alone: boolean): number {
     const others = this.others()
     if (!alone && this.heard.size === 0) return Number.NEGATIVE_INFINITY
     return middle([...others, this.ports.clock.wall()])[0]
   }
 
-  /** For what begins to exist. */
+  /** The upper median, for creation timestamps. */
   latest(): number {
     return middle([...this.others(), this.ports.clock.wall()])[1]
   }
 
-  /** What they show now. Never empty. */
+  /** The estimated current time of each reference clock. Never empty. */
   private others(): readonly number[] {
     const now = this.read()
     if (now.atMs - this.own[0].atMs >= DAY_MS) this.own = [now, this.own[0]]
@@ -91,7 +92,7 @@ export class WallClocks {
     return Math.abs(earlier) < Math.abs(later) ? earlier : later
   }
 
-  /** To be called now and then. */
+  /** Logs clock skew, at most once an hour. Call periodically. */
   tellIfOff(): void {
     const offMs = this.offMs()
     const { atMs } = this.read()
@@ -106,14 +107,15 @@ export class WallClocks {
 }
 
 function textOf(clocksHeard: number): string {
-  if (clocksHeard > 1) return "the wall clock of this broker's machine is wrong: set it right"
+  if (clocksHeard > 1)
+    return "the wall clock of this broker's machine is wrong: correct the system time"
   if (clocksHeard === 1) {
-    return 'the wall clocks of this broker and of another differ: set the wrong one right. Until then records may stay for longer'
+    return 'the wall clocks of this broker and of another differ: correct the wrong one. Until then, retention may be delayed'
   }
-  return 'the wall clock was set while this broker ran: in a day or two records go by it. Set it right if it is wrong'
+  return 'the wall clock was changed while this broker ran: correct it if it is wrong, because retention will use it in one or two days'
 }
 
-/** Both are the same one when their number is odd. */
+/** The lower and upper median, which are equal for an odd count. */
 function middle(times: readonly number[]): readonly [number, number] {
   const sorted = times.toSorted((a, b) => a - b)
   const { length } = sorted

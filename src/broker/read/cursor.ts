@@ -1,9 +1,9 @@
-// A place in one partition from which a reader goes on, across segments and ranges. At the tail everything is in memory
-// and `next` answers at once; further back it is a promise of what the file holds.
+// Reads one partition from local storage, across segments and ranges. `next` returns synchronously
+// from the cache, or a promise if it must read a file.
 //
 //   segment 1 (sealed)   segment 2 (sealed)   segment 3 (open)
-//   [0 ......... 812)    [812 ....... 1630)   [1630 ... hw)
-//                  ^ cursor: finds its segment in the metadata, stays on it until that has no more, finds the next
+//   [0 ......... 812)    [812 ....... 1630)   [1630 ... high watermark)
+//                  ^ cursor: looks up the next segment in the metadata when this one ends
 
 import { EastGuardError } from '../../base/errors.ts'
 import {
@@ -24,18 +24,19 @@ import type { RangeReplica } from '../range/range-replica.ts'
 import { isOverruled } from '../range/segment-sealer.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { FileReads, ReadingClient } from './file-reads.ts'
+import type { PartitionReader } from './partition-reader.ts'
 import { isStale } from './staleness.ts'
 
-type CursorDeps = Pick<
+export type CursorDeps = Pick<
   RangeContext,
   'damaged' | 'leased' | 'metadata' | 'nodeId' | 'reachable' | 'store'
 >
 
 const NOTHING: readonly Entry[] = []
-/** What a reader that goes on from file to file is given beyond what it asks for. */
+/** The read-ahead size to budget for in a sequential file read. */
 const AHEAD_BYTES = 1024 * 1024
 
-export class Cursor {
+export class Cursor implements PartitionReader {
   readonly runtime: TopicRuntime
   readonly partition: number
   offset: number
@@ -61,11 +62,18 @@ export class Cursor {
     this.offset = offset
   }
 
+  get batchBytesMax(): number {
+    return this.runtime.topic.policy.maxMessageBytes
+  }
+
+  get isTopicDeleted(): boolean {
+    return this.runtime.deleted
+  }
+
   get logStart(): number {
     return this.runtime.topic.logStartOffsets[this.partition] ?? 0
   }
 
-  /** The offset below which all is committed, as far as is known here; a promise while the range loads. */
   highWatermark(): number | Promise<number> {
     const copy = this.copy()
     const loading = copy?.ensureLoaded()
@@ -73,26 +81,26 @@ export class Cursor {
     return this.loaded(copy, loading).then(() => this.highWatermark())
   }
 
-  /** A range that turned out to be broken still has its sealed segments. */
+  /** Ignores a load failure that broke the replica: its sealed segments are still readable. */
   private loaded(copy: RangeReplica, loading: Promise<void>): Promise<void> {
     return loading.catch((error: unknown) => {
       if (copy.status !== 'broken') throw error
     })
   }
 
-  /** Why the partition has no end that could be told: its open segment is damaged, or not here. */
+  /** The error to report at the log end if the local open segment is damaged, stale or absent. */
   get broken(): EastGuardError | undefined {
     const copy = this.copy()
     if (copy === undefined) return this.elsewhere(this.openSegment())
     const { status, fault } = copy
     if (status !== 'broken' || fault === undefined) return this.staleness(copy)
-    // Of several replicas another may be sound.
+    // Another replica may be intact.
     const { open } = copy
     if (open.replicas.length > 1) return this.elsewhere(open)
     return new EastGuardError(fault.code, fault.message)
   }
 
-  /** Why this broker cannot say where the partition ends; undefined: it can. The range must have answered before. */
+  /** The reason this broker cannot report the latest offset, if any. Requires a loaded range. */
   get endUnknown(): EastGuardError | undefined {
     const copy = this.copy()
     if (copy === undefined || copy.status !== 'live' || this.knowsTheEnd) return this.broken
@@ -102,7 +110,7 @@ export class Cursor {
     return redirectError('NOT_LEADER', leader, { segment: open.segment, brokers })
   }
 
-  /** For a range that has answered before. Without a copy: what is sealed is committed. */
+  /** Without a loaded replica of the open segment, this is the end of the sealed segments. */
   committedEnd(): number {
     const copy = this.copy()
     if (copy === undefined) return this.firstOffset(this.openSegment())
@@ -111,7 +119,6 @@ export class Cursor {
       : copy.committedEnd(this.partition)
   }
 
-  /** Why the reader may not stand where it does; undefined: it may. The range must have answered before. */
   misplaced(): EastGuardError | undefined {
     const end = this.committedEnd()
     if (this.offset < this.logStart) return this.outOfRange(end)
@@ -119,19 +126,25 @@ export class Cursor {
     return this.outOfRange(end)
   }
 
-  /** The end that this leader gave, or a coordinator found when it restarted, may have committed, and others be further. */
+  /**
+   * Whether a roll may have committed without this leader knowing, so that a successor could have
+   * newer records.
+   */
   private get mayBeSealed(): boolean {
     const { role } = this.copy() ?? {}
     return role instanceof RangeLeader && (role.segment?.mayBeSealed ?? true)
   }
 
-  /** Resolves when what this broker knows of the end is all that anybody was told before; for a leader whose segment may be sealed. */
+  /**
+   * Catches up on metadata if the segment may be sealed, so that the log end covers all
+   * acknowledged writes.
+   */
   async learnEnd(): Promise<void> {
     if (!this.mayBeSealed) return
     await this.context.metadata.readBarrier({ topicId: this.runtime.topic.topicId })
   }
 
-  /** Only the leader that has a lease of the open segment can say that there is nothing more. */
+  /** Only a leader that holds the lease, or is the sole replica, knows the log end for certain. */
   private get knowsTheEnd(): boolean {
     const copy = this.copy()
     return (
@@ -142,10 +155,6 @@ export class Cursor {
     )
   }
 
-  /**
-   * Entries from the one that holds `offset` on: at least one if any is committed there, then as many as fit `maxBytes`;
-   * empty at the high watermark. Throws or rejects with UNKNOWN_TOPIC, OFFSET_OUT_OF_RANGE, NOT_REPLICA, DAMAGED.
-   */
   next(maxBytes: number): readonly Entry[] | Promise<readonly Entry[]> {
     const copy = this.copy()
     const loading = copy?.ensureLoaded()
@@ -172,7 +181,6 @@ export class Cursor {
     return entries
   }
 
-  /** After entries were handed on. */
   passed(entries: readonly Entry[]): void {
     const last = entries[entries.length - 1]
     if (last !== undefined) this.offset = last.baseOffset + last.recordCount
@@ -193,14 +201,13 @@ export class Cursor {
     return this.next(maxBytes)
   }
 
-  /** Reads from files when there is room for about so many bytes and one batch. */
+  /** Runs a file read once the read budget can cover `bytes` plus one batch. */
   inTurn<T>(bytes: number, read: () => Promise<T>): Promise<T> {
     const { maxMessageBytes } = this.runtime.topic.policy
     const most = Math.max(bytes, AHEAD_BYTES) + maxMessageBytes
     return this.reads.run(this.client, this, most, read)
   }
 
-  /** Nobody wants any more what is to be read: a read that waits for its turn never comes back. */
   giveUp(): void {
     this.reads.giveUp(this.client, this)
   }
@@ -210,7 +217,7 @@ export class Cursor {
     error: unknown,
     maxBytes: number,
   ): readonly Entry[] | Promise<readonly Entry[]> {
-    // What was read may have been dropped meanwhile; then that is the answer.
+    // The topic may have been deleted or trimmed during the read; report that instead.
     this.copy()
     if (this.offset < this.logStart) throw this.outOfRange(this.committedEnd())
     const why = this.unreadable(log, error)
@@ -220,19 +227,21 @@ export class Cursor {
   }
 
   /**
-   * What a reader is told of `log`, which could not be read. Undefined: it was dropped, given away or copied anew meanwhile, so
-   * what was looked for is where the metadata says by now, and nobody is out of range.
+   * The error to report after a read of `log` failed. Undefined if the segment was deleted, moved
+   * or replaced meanwhile, in which case the caller looks it up again.
    */
   unreadable(log: SegmentLog, error: unknown): unknown {
     this.copy()
     return this.context.store.find(log.key) === log ? this.damagedHere(log, error) : undefined
   }
 
-  /** What lies before the first hole; in a hole, where it ends. */
+  /**
+   * Returns the entries before the first hole (lost records). Throws RECORDS_LOST inside a hole.
+   */
   private withoutHoles(entries: readonly Entry[]): readonly Entry[] {
     const hole = entries.findIndex(({ batch, recordCount }) => recordCount > 0 && isHole(batch))
     const some = hole < 0 ? entries : entries.slice(0, hole)
-    // A lost entry whose offsets nobody knows takes none.
+    // Skip holes that cover no offsets.
     if (some.length > 0) return some.filter(({ batch }) => !isHole(batch))
     let nextOffset = this.offset
     for (const { batch, baseOffset, recordCount } of entries) {
@@ -259,7 +268,10 @@ export class Cursor {
     )
   }
 
-  /** All that is committed of a segment; undefined: it has no entries here. Throws NOT_REPLICA when others have more, DAMAGED when nobody else has it. */
+  /**
+   * The segment's local log, or undefined if it has no entries here. If it is incomplete or
+   * damaged, throws NOT_REPLICA, or DAMAGED when there is no other replica.
+   */
   logOf({ range }: Range, wanted: Segment): SegmentLog | undefined {
     const { topicId, name } = this.runtime.topic
     const { segment, endEntry, replicas } = wanted
@@ -277,7 +289,7 @@ export class Cursor {
     )
   }
 
-  /** What is damaged here is read elsewhere, and mended. */
+  /** On DAMAGED, triggers a repair and redirects the client to another replica if there is one. */
   private damagedHere(log: SegmentLog, error: unknown): unknown {
     if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') return error
     this.context.damaged(log.key)
@@ -287,17 +299,17 @@ export class Cursor {
     return segment !== undefined && others ? this.elsewhere(segment) : error
   }
 
-  /** Where else the segment is. */
+  /** A NOT_REPLICA redirect to the segment's other replicas. */
   private elsewhere({ segment, replicas }: Segment): EastGuardError {
     const others = replicas.filter((node) => node !== this.context.nodeId)
-    const message = `topic ${this.runtime.topic.name}, partition ${this.partition}: this broker cannot read segment ${segment}, others have it`
+    const message = `topic ${this.runtime.topic.name}, partition ${this.partition}: this broker cannot read segment ${segment}; try another replica`
     return redirectError('NOT_REPLICA', message, {
       segment,
       brokers: this.context.reachable(others),
     })
   }
 
-  /** A replica that has not been told for long that it is up to date may lack much. */
+  /** Redirects readers away from a stale replica, which may lag by any amount. */
   private staleness(copy: RangeReplica): EastGuardError | undefined {
     return isStale(copy) ? this.elsewhere(copy.open) : undefined
   }
@@ -345,7 +357,7 @@ export class Cursor {
       this.openSegment()
       return undefined
     }
-    // Others have it now; this broker may have sealed segments still.
+    // The open segment has moved to other brokers; sealed segments may still be local.
     if (copy.fault?.code === 'NOT_LEADER') return undefined
     if (copy.fault !== undefined && copy.status === 'gone') {
       throw new EastGuardError(copy.fault.code, copy.fault.message)
@@ -353,11 +365,10 @@ export class Cursor {
     return copy
   }
 
-  /** Wakes `watcher` once when more is committed, or when the partition's state changes otherwise. */
   watch(watcher: Watcher): void {
     const copy = this.copy()
     if (copy === undefined) {
-      // Nobody here will hear of more.
+      // Without a local replica, no commit would ever wake the watcher.
       watcher.wake()
       return
     }

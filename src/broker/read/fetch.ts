@@ -1,12 +1,12 @@
-// The one-shot fetch with long poll. It reads what there is; when that is less than `minBytes` it waits until one of its
-// partitions has more or the time is over, and reads again. Errors of one partition do not hide the others' batches.
+// Fetch with long polling. If fewer than `minBytes` are available, it waits for new records or the
+// deadline and reads again. An error in one partition does not affect the others.
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { Entry } from '../../model/entry.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { Watcher } from '../common/sinks.ts'
-import type { Cursor } from './cursor.ts'
+import type { PartitionReader } from './partition-reader.ts'
 
 export interface FetchedPartition {
   readonly error: EastGuardError | undefined
@@ -17,8 +17,8 @@ export interface FetchedPartition {
 }
 
 export interface FetchPart {
-  /** Or why there is none. */
-  readonly cursor: Cursor | EastGuardError
+  /** The partition's reader, or the error from opening it. */
+  readonly cursor: PartitionReader | EastGuardError
   readonly maxBytes: number
 }
 
@@ -58,13 +58,13 @@ export class Fetch implements Watcher {
     void this.run()
   }
 
-  /** Answers with what there is, waiting no longer. */
+  /** Stops waiting and completes with the records available now. */
   finish(): void {
     this.deadline = this.clock.monotonic()
     this.wake()
   }
 
-  /** The client is gone: nothing is answered any more. */
+  /** Abandons the fetch without calling `done`. */
   cancel(): void {
     this.over = true
     this.release()
@@ -103,7 +103,7 @@ export class Fetch implements Watcher {
       if (cursor instanceof EastGuardError) continue
       try {
         cursor.watch(this)
-        // What was committed between reading and watching wakes nobody: look once more.
+        // A commit between the read and the watch triggers no wake-up, so check for one.
         if (cursor.committedEnd() !== read[i]?.highWatermark) this.again = true
       } catch {
         this.again = true
@@ -141,7 +141,7 @@ export class Fetch implements Watcher {
   }
 
   private async readOne(
-    cursor: Cursor | EastGuardError,
+    cursor: PartitionReader | EastGuardError,
     maxBytes: number,
   ): Promise<FetchedPartition> {
     if (cursor instanceof EastGuardError) return failure(cursor, -1, -1)

@@ -1,26 +1,25 @@
-// Who may read from files, and when. What was read takes memory until its client has it, so all reads of a broker have one
-// budget, and each client no more than a part of it. Clients take turns, one read each: whoever reads little waits for no
-// more than one read of each of the others, and a large one is not passed over until there is nobody else.
+// Admission control for segment file reads. Reads share a broker-wide memory budget, with a limit
+// per client. Clients are served round-robin, one read each, so neither small nor large reads
+// starve.
 //
-//   run ── others wait, or no room ──> waits ── its client's turn, and room ──> reads ──> room for the next
-//                                        └── its client is behind: no turn before it has read
+//   run ──> queued ── client's turn, budget available ──> reading ──> budget released
 //
-// So a client that asks for much and takes nothing has little more in memory than what was being read when it fell behind.
+// A client that is not draining its responses is skipped, which bounds the memory it can occupy.
 
-/** What all clients read at a time; the reference of the configuration tells it. */
+/** Limit on bytes being read for all clients. Also stated in the configuration reference. */
 export const FILE_READS_BYTES_MAX: number = 64 * 1024 * 1024
-/** What one client may read of it at a time, or one read. */
+/** Limit on bytes being read for one client. A single read may exceed it. */
 const CLIENT_BYTES_MAX: number = 8 * 1024 * 1024
 
-/** One read that waits. */
+/** A queued read. */
 interface Waiting {
   readonly bytes: number
   readonly go: () => void
 }
 
-/** Somebody for whom files are read: a connection, or the broker itself. */
+/** The read accounting of one connection or internal caller. */
 export interface ReadingClient {
-  /** In their order, by whoever may give them up. */
+  /** Queued reads in arrival order, keyed by the reader that can cancel them. */
   readonly waiting: Map<object, Waiting>
   bytes: number
   behind: boolean
@@ -32,16 +31,18 @@ export function readingClient(): ReadingClient {
 
 export class FileReads {
   private readonly bytesMax: number
-  /** Clients with a read that could begin if there were room, in the order of their turns. */
+  /** Clients that wait only for the broker-wide budget, in round-robin order. */
   private readonly ready = new Set<ReadingClient>()
-  /** Of all reads under way. */
+  /** Bytes reserved by reads in flight. */
   bytes = 0
 
   constructor(bytesMax: number) {
     this.bytesMax = bytesMax
   }
 
-  /** `reader` has one read at a time, and may give it up while it waits; then this never settles. */
+  /**
+   * Queues a read; at most one per `reader`. The promise never settles if the read is cancelled.
+   */
   async run<T>(
     client: ReadingClient,
     reader: object,
@@ -65,13 +66,13 @@ export class FileReads {
     if (client.waiting.delete(reader)) this.look(client)
   }
 
-  /** Whether the client has yet to take what it was given. */
+  /** Pauses the client's reads while it is not draining its responses. */
   setBehind(client: ReadingClient, behind: boolean): void {
     client.behind = behind
     this.look(client)
   }
 
-  /** Something has changed for the client, or there is room again. */
+  /** Updates the client's eligibility and starts the reads that fit the budget. */
   private look(changed: ReadingClient): void {
     if (nextOf(changed) === undefined) this.ready.delete(changed)
     else this.ready.add(changed)
@@ -83,7 +84,7 @@ export class FileReads {
       client.waiting.delete(reader)
       client.bytes += bytes
       this.bytes += bytes
-      // To the end of the line.
+      // Move the client to the back of the queue.
       this.ready.delete(client)
       if (nextOf(client) !== undefined) this.ready.add(client)
       go()

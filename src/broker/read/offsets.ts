@@ -1,5 +1,5 @@
-// Where to begin reading: earliest, latest, or the first record at or after a timestamp. Batches say only their greatest
-// timestamp, so the batch found is opened, and decompressed when it must be, to find the record.
+// Offset lookup (ListOffsets): earliest, latest, or the first record at or after a timestamp. A
+// search by time finds the batch by its maximum timestamp, then decodes it to find the record.
 
 import { segmentsOf } from '../../core/metadata/lookup.ts'
 import { maxTimestamp } from '../../model/batch/header.ts'
@@ -21,26 +21,26 @@ export async function earliestOffset(cursor: Cursor): Promise<FoundOffset> {
   return { offset: cursor.logStart, timestamp: -1 }
 }
 
-/** The segment that a NOT_REPLICA names is where another broker goes on: nothing before it is so young. */
+/** A NOT_REPLICA error names the segment at which another broker should resume the search. */
 export async function offsetByTime(
   search: TimeSearch,
   cursor: Cursor,
   timestamp: number,
   fromSegment: number,
 ): Promise<FoundOffset> {
-  // Before anything is looked at: what is committed meanwhile may have been passed over.
+  // Read the high watermark first: the search may miss records committed while it runs.
   await cursor.learnEnd()
   const known = await cursor.highWatermark()
-  // Likewise: later it might name a segment beyond those that are searched.
+  // Also read first: a later redirect could name a segment beyond those searched.
   const { broken } = cursor
   const segments = segmentsOf(cursor.runtime.topic, cursor.partition)
   if (segments.every(({ segment }) => segment.segment < fromSegment)) {
-    const message = `this broker has not heard of segment ${fromSegment} yet`
+    const message = `this broker has no metadata for segment ${fromSegment} yet`
     throw redirectError('NOT_REPLICA', message, NO_REDIRECT)
   }
   for (const { range, segment, firstOffset, endOffset } of segments) {
     if (segment.segment < fromSegment || endOffset === firstOffset) continue
-    // Which may rise while others are searched.
+    // The log start offset can advance during the search.
     if (endOffset !== undefined && endOffset <= cursor.logStart) continue
     const log = cursor.logOf(range, segment)
     if (log === undefined) continue
@@ -54,7 +54,7 @@ export async function offsetByTime(
     }
   }
   if (broken !== undefined) throw broken
-  // The first record so young comes no sooner. An end that was asked for afterwards might lie behind it.
+  // No match. Return the high watermark from before the search; a newer one could skip a match.
   return { offset: known, timestamp: -1 }
 }
 
@@ -68,7 +68,7 @@ async function firstInSegment(
   while (entry !== undefined) {
     const found = await search.inBatch(entry.batch, timestamp, logStart)
     if (found !== undefined) return found
-    // Its matching records lie before the log start, or its header promised a timestamp that no record has.
+    // The batch's matches are below the log start offset, or its maximum timestamp is wrong.
     const next = await log.read(partition, entry.baseOffset + entry.recordCount, 1)
     entry = next.find((candidate) => maxTimestamp(candidate.batch) >= timestamp)
     if (entry === undefined && next.length > 0) entry = next[0]

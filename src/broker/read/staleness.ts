@@ -1,6 +1,6 @@
-// Which replicas lag so far behind, for all they know, that readers should go elsewhere: a follower that has not heard of its
-// leader, and a leader that has had no lease, for `hw_stale_ms`. Whoever waits at the end of such a replica is woken, so that it
-// finds out. Only those that somebody waits at are looked at: most brokers have many ranges that nobody reads.
+// Stale replica detection. A follower without leader contact, or a leader without a lease, is stale
+// after `hw_stale_ms`. Its waiting readers are woken so that they get redirected. Only replicas
+// with waiting readers are checked.
 
 import type { Clock, Timer } from '../../ports/clock.ts'
 import { msUntilAlignedTick } from '../common/aligned-tick.ts'
@@ -8,7 +8,7 @@ import { RangeFollower } from '../range/follower.ts'
 import { RangeLeader } from '../range/leader.ts'
 import type { RangeReplica } from '../range/range-replica.ts'
 
-/** Parts of `hw_stale_ms`. */
+/** Checks per `hw_stale_ms`. */
 const LOOK_PARTS = 4
 
 export function isStale({ role, open, context }: RangeReplica): boolean {

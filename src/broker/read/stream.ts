@@ -1,24 +1,23 @@
-// A streaming consume: the client grants bytes, the broker pushes as records commit.
+// A consume stream with credit-based flow control: the client grants bytes, and the broker pushes
+// records as they are committed.
 //
-//   idle ── partition committed something (woken) ──> ready ── its turn, credit left, socket takes more ──> push
-//    ^                                                  ^ │
-//    └──────────── nothing more there ──────────────────┼─┘ more there: to the end of the queue
-//                                                       └── file read in flight: comes back when it is done
+//   idle ── records committed ──> queued ── credit left, socket writable ──> read and push
+//    ^                              ^──────────────── more records ─────────────┤
+//    └─────────────────────────────────────────── at the high watermark ────────┘
 //
-// Partitions take turns, each for at most TURN_BYTES, so that a busy one starves nobody. A push may overdraw the
-// credit by one batch; the debt counts against the next grant. A slow reader costs no more than its credit and the
-// socket's bound. With a key span, batches whose hashes lie outside are passed over; every push says where the partition
-// stands behind it, and one without batches says just that.
+// Partitions are served round-robin. A push may exceed the credit by one batch, which is deducted
+// from the next grant. A slow consumer uses at most its credit plus the socket buffer. With a key
+// span, batches outside it are skipped; every push carries the next offset, even an empty one.
 
 import type { EastGuardError } from '../../base/errors.ts'
 import type { Entry } from '../../model/entry.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { Watcher } from '../common/sinks.ts'
-import type { Cursor } from './cursor.ts'
+import type { PartitionReader } from './partition-reader.ts'
 
-/** What one partition may push before the next has its turn. */
+/** Bytes that one partition may push per round. */
 const TURN_BYTES = 512 * 1024
-/** File reads of one stream at a time. */
+/** Limit on concurrent file reads per stream. */
 const READS_MAX = 2
 
 export interface KeySpan {
@@ -28,8 +27,8 @@ export interface KeySpan {
 
 export interface StreamSink {
   /**
-   * Batches of the stream's partition `index`, possibly none. False: too much waits for the client already, push no
-   * more until `drained`.
+   * Delivers zero or more batches of the partition at `index`. Returning false pauses the stream
+   * until `drained`.
    */
   push(
     index: number,
@@ -38,18 +37,18 @@ export interface StreamSink {
     nextOffset: number,
     entries: readonly Entry[],
   ): boolean
-  /** The partition ends here; the stream's others go on. */
+  /** Ends one partition with an error; the others continue. Returns as `push` does. */
   ended(index: number, error: EastGuardError): boolean
 }
 
 class StreamPartition implements Watcher {
   readonly index: number
-  readonly cursor: Cursor
+  readonly cursor: PartitionReader
   queued = false
   over = false
   private readonly stream: ConsumeStream
 
-  constructor(stream: ConsumeStream, index: number, cursor: Cursor) {
+  constructor(stream: ConsumeStream, index: number, cursor: PartitionReader) {
     this.stream = stream
     this.index = index
     this.cursor = cursor
@@ -72,7 +71,7 @@ export class ConsumeStream {
   private closed = false
 
   constructor(
-    cursors: readonly Cursor[],
+    cursors: readonly PartitionReader[],
     credit: number,
     span: KeySpan | undefined,
     sink: StreamSink,
@@ -96,12 +95,12 @@ export class ConsumeStream {
     this.pump()
   }
 
-  /** The client is behind already: wait for `drained`. */
+  /** Pauses the stream until `drained`. */
   block(): void {
     this.blocked = true
   }
 
-  /** The client has read: the socket takes more. */
+  /** Resumes the stream after the socket has drained. */
   drained(): void {
     this.blocked = false
     this.pump()
@@ -119,8 +118,8 @@ export class ConsumeStream {
   ready(partition: StreamPartition): void {
     if (this.closed || partition.queued || partition.over) return
     partition.queued = true
-    // The end of a topic is told without credit: there is no later moment for it.
-    if (partition.cursor.runtime.deleted) {
+    // Report a deleted topic even without credit, since no further wake-up will come.
+    if (partition.cursor.isTopicDeleted) {
       this.turn(partition)
       return
     }
@@ -172,7 +171,7 @@ export class ConsumeStream {
   private give(partition: StreamPartition, entries: readonly Entry[]): void {
     const { cursor, index } = partition
     partition.queued = false
-    // A replica that lags may end before the reader.
+    // On a lagging replica, the high watermark may be below the reader's offset.
     if (entries.length === 0 && cursor.committedEnd() <= cursor.offset) {
       cursor.watch(partition)
       return

@@ -20,7 +20,7 @@ import type { Compute } from '../../ports/compute.ts'
 
 export interface FoundOffset {
   readonly offset: number
-  /** Of the record that was found by its time; else -1. */
+  /** The record's timestamp for a lookup by time; otherwise -1. */
   readonly timestamp: number
 }
 

@@ -10,7 +10,7 @@ import type { Address, Listener } from '../../ports/streams.ts'
 
 export interface AdminState {
   readonly metrics: Metrics
-  /** Undefined: ready. Otherwise why not, in a few words. */
+  /** The reason the broker is not ready, or undefined if it is. */
   notReady(): string | undefined
 }
 
@@ -33,7 +33,7 @@ async function answer(state: AdminState, request: HttpRequest): Promise<HttpResp
         body: await state.metrics.render(),
       }
     default:
-      return text(404, 'there are /healthz, /readyz and /metrics\n')
+      return text(404, 'not found; try /healthz, /readyz or /metrics\n')
   }
 }
 

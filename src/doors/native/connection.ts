@@ -1,26 +1,32 @@
-// One client's connection: what it may do when, and how each kind of misbehaviour ends without harm to others.
+// One native client connection: handshake, request dispatch, back-pressure and timeouts.
 //
-//   connected ── hello ──> ready ── drain or fatal frame ──> closing ── answers sent ──> closed
+//   connected ── hello ──> ready ── drain or fatal frame ──> closing ── responses sent ──> closed
 //
-//   no hello within hello_timeout_ms                     closed
-//   anything else before the hello                       HELLO_REQUIRED, closed
-//   no common version, another cluster                   UNSUPPORTED_VERSION, CLUSTER_MISMATCH, closed
-//   frame larger than allowed, or too small for a header FRAME_TOO_LARGE, MALFORMED_REQUEST, closed: no next frame is found
-//   unknown operation, wrong version, malformed body     UNKNOWN_OPERATION, ..., lives on: the frame's end is known
-//   a frame begun and not finished in frame_timeout_ms   closed
-//   too many requests or bytes unanswered                the next waits, and it is not read from until there are fewer
-//   answers not read                                     the same; closed after answer_timeout_ms without progress
-//   its own end not closed after ours                    closed after answer_timeout_ms
+//   no hello within hello_timeout_ms           closed
+//   another request before the hello           HELLO_REQUIRED, closed
+//   no common version, wrong cluster           UNSUPPORTED_VERSION, CLUSTER_MISMATCH, closed
+//   frame too large or too small               FRAME_TOO_LARGE, MALFORMED_REQUEST, closed
+//   bad operation, version or body             error response, stays open
+//   frame incomplete after frame_timeout_ms    closed
+//   too many requests or bytes in flight       reading pauses
+//   client does not read responses             reading pauses; closed after answer_timeout_ms
+//   client does not close after the broker     closed after answer_timeout_ms
 //
-// Produces of one received chunk are numbered first and committed together; answers of one turn leave in one write.
+// The produce requests in one received chunk share a group commit.
 
 import { AssertionFailed, assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import type { Broker } from '../../broker/broker.ts'
-import { toEastGuardError } from '../../broker/common/errors.ts'
-import { type ReadingClient, readingClient } from '../../broker/read/file-reads.ts'
+import {
+  type BrokerApi,
+  type RequestContext,
+  requestContext,
+  startFetch,
+  toEastGuardError,
+} from '../../broker/api.ts'
 import { FrameReader } from '../../model/frame-reader.ts'
 import { HELLO_BYTES_MAX } from '../../model/limits.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { Log } from '../../ports/log.ts'
 import type { Connection } from '../../ports/streams.ts'
 import { consume } from '../../wire/native/consume.ts'
 import { consumeCredit } from '../../wire/native/consume-credit.ts'
@@ -49,23 +55,29 @@ import { ResponseWriter } from './response-writer.ts'
 import type { NativeDoorSettings } from './settings.ts'
 import { Streams } from './streams.ts'
 
-/** What a request that lists things takes while it is worked on, compared to its bytes. */
-const WORKED_ON_TIMES = 32
+/** Estimated memory of a decoded request, as a multiple of its frame size. */
+const DECODED_SIZE_FACTOR = 32
+
+interface ConnectionPorts {
+  readonly clock: Clock
+  readonly log: Log
+}
 
 type Phase = 'connected' | 'ready' | 'closing' | 'closed'
 
 export class NativeConnection {
-  private readonly broker: Broker
+  private readonly broker: BrokerApi
+  private readonly ports: ConnectionPorts
   private readonly settings: NativeDoorSettings
   private readonly connection: Connection
   private readonly onClosed: (self: NativeConnection) => void
   private readonly reader = new FrameReader(HELLO_BYTES_MAX)
-  private readonly outbox: ResponseWriter
+  private readonly writer: ResponseWriter
   private readonly produces: Produces
   private readonly streams: Streams
   private readonly fetches: Fetches
-  private readonly client: ReadingClient = readingClient()
-  /** Requests that came in one chunk with those that reached the limits, in their order. */
+  private readonly context: RequestContext
+  /** Frames received after the in-flight limits were reached, in arrival order. */
   private held: Uint8Array[] = []
   private takesHeld = false
   private phase: Phase = 'connected'
@@ -73,7 +85,7 @@ export class NativeConnection {
   private inFlight = 0
   private inFlightBytes = 0
   private paused = false
-  /** On clock.monotonic: when the state that must not last began. */
+  /** The hello deadline, then the start times of the other timeouts, on the monotonic clock. */
   private helloBy: number
   private frameBegunAt: number | undefined
   private behindSince: number | undefined
@@ -82,25 +94,28 @@ export class NativeConnection {
   private framesSeen = 0
 
   constructor(
-    broker: Broker,
+    broker: BrokerApi,
+    ports: ConnectionPorts,
     settings: NativeDoorSettings,
     connection: Connection,
     onClosed: (self: NativeConnection) => void,
   ) {
     this.broker = broker
+    this.ports = ports
+    this.context = requestContext(connection.remote)
     this.settings = settings
     this.connection = connection
     this.onClosed = onClosed
-    this.outbox = new ResponseWriter(connection, () => this.behind())
+    this.writer = new ResponseWriter(connection, () => this.behind())
     const taken = (requests: number, bytes: number): void => {
       this.inFlight += requests
       this.inFlightBytes += bytes
     }
     const answered = (bytes: number): void => this.answered(bytes)
-    this.produces = new Produces(this.outbox, taken, answered)
+    this.produces = new Produces(this.writer, taken, answered)
     const one = (bytes: number): void => taken(1, bytes)
-    this.fetches = new Fetches(broker, this.outbox, this.client, one, answered)
-    this.streams = new Streams(broker, this.outbox, this.client)
+    this.fetches = new Fetches(this.writer, one, answered)
+    this.streams = new Streams(broker, this.writer, this.context)
     this.helloBy = this.now() + settings.helloTimeoutMs
     connection.handle({
       onData: (chunk) => this.onData(chunk),
@@ -110,7 +125,7 @@ export class NativeConnection {
   }
 
   private now(): number {
-    return this.broker.parts.ports.clock.monotonic()
+    return this.ports.clock.monotonic()
   }
 
   private onData(chunk: Uint8Array): void {
@@ -120,10 +135,10 @@ export class NativeConnection {
       this.reader.push(chunk, this.onFrame)
     } catch (error) {
       if (!(error instanceof EastGuardError)) throw error
-      // No next frame can be found: the client is told and the connection ends.
+      // Frame boundaries are lost, so the connection cannot continue.
       this.fatal(0, 0, error)
     }
-    this.broker.commit()
+    this.broker.records.commit()
     if (!this.reader.midFrame) this.frameBegunAt = undefined
     else if (this.frameBegunAt === undefined || this.framesSeen !== seen) {
       this.frameBegunAt = this.now()
@@ -144,12 +159,12 @@ export class NativeConnection {
     try {
       if (this.phase === 'connected') this.greet(operation, requestId, frame)
       else if (operation === OPERATION.PRODUCE && versionOf(frame) === this.version) {
-        this.produces.take(this.broker, frame)
+        this.produces.take(this.broker, this.context, frame)
       } else this.dispatch(operation, requestId, frame)
     } catch (error) {
       if (!(error instanceof EastGuardError)) throw error
       if (this.phase === 'connected') this.fatal(operation, requestId, error)
-      else this.outbox.push(errorFrame(operation, requestId, error))
+      else this.writer.push(errorFrame(operation, requestId, error))
     }
     return this.phase === 'ready'
   }
@@ -159,7 +174,7 @@ export class NativeConnection {
       throw new EastGuardError('HELLO_REQUIRED', `operation ${operation} came before the hello`)
     }
     const asked = readRequest(hello, frame)
-    const { options } = this.broker
+    const { identity } = this.broker
     const version = agreeVersion(asked.versionMin, asked.versionMax)
     if (version === undefined) {
       throw new EastGuardError(
@@ -168,22 +183,22 @@ export class NativeConnection {
         { detail: { versionMin: VERSION_MIN, versionMax: VERSION_MAX } },
       )
     }
-    if (asked.clusterId !== '' && asked.clusterId !== options.clusterId) {
+    if (asked.clusterId !== '' && asked.clusterId !== identity.clusterId) {
       throw new EastGuardError(
         'CLUSTER_MISMATCH',
-        `the client expects cluster ${asked.clusterId}, this is ${options.clusterId}`,
-        { detail: { clusterId: options.clusterId } },
+        `the client expects cluster ${asked.clusterId}, this is ${identity.clusterId}`,
+        { detail: { clusterId: identity.clusterId } },
       )
     }
     this.version = version
     this.phase = 'ready'
     this.reader.frameBytesMax = this.settings.frameBytesMax
-    this.outbox.push(
+    this.writer.push(
       responseFrame(hello, requestId, {
         version,
-        nodeId: options.nodeId,
-        clusterId: options.clusterId,
-        brokerVersion: options.version,
+        nodeId: identity.nodeId,
+        clusterId: identity.clusterId,
+        brokerVersion: identity.version,
         frameBytesMax: this.settings.frameBytesMax,
         requestsInFlightMax: this.settings.requestsInFlightMax,
       }),
@@ -194,9 +209,12 @@ export class NativeConnection {
     const fault = requestFault(operation, versionOf(frame), this.version)
     if (fault !== undefined) throw fault
     switch (operation) {
-      case OPERATION.FETCH:
-        this.fetches.take(requestId, readRequest(fetch, frame), frame.length * WORKED_ON_TIMES)
+      case OPERATION.FETCH: {
+        const request = readRequest(fetch, frame)
+        const pending = startFetch(this.broker.records, this.context, this.ports.clock, request)
+        this.fetches.take(requestId, pending, frame.length * DECODED_SIZE_FACTOR)
         return
+      }
       case OPERATION.CONSUME: {
         const request = readRequest(consume, frame)
         this.run(operation, requestId, frame.length, () => this.streams.open(requestId, request))
@@ -210,22 +228,22 @@ export class NativeConnection {
         return
       default: {
         const handler = handlerOf(operation)
-        assert(handler !== undefined, `${operationName(operation)} is in the protocol and not here`)
+        assert(handler !== undefined, `${operationName(operation)} has no handler`)
         this.run(operation, requestId, frame.length, async () => {
-          this.outbox.push(await handler(this.broker, frame, this.client))
+          this.writer.push(await handler(this.broker, this.context, frame))
         })
       }
     }
   }
 
-  /** A request that is answered in a later turn; `work` pushes the answer itself. */
+  /** Tracks an asynchronous request as in flight. `work` writes the response. */
   private run(
     operation: number,
     requestId: number,
     frameBytes: number,
     work: () => Promise<void>,
   ): void {
-    const bytes = frameBytes * WORKED_ON_TIMES
+    const bytes = frameBytes * DECODED_SIZE_FACTOR
     this.inFlight++
     this.inFlightBytes += bytes
     work()
@@ -238,15 +256,15 @@ export class NativeConnection {
     if (error instanceof AssertionFailed) throw error
     const known = toEastGuardError(error)
     if (known.code === 'INTERNAL') {
-      this.broker.parts.ports.log.error('a request failed for a reason that it should not', {
+      this.ports.log.error('a request failed with an internal error', {
         operation,
         err: error,
       })
     }
-    this.outbox.push(errorFrame(operation, requestId, known))
+    this.writer.push(errorFrame(operation, requestId, known))
   }
 
-  /** A broken promise of our own must not be swallowed by a promise chain. */
+  /** Rethrows a failed assertion outside the promise chain, so that it is not swallowed. */
   private crash(error: unknown): void {
     queueMicrotask(() => {
       throw error
@@ -259,13 +277,13 @@ export class NativeConnection {
     if (this.paused || this.phase === 'closing') this.regulate()
   }
 
-  /** Reads on or not, and ends a closing connection that owes nothing any more. */
+  /** Pauses or resumes reading, and ends a closing connection after its last response. */
   private regulate(): void {
     if (this.phase === 'closed') return
     if (this.phase === 'closing') {
       if (this.inFlight === 0 && this.endedAt === undefined) {
         this.endedAt = this.now()
-        this.outbox.flush()
+        this.writer.flush()
         this.connection.end()
       }
       return
@@ -279,23 +297,23 @@ export class NativeConnection {
     this.paused = full
     if (full) this.connection.pause()
     else {
-      // The time in which we did not read is not the client's.
+      // Time spent paused does not count towards the frame timeout.
       if (this.frameBegunAt !== undefined) this.frameBegunAt = this.now()
       this.connection.resume()
     }
   }
 
-  /** No other request is taken before there is less. */
+  /** Whether a limit is reached, so that further requests must wait. */
   private get full(): boolean {
     const { requestsInFlightMax, connectionBytesMax, answerBytesMax } = this.settings
     return (
       this.inFlight >= requestsInFlightMax ||
       this.inFlightBytes >= connectionBytesMax ||
-      (this.outbox.blocked && this.outbox.waitingBytes >= answerBytesMax)
+      (this.writer.blocked && this.writer.waitingBytes >= answerBytesMax)
     )
   }
 
-  /** In a turn of their own: who tells that there is room may be in the middle of a commit. */
+  /** Handles held frames in a microtask, because the caller may be in the middle of a commit. */
   private takeHeld(): void {
     if (this.takesHeld) return
     this.takesHeld = true
@@ -306,13 +324,13 @@ export class NativeConnection {
         this.take(this.held[at++] as Uint8Array)
       }
       this.held = this.held.slice(at)
-      this.broker.commit()
+      this.broker.records.commit()
       this.regulate()
     })
   }
 
   private behind(): void {
-    this.broker.reads.setBehind(this.client, true)
+    this.broker.records.setReadsPaused(this.context, true)
     if (this.behindSince === undefined) {
       this.behindSince = this.now()
       this.takenBytes = this.taken()
@@ -321,21 +339,21 @@ export class NativeConnection {
   }
 
   private taken(): number {
-    return this.outbox.writtenBytes - this.connection.queuedBytes
+    return this.writer.writtenBytes - this.connection.queuedBytes
   }
 
   private onDrain(): void {
-    this.outbox.blocked = false
-    this.broker.reads.setBehind(this.client, false)
+    this.writer.blocked = false
+    this.broker.records.setReadsPaused(this.context, false)
     this.behindSince = undefined
     this.streams.drained()
     this.regulate()
   }
 
-  /** Called now and then by the door: ends what has lasted too long. */
+  /** Disconnects the client if a timeout has expired. Called periodically by the listener. */
   check(now: number): void {
     const { frameTimeoutMs, answerTimeoutMs } = this.settings
-    if (this.phase === 'connected' && now >= this.helloBy) this.giveUp('said no hello')
+    if (this.phase === 'connected' && now >= this.helloBy) this.giveUp('did not send a hello')
     else if (this.endedAt !== undefined && now - this.endedAt >= answerTimeoutMs) {
       this.giveUp('did not close its end')
     } else if (
@@ -349,25 +367,26 @@ export class NativeConnection {
       if (taken > this.takenBytes) {
         this.takenBytes = taken
         this.behindSince = now
-      } else if (now - this.behindSince >= answerTimeoutMs) this.giveUp('did not read its answers')
+      } else if (now - this.behindSince >= answerTimeoutMs)
+        this.giveUp('did not read its responses')
     }
   }
 
   private giveUp(why: string): void {
     const { host, port } = this.connection.remote
-    this.broker.parts.ports.log.info(`a client ${why} in time and was disconnected`, {
+    this.ports.log.info(`a client ${why} in time and was disconnected`, {
       client: `${host}:${port}`,
     })
     this.connection.destroy()
   }
 
-  /** The stream of frames cannot go on: the client is told why and the connection ends. */
+  /** Sends the error and closes the connection. */
   private fatal(operation: number, requestId: number, error: EastGuardError): void {
-    this.outbox.push(errorFrame(operation, requestId, error))
+    this.writer.push(errorFrame(operation, requestId, error))
     this.drain()
   }
 
-  /** Takes no more requests; ends when those in flight are answered. */
+  /** Stops accepting requests and closes once those in flight have completed. */
   drain(): void {
     if (this.phase === 'closing' || this.phase === 'closed') return
     this.phase = 'closing'
@@ -386,7 +405,7 @@ export class NativeConnection {
     this.streams.closeAll()
     this.held = []
     this.fetches.cancel()
-    this.broker.reads.setBehind(this.client, true)
+    this.broker.records.setReadsPaused(this.context, true)
     this.onClosed(this)
   }
 }

@@ -1,13 +1,10 @@
-// The native door: listens, keeps the connections, and looks now and then for those that have lasted too long in a
-// state that must end.
+// The native protocol listener: accepts connections and checks their timeouts.
 //
-//   listen ──> the port is ours, whoever connects is turned away ── open ──> clients are served ── stop ──> closed
-//
-// It listens long before there is a broker to serve: a start that finds the port taken must not have founded a cluster.
+//   listen ──> port bound, clients rejected ── open ──> clients served ── stop ──> closed
 
-import type { Broker } from '../../broker/broker.ts'
-import { msUntilAlignedTick } from '../../broker/common/aligned-tick.ts'
+import { type BrokerApi, msUntilAlignedTick } from '../../broker/api.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
+import type { Log } from '../../ports/log.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 import type { Address, Connection, Listener, Streams as Network } from '../../ports/streams.ts'
 import { NativeConnection } from './connection.ts'
@@ -16,13 +13,14 @@ import type { NativeDoorSettings } from './settings.ts'
 export interface NativeDoorPorts {
   readonly streams: Network
   readonly clock: Clock
+  readonly log: Log
   readonly metrics: Metrics
 }
 
 export class NativeDoor {
   private readonly ports: NativeDoorPorts
   private readonly settings: NativeDoorSettings
-  private broker: Broker | undefined
+  private broker: BrokerApi | undefined
   private readonly connections = new Set<NativeConnection>()
   private listener: Listener | undefined
   private timer: Timer | undefined
@@ -34,12 +32,12 @@ export class NativeDoor {
     this.settings = settings
     ports.metrics.gauge(
       'eastguard_native_connections',
-      'Clients connected to the native door',
+      'Clients connected to the native listener',
       () => this.connections.size,
     )
   }
 
-  /** Where it listens; port 0 chooses a free one. Rejects with an Error that names the address. */
+  /** Returns the bound address; port 0 picks a free port. Errors name the address. */
   async listen(address: Address): Promise<Address> {
     this.listener = await this.ports.streams.listen(address, (connection) =>
       this.accept(connection),
@@ -47,8 +45,8 @@ export class NativeDoor {
     return this.listener.address
   }
 
-  /** From here on clients are served. */
-  open(broker: Broker): void {
+  /** Starts serving clients. */
+  open(broker: BrokerApi): void {
     this.broker = broker
     this.watch()
   }
@@ -62,7 +60,7 @@ export class NativeDoor {
       return
     }
     this.connections.add(
-      new NativeConnection(broker, this.settings, connection, (closed) => {
+      new NativeConnection(broker, this.ports, this.settings, connection, (closed) => {
         this.connections.delete(closed)
         if (this.connections.size === 0) this.emptied?.()
       }),
@@ -81,7 +79,10 @@ export class NativeDoor {
     })
   }
 
-  /** Takes no more connections and requests; answers those in flight, then closes; after `withinMs` cuts off the rest. */
+  /**
+   * Stops accepting requests and finishes those in flight. Destroys the remaining connections after
+   * `withinMs`.
+   */
   async stop(withinMs: number): Promise<void> {
     this.stopping = true
     const { listener } = this

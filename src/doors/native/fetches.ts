@@ -1,75 +1,48 @@
-// The fetches of one connection that wait for their answers. Each counts what it may return from the moment it is taken:
-// `max bytes`, and one batch, since a batch comes whole.
+// The fetch requests in flight on one connection. Each counts its largest possible response against
+// the connection's byte limit.
 
-import { EastGuardError } from '../../base/errors.ts'
-import type { Broker } from '../../broker/broker.ts'
-import { Fetch, type FetchedPartition } from '../../broker/read/fetch.ts'
-import type { ReadingClient } from '../../broker/read/file-reads.ts'
-import { type FetchRequest, fetchedParts } from '../../wire/native/fetch.ts'
+import type { EastGuardError } from '../../base/errors.ts'
+import type { FetchedPartition, PendingFetch } from '../../broker/api.ts'
+import { fetchedParts } from '../../wire/native/fetch.ts'
 import type { ResponseWriter } from './response-writer.ts'
 
-/** A long poll waits no longer, whatever it asks for. */
-const WAIT_MS_MAX = 3_600_000
-/** What one fetch may take of its client's bytes in flight, whatever it asks for. */
-const BYTES_MAX = 16 * 1024 * 1024
-
 export class Fetches {
-  private readonly broker: Broker
-  private readonly outbox: ResponseWriter
-  private readonly client: ReadingClient
+  private readonly writer: ResponseWriter
   private readonly onTaken: (bytes: number) => void
   private readonly onAnswered: (bytes: number) => void
-  private readonly waiting = new Set<Fetch>()
+  private readonly waiting = new Set<PendingFetch>()
 
   constructor(
-    broker: Broker,
-    outbox: ResponseWriter,
-    client: ReadingClient,
+    writer: ResponseWriter,
     onTaken: (bytes: number) => void,
     onAnswered: (bytes: number) => void,
   ) {
-    this.broker = broker
-    this.outbox = outbox
-    this.client = client
+    this.writer = writer
     this.onTaken = onTaken
     this.onAnswered = onAnswered
   }
 
-  /** `requestBytes`: what the request itself takes while it waits. */
-  take(requestId: number, request: FetchRequest, requestBytes: number): void {
-    const maxBytes = Math.min(request.maxBytes, BYTES_MAX)
-    let batchBytes = 0
-    const parts = request.partitions.map(({ topicId, partition, offset, maxBytes: most }) => {
-      const cursor = this.broker.cursor(topicId, partition, offset, this.client)
-      if (!(cursor instanceof EastGuardError)) {
-        batchBytes = Math.max(batchBytes, cursor.runtime.topic.policy.maxMessageBytes)
-      }
-      return { cursor, maxBytes: most }
-    })
-    const limits = {
-      maxWaitMs: Math.min(request.maxWaitMs, WAIT_MS_MAX),
-      minBytes: Math.min(request.minBytes, maxBytes),
-      maxBytes,
-    }
-    const bytes = requestBytes + maxBytes + batchBytes
+  /** `requestBytes` is the estimated memory of the decoded request. */
+  take(requestId: number, fetch: PendingFetch, requestBytes: number): void {
+    const bytes = requestBytes + fetch.resultBytesMax
     this.onTaken(bytes)
-    const { clock } = this.broker.parts.ports
-    const waiting = new Fetch(clock, parts, limits, (partitions) => {
-      this.waiting.delete(waiting)
-      const answer = fetchedParts(requestId, { partitions: partitions.map(fetched) })
-      for (const part of answer) this.outbox.push(part)
-      this.onAnswered(bytes)
-    })
-    this.waiting.add(waiting)
-    waiting.start()
+    this.waiting.add(fetch)
+    void this.respond(requestId, fetch, bytes)
   }
 
-  /** All are answered with what there is. */
+  private async respond(requestId: number, fetch: PendingFetch, bytes: number): Promise<void> {
+    const partitions = (await fetch.result).map(fetched)
+    if (!this.waiting.delete(fetch)) return
+    for (const part of fetchedParts(requestId, { partitions })) this.writer.push(part)
+    this.onAnswered(bytes)
+  }
+
+  /** Ends all long polls and responds with the records available now. */
   finish(): void {
     for (const waiting of this.waiting) waiting.finish()
   }
 
-  /** The client is gone. */
+  /** Cancels all fetches after the client has disconnected. */
   cancel(): void {
     for (const waiting of this.waiting) waiting.cancel()
     this.waiting.clear()

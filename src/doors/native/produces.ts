@@ -1,10 +1,16 @@
-// The produce requests of one connection that wait for their answers. A request of one batch, the hottest of all, is a
-// place in parallel arrays and no object; one of several batches shares a list of results and is answered when the last
-// is known.
+// The produce requests in flight on one connection. Each batch occupies a slot in parallel arrays,
+// so a single-batch request needs no object. A multi-batch request gets its response when its last
+// batch completes.
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
-import type { Broker } from '../../broker/broker.ts'
-import { ACKS_ALL, ACKS_LEADER, ACKS_NONE, type ProduceSink } from '../../broker/common/sinks.ts'
+import {
+  ACKS_ALL,
+  ACKS_LEADER,
+  ACKS_NONE,
+  type BrokerApi,
+  type ProduceSink,
+  type RequestContext,
+} from '../../broker/api.ts'
 import type { Redirect } from '../../model/redirect.ts'
 import { requestIdOf } from '../../wire/native/header.ts'
 import {
@@ -30,11 +36,11 @@ interface Several {
   left: number
 }
 
-/** Request ids are 32 bits wide, so this one is nobody's. */
+/** Marks an acks=0 request, which gets no response. Real request ids are unsigned. */
 const UNANSWERED = -1
 
 export class Produces implements ProduceSink {
-  private readonly outbox: ResponseWriter
+  private readonly writer: ResponseWriter
   private readonly onTaken: (batches: number, bytes: number) => void
   private readonly onAnswered: (bytes: number) => void
   private requestIds: number[] = []
@@ -44,24 +50,24 @@ export class Produces implements ProduceSink {
   private free: number[] = []
 
   constructor(
-    outbox: ResponseWriter,
+    writer: ResponseWriter,
     onTaken: (batches: number, bytes: number) => void,
     onAnswered: (bytes: number) => void,
   ) {
-    this.outbox = outbox
+    this.writer = writer
     this.onTaken = onTaken
     this.onAnswered = onAnswered
   }
 
   /**
-   * Takes a whole frame. Throws MALFORMED_REQUEST or INVALID_ACKS before anything of it was taken; `onTaken` is called
-   * before the first batch is, since a refused one is answered at once.
+   * Handles a produce frame. Throws MALFORMED_REQUEST or INVALID_ACKS before submitting any batch.
+   * Calls `onTaken` first, because a rejected batch completes synchronously.
    */
-  take(broker: Broker, frame: Uint8Array): void {
+  take({ records }: BrokerApi, context: RequestContext, frame: Uint8Array): void {
     const count = produceCount(frame)
     const acks = produceAcks(frame)
     if (acks !== ACKS_ALL && acks !== ACKS_LEADER && acks !== ACKS_NONE) {
-      throw new EastGuardError('INVALID_ACKS', `acks is ${acks}; 0, 1 and 255 (all) are known`)
+      throw new EastGuardError('INVALID_ACKS', `acks is ${acks}; it must be 0, 1 or 255 (all)`)
     }
     const timeoutMs = produceTimeoutMs(frame)
     const requestId = acks === ACKS_NONE ? UNANSWERED : requestIdOf(frame)
@@ -72,7 +78,8 @@ export class Produces implements ProduceSink {
       const batchAt = at + SLOT_HEAD_BYTES
       const end = batchAt + slotBatchLength(frame, at)
       const slot = this.open(requestId, end - at, i, several)
-      broker.produce(
+      records.produce(
+        context,
         frame,
         at,
         slotPartition(frame, at),
@@ -114,8 +121,8 @@ export class Produces implements ProduceSink {
         logAppendTimeMs: logTimeMs,
       })
     } else if (requestId !== UNANSWERED) {
-      const at = this.outbox.reserve(PRODUCE_ONE_BYTES)
-      putProducedOne(this.outbox.buffer, at, requestId, baseOffset, logTimeMs)
+      const at = this.writer.reserve(PRODUCE_ONE_BYTES)
+      putProducedOne(this.writer.buffer, at, requestId, baseOffset, logTimeMs)
     }
     this.close(slot)
   }
@@ -131,7 +138,7 @@ export class Produces implements ProduceSink {
     const several = this.several[slot]
     const requestId = this.requestIds[slot] as number
     if (several !== undefined) this.settle(several, slot, result)
-    else if (requestId !== UNANSWERED) this.outbox.push(producedFrame(requestId, [result]))
+    else if (requestId !== UNANSWERED) this.writer.push(producedFrame(requestId, [result]))
     this.close(slot)
   }
 
@@ -140,7 +147,7 @@ export class Produces implements ProduceSink {
     several.left--
     const requestId = this.requestIds[slot] as number
     if (several.left === 0 && requestId !== UNANSWERED) {
-      this.outbox.push(producedFrame(requestId, several.results))
+      this.writer.push(producedFrame(requestId, several.results))
     }
   }
 }

@@ -1,8 +1,8 @@
-// Answers on their way out of one connection. Small ones are written one behind another into a slab, large ones go by
-// reference; at the end of the turn all of it is one write. The socket keeps what it was given, so a slab is never
-// reused: when it is full the next one is taken.
+// Coalesces a connection's responses into one socket write per microtask flush. Small responses are
+// encoded into a slab; large ones are passed by reference. A slab is never reused, because the
+// socket retains slices of it.
 //
-//   slab  [ sent | this turn's answers | free ]        parts  [ slice, frame, slice, ... ]
+//   slab  [ sent | pending responses | free ]        parts  [ slice, frame, slice, ... ]
 
 import type { Connection } from '../../ports/streams.ts'
 
@@ -17,9 +17,9 @@ export class ResponseWriter {
   private parts: Uint8Array[] = []
   private scheduled = false
   private writing = 0
-  /** The client is behind: nothing that can wait is given to it before `drained`. */
+  /** The socket has signalled back-pressure. Streams pause until it drains. */
   blocked = false
-  /** Bytes ever given to the connection. */
+  /** Total bytes written to the connection. */
   writtenBytes = 0
 
   constructor(connection: Connection, onBlocked: () => void) {
@@ -27,12 +27,12 @@ export class ResponseWriter {
     this.onBlocked = onBlocked
   }
 
-  /** Bytes waiting for the end of the turn or for the client. */
+  /** Bytes buffered here or in the socket. */
   get waitingBytes(): number {
     return this.connection.queuedBytes + this.writing + (this.at - this.from)
   }
 
-  /** Room for a small answer of exactly `bytes`; it is written at the returned place of `buffer`. */
+  /** Reserves exactly `bytes` for a small response and returns their offset in `buffer`. */
   reserve(bytes: number): number {
     if (this.at + bytes > this.slab.length) {
       this.cut()
@@ -50,7 +50,7 @@ export class ResponseWriter {
     return this.slab
   }
 
-  /** A frame or a part of one, which must not change any more. */
+  /** Queues a frame or part of one. The caller must not modify it afterwards. */
   push(part: Uint8Array): void {
     this.cut()
     this.parts.push(part)

@@ -1,19 +1,19 @@
-// Bounds of the native door. Each has a defined end: see connection.ts.
+// Limits of the native listener. connection.ts lists what happens when each is reached.
 
 export interface NativeDoorSettings {
   readonly frameBytesMax: number
   readonly connectionsMax: number
   readonly requestsInFlightMax: number
-  /** Bytes of requests that wait for their answer, per connection. */
+  /** Limit on bytes of requests in flight, per connection. */
   readonly connectionBytesMax: number
-  /** Bytes of answers that wait for the client to read them, per connection. */
+  /** Limit on response bytes that the client has not read, per connection. */
   readonly answerBytesMax: number
   readonly helloTimeoutMs: number
   readonly frameTimeoutMs: number
   readonly answerTimeoutMs: number
 }
 
-/** Streams that one connection may have open. */
+/** Limit on open consume streams per connection. */
 export const STREAMS_MAX = 1000
-/** Partitions of all these streams: each keeps half a KiB while it is streamed. */
+/** Limit on partitions across a connection's streams. Each uses about 512 bytes. */
 export const STREAMED_PARTITIONS_MAX = 200_000

@@ -1,12 +1,15 @@
-// The consume streams of one connection, by the request id that opened them. A grant or a close may overtake the opening,
-// which waits while a range loads; both are kept for it.
+// The consume streams of one connection, keyed by the request id that opened them. Opening may wait
+// for a range to load, so a credit grant or a close can arrive before it completes.
 
 import { EastGuardError } from '../../base/errors.ts'
-import type { Broker } from '../../broker/broker.ts'
-import { toEastGuardError } from '../../broker/common/errors.ts'
-import { Cursor } from '../../broker/read/cursor.ts'
-import type { ReadingClient } from '../../broker/read/file-reads.ts'
-import { ConsumeStream, type StreamSink } from '../../broker/read/stream.ts'
+import {
+  type BrokerApi,
+  ConsumeStream,
+  type PartitionReader,
+  type RequestContext,
+  type StreamSink,
+  toEastGuardError,
+} from '../../broker/api.ts'
 import type { Entry } from '../../model/entry.ts'
 import { type ConsumedPartition, type ConsumeRequest, consume } from '../../wire/native/consume.ts'
 import { consumeDataHead, consumeEndFrame } from '../../wire/native/consume-data.ts'
@@ -18,59 +21,59 @@ import { STREAMED_PARTITIONS_MAX, STREAMS_MAX } from './settings.ts'
 interface Opened {
   stream: ConsumeStream | undefined
   readonly partitions: number
-  /** Granted before the stream was open. */
+  /** Bytes of credit granted before the stream opened. */
   credit: number
 }
 
 export class Streams {
-  private readonly broker: Broker
-  private readonly outbox: ResponseWriter
-  private readonly client: ReadingClient
+  private readonly broker: BrokerApi
+  private readonly writer: ResponseWriter
+  private readonly context: RequestContext
   private readonly opened = new Map<number, Opened>()
   private streamed = 0
 
-  constructor(broker: Broker, outbox: ResponseWriter, client: ReadingClient) {
+  constructor(broker: BrokerApi, writer: ResponseWriter, context: RequestContext) {
     this.broker = broker
-    this.outbox = outbox
-    this.client = client
+    this.writer = writer
+    this.context = context
   }
 
-  /** Resolves when the answer is on its way. */
+  /** Resolves when the response is queued. */
   async open(requestId: number, request: ConsumeRequest): Promise<void> {
     if (this.opened.has(requestId)) {
-      throw new EastGuardError('MALFORMED_REQUEST', `a stream ${requestId} is open already`)
+      throw new EastGuardError('MALFORMED_REQUEST', `stream ${requestId} is already open`)
     }
     if (this.opened.size >= STREAMS_MAX) {
       throw new EastGuardError('TOO_MANY_REQUESTS', `${STREAMS_MAX} streams are open already`)
     }
     const { length } = request.partitions
     if (this.streamed + length > STREAMED_PARTITIONS_MAX) {
-      const message = `${this.streamed} partitions are streamed on this connection and ${length} more are asked for; at most ${STREAMED_PARTITIONS_MAX} are streamed`
+      const message = `${this.streamed} partitions are streamed on this connection and ${length} more were requested; the limit is ${STREAMED_PARTITIONS_MAX}`
       throw new EastGuardError('TOO_MANY_REQUESTS', message, {
-        hint: 'close streams that nobody reads, or open another connection',
+        hint: 'close unused streams, or open another connection',
       })
     }
     const opened: Opened = { stream: undefined, partitions: length, credit: request.creditBytes }
     this.opened.set(requestId, opened)
     this.streamed += length
-    const cursors = request.partitions.map(({ topicId, partition, offset }) =>
-      this.broker.cursor(topicId, partition, offset, this.client),
+    const cursors = request.partitions.map((position) =>
+      this.broker.records.openReader(this.context, position),
     )
     const partitions = await Promise.all(cursors.map(standing))
-    // Closed, or the connection lost, while a range was loading.
+    // The stream or the connection was closed while a range was loading.
     if (this.opened.get(requestId) !== opened) return
-    this.outbox.push(responseFrame(consume, requestId, { partitions }))
-    const live: Cursor[] = []
+    this.writer.push(responseFrame(consume, requestId, { partitions }))
+    const live: PartitionReader[] = []
     const indexes: number[] = []
     for (const [index, cursor] of cursors.entries()) {
       if (cursor instanceof EastGuardError || partitions[index]?.error !== undefined) continue
       live.push(cursor)
       indexes.push(index)
     }
-    const sink = new Pushes(this.outbox, requestId, indexes)
+    const sink = new Pushes(this.writer, requestId, indexes)
     const stream = new ConsumeStream(live, opened.credit, request.keySpan, sink)
     opened.stream = stream
-    if (this.outbox.blocked) stream.block()
+    if (this.writer.blocked) stream.block()
     stream.start()
   }
 
@@ -98,7 +101,7 @@ export class Streams {
   }
 }
 
-async function standing(cursor: Cursor | EastGuardError): Promise<ConsumedPartition> {
+async function standing(cursor: PartitionReader | EastGuardError): Promise<ConsumedPartition> {
   if (cursor instanceof EastGuardError) {
     return { ...statusOf(cursor), highWatermark: -1, logStart: -1 }
   }
@@ -112,15 +115,15 @@ async function standing(cursor: Cursor | EastGuardError): Promise<ConsumedPartit
   }
 }
 
-/** Turns what a stream pushes into frames: a head of its own, then the batches by reference. */
+/** Encodes stream data as frames: a header, then the batches without copying. */
 class Pushes implements StreamSink {
-  private readonly outbox: ResponseWriter
+  private readonly writer: ResponseWriter
   private readonly requestId: number
-  /** The partition's place in the request, by its place in the stream. */
+  /** Maps a partition's index in the stream to its index in the request. */
   private readonly indexes: readonly number[]
 
-  constructor(outbox: ResponseWriter, requestId: number, indexes: readonly number[]) {
-    this.outbox = outbox
+  constructor(writer: ResponseWriter, requestId: number, indexes: readonly number[]) {
+    this.writer = writer
     this.requestId = requestId
     this.indexes = indexes
   }
@@ -135,11 +138,11 @@ class Pushes implements StreamSink {
     let bytes = 0
     for (const entry of entries) bytes += entry.batch.length
     const place = this.indexes[index] as number
-    const { requestId, outbox } = this
-    outbox.push(
+    const { requestId, writer } = this
+    writer.push(
       consumeDataHead(requestId, undefined, place, highWatermark, logStart, nextOffset, bytes),
     )
-    for (const entry of entries) outbox.push(entry.batch)
+    for (const entry of entries) writer.push(entry.batch)
     return this.goesOn()
   }
 
@@ -147,16 +150,16 @@ class Pushes implements StreamSink {
     const place = this.indexes[index] as number
     const { nextOffset } = error.detail
     const next = typeof nextOffset === 'number' ? nextOffset : -1
-    this.outbox.push(consumeEndFrame(this.requestId, place, next, statusOf(error)))
+    this.writer.push(consumeEndFrame(this.requestId, place, next, statusOf(error)))
     return this.goesOn()
   }
 
-  /** Within one turn nothing reaches the socket, so the bound is kept here too. */
+  /** Whether more may be pushed. Flushes early, because buffered data causes no back-pressure. */
   private goesOn(): boolean {
-    if (this.outbox.blocked) return false
-    if (this.outbox.waitingBytes < WAITING_BYTES_MAX) return true
-    this.outbox.flush()
-    return !this.outbox.blocked
+    if (this.writer.blocked) return false
+    if (this.writer.waitingBytes < WAITING_BYTES_MAX) return true
+    this.writer.flush()
+    return !this.writer.blocked
   }
 }
 

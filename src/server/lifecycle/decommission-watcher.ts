@@ -1,23 +1,23 @@
-// A broker that somebody has removed from its cluster for good. It says so, gives back what it holds, and when it has held
-// nothing for a moment its owner ends it: under its id it will never be given anything again.
+// Decommissioning: detects that this broker was permanently removed from the cluster, and signals
+// when all its data has moved so that the process can exit.
 //
-//   a member ── SetNodeRole removed ──> told, not ready ── holds no shard and no segment, for a while ──> onEmpty, once
+//   member ── role set to removed ──> not ready ── empty for EMPTY_MS ──> onEmpty (once)
 
 import type { NodeId } from '../../model/ids.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 
-/** How often the broker looks whether it was removed: nothing hangs on the moment. */
+/** Polling interval for this broker's role. */
 const LOOK_MS = 1000
-/** Others may still ask it who keeps now what it kept. */
+/** How long an empty broker keeps running, so that it can redirect peers to the new owners. */
 const EMPTY_MS = 5000
 
 export interface RemovalOptions {
   readonly clock: Clock
   readonly log: Log
-  /** As the metadata says it of this broker. */
+  /** Whether the metadata marks this broker as removed. */
   removed(): boolean
-  /** Shards and segments that this broker keeps, by the committed log. */
+  /** The number of shards and segments that committed metadata assigns to this broker. */
   held(): number
   onEmpty(): void
 }
@@ -48,14 +48,14 @@ export class DecommissionWatcher {
     const held = this.options.held()
     if (this.reason === undefined) {
       log.warn(
-        'this broker was removed from its cluster for good: it stops when it holds no shard and no segment',
+        'this broker was permanently removed from the cluster; it stops once its shards and segments have moved',
         {
           held,
           hint: 'to use the machine again, start a broker on an empty data directory: it joins as a new one',
         },
       )
     }
-    this.reason = `the broker was removed from its cluster for good, holds ${held} shards and segments, and stops when it holds none`
+    this.reason = `the broker was permanently removed from the cluster; it stops once its ${held} shards and segments have moved`
     const now = clock.monotonic()
     this.emptySince = held > 0 ? undefined : (this.emptySince ?? now)
     return this.emptySince !== undefined && now - this.emptySince >= EMPTY_MS
@@ -71,7 +71,10 @@ interface Topic {
   readonly ranges: readonly { readonly segments: readonly Segment[] }[]
 }
 
-/** Those that it has a replica of, or the last entries: until a segment is settled its own replicas may lack them. */
+/**
+ * Counts the segments of which `node` holds a replica, or tail entries that the replicas may still
+ * lack.
+ */
 export function segmentsHeld(topics: Iterable<Topic>, node: NodeId): number {
   let count = 0
   for (const { ranges } of topics) {

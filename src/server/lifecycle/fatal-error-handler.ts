@@ -1,12 +1,11 @@
-// What ends a broker that nobody has asked to stop. Each is told once: to the log, to whoever asks whether the broker is
-// ready, and to its owner, who ends the process.
+// Fatal error handling. The first fatal error is logged, fails the readiness check and goes to
+// `hooks.onFatal`, which ends the process.
 //
-//   the disk failed             nothing more is acknowledged; what is there may be started again
-//   refused as an older copy    another broker has met a start of this node that this data directory does not know: it was
-//                               restored, or copied. That is written into the directory before anybody is told, because a
-//                               supervisor starts the broker again, and it must not act under this id then either
+//   disk failure    no further writes are acknowledged; the broker can be restarted
+//   outdated copy   a peer has seen a boot that this (restored or copied) data directory does
+//                   not record; the directory is marked first, so that a restart fails too
 //
-// A start may wait for others for as long as these are away, so it is here too that it is ended when it should wait no more.
+// Start-up can wait for peers indefinitely, so this class also aborts those waits.
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -16,11 +15,11 @@ import type { BrokerHooks } from '../types.ts'
 import { diskHint } from './disk-failure.ts'
 
 export class FatalErrorHandler {
-  /** Why the broker is not ready; undefined while it is whole. */
+  /** The readiness failure to report. Undefined until a fatal error occurs. */
   reason: string | undefined
   private readonly log: Log
   private readonly hooks: BrokerHooks
-  /** Why a start that waits should wait no more. */
+  /** The error that aborts start-up. */
   private end: Error | undefined
   private onEnd: (error: Error) => void = () => {}
 
@@ -40,7 +39,7 @@ export class FatalErrorHandler {
     this.hooks.onFatal(error)
   }
 
-  /** Not the disk's fault, and nothing that another start would mend. */
+  /** Handles a fatal error that is not a disk failure and that a restart would not fix. */
   mustStop(error: EastGuardError): void {
     if (this.reason !== undefined) return
     this.reason = error.message
@@ -56,18 +55,18 @@ export class FatalErrorHandler {
     const error = refusedAsOld(dataDir.nodeId, by)
     const { code, hint } = error
     this.log.error(`the broker stops: ${error.message}`, { code, hint })
-    // Only when the directory says it too.
+    // The process may exit only after the attempt to mark the directory.
     const tell = (): void => {
       this.endStart(error)
       this.hooks.onFatal(error)
     }
     dataDir.refuse(by).then(tell, (cause: unknown) => {
-      this.log.error('the data directory cannot be told that it was refused', { err: cause })
+      this.log.error('could not mark the data directory as an outdated copy', { err: cause })
       tell()
     })
   }
 
-  /** The owner wants the broker no more; of one that has started `stop` does it. */
+  /** Aborts start-up on request. Has no effect on a running broker. */
   stopStart(): void {
     this.endStart(
       new EastGuardError('BROKER_STOPPED', 'the broker was stopped before it had started'),
@@ -79,7 +78,7 @@ export class FatalErrorHandler {
     this.onEnd(this.end)
   }
 
-  /** As `work`, which others may keep waiting, ends; but rejects when the broker should not go on before. */
+  /** Waits for `work`, but rejects if start-up is aborted first. */
   async unlessEnded<T>(work: Promise<T>): Promise<T> {
     const ended = new Promise<never>((_resolve, reject) => {
       this.onEnd = reject

@@ -1,4 +1,4 @@
-// The control of segments of a whole broker: what it needs of the metadata, the neighbours and the store.
+// Connects the segment control plane to the metadata, peer discovery and the log store.
 
 import { ControlPlane } from '../../broker/control/control-plane.ts'
 import type { SeenBroker } from '../../broker/coordinator/types.ts'
@@ -6,9 +6,9 @@ import type { Replicas } from '../../broker/range/types.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { MetadataOptions, OpenedMetadata } from './metadata.ts'
 
-/** Other brokers are heard from here on; to be stopped before what it was given. */
+/** Starts receiving control messages at once. Stop the result before closing its dependencies. */
 export function openControl(
-  { ports, wallClocks, settings, dataDir, neighbourhood }: MetadataOptions,
+  { ports, wallClocks, settings, dataDir, discovery }: MetadataOptions,
   part: OpenedMetadata,
   store: LogStore,
   replicas: Replicas,
@@ -34,7 +34,7 @@ export function openControl(
     },
     timing: settings.segmentTiming,
     leaseSyncMs: settings.leaseSyncMs,
-    brokers: () => [own, ...neighbourhood.known().map(seen)],
+    brokers: () => [own, ...discovery.known().map(seen)],
     oldestSyncMs: () => store.oldestSyncAgeMs(),
     diskFull: () => store.isFull,
     send: (to, messages) => part.send(to, messages),
@@ -44,7 +44,7 @@ export function openControl(
   return control
 }
 
-type Neighbour = ReturnType<MetadataOptions['neighbourhood']['known']>[number]
+type Neighbour = ReturnType<MetadataOptions['discovery']['known']>[number]
 
 function seen({ nodeId: node, hostLabel, rackLabel, state, boot }: Neighbour): SeenBroker {
   const alive = state === 'alive' || state === 'suspect'

@@ -1,5 +1,5 @@
-// How a broker knows the others of its cluster. Usually by itself: it joins through seeds, or founds a cluster, and from then
-// on members tell one another (broker/members). Tests may tell it instead, and then they say who is there.
+// Peer discovery. A broker joins through seeds or founds a cluster, then learns about peers by
+// gossip (broker/membership). Tests can supply a static peer list instead.
 
 import { toHex } from '../../base/bytes.ts'
 import type { EastGuardError } from '../../base/errors.ts'
@@ -20,28 +20,28 @@ import { awaitBrokers, LoneFounderGuard } from './founding.ts'
 import { PeerAddressStore } from './peer-address-store.ts'
 
 export interface Discovery {
-  /** Where other brokers reach this one; undefined: it stays alone. */
+  /** The cluster port. Undefined for a stand-alone broker. */
   readonly address: Address | undefined
-  /** For the links between brokers. */
+  /** The network for connections between brokers. */
   readonly streams: Streams
   addressOf(node: NodeId): Address | undefined
-  /** Undefined: it stays alone. Others are told that it is there before anybody need listen on it. */
+  /** The data port, bound and advertised before it is served. Undefined when stand-alone. */
   readonly data: DataPort | undefined
   dataAddressOf(node: NodeId): Address | undefined
-  /** The others that are known and have not left. */
+  /** Known peers that have not left. */
   neighbours(): readonly PeerInfo[]
-  /** The others that are known. */
+  /** All known peers, including those that left. */
   known(): readonly PeerInfo[]
-  /** Who is there. Undefined: whoever started this broker decides what follows from that. */
+  /** The membership view used to rebalance shards. Undefined with a static peer list. */
   sight(): BrokerSight | undefined
   lead(shard: number, term: number): void
-  /** The native door is open at this port. */
+  /** Advertises the port of the native listener. */
   clientPort(port: number): void
-  /** `listener`: who leads a shard, as others say. */
+  /** Subscribes to gossiped shard leader hints. */
   onHint(listener: (hint: ShardHint) => void): void
   /** Called once during start-up; resolves when the start may continue. See founding.ts. */
   metadataLoaded(metadata: MetadataLog['state']): Promise<void>
-  /** Tells the others that this broker stops. */
+  /** Announces a graceful leave to the peers. */
   leave(): Promise<void>
   stop(): Promise<void>
 }
@@ -50,21 +50,21 @@ export interface NeighbourhoodOptions {
   readonly ports: ServerPorts
   readonly settings: ServerSettings
   readonly dataDir: DataDir
-  /** This broker must stop. */
+  /** Called on a membership error that requires this broker to stop. */
   onFatal(error: EastGuardError): void
-  /** So must it because its disk failed. */
+  /** Called on a disk failure. */
   onFailed(error: Error): void
-  /** As `work` ends; but rejects when the broker should wait no more. */
+  /** Waits for `work`, but rejects if start-up is aborted first. */
   unlessEnded<T>(work: Promise<T>): Promise<T>
 }
 
-/** Resolves when the data directory knows its cluster, which for a new broker that joins one may take a while. */
+/** Resolves once the cluster id is stored. A new broker may have to wait for its seeds. */
 export async function openDiscovery(options: NeighbourhoodOptions): Promise<Discovery> {
   const { membership } = options.settings
   return membership === undefined ? told(options) : joined(options, membership)
 }
 
-// Told by hand, or alone.
+// Static peer list, or a stand-alone broker.
 
 async function told({ ports, settings, dataDir }: NeighbourhoodOptions): Promise<Discovery> {
   const { cluster, metadataShards: shards } = settings
@@ -99,7 +99,7 @@ async function told({ ports, settings, dataDir }: NeighbourhoodOptions): Promise
   }
 }
 
-// Among members.
+// Gossip membership.
 
 async function joined(
   options: NeighbourhoodOptions,
@@ -120,7 +120,8 @@ async function joined(
     clusterKeys: keysOf(ports, membership),
     hooks: {
       onCluster: (cluster, founder) => dataDir.joined({ ...cluster, founder }),
-      // Packets may say what they like, so the directory is not marked; links between brokers tell an older copy for certain.
+      // Gossip is not proof, so the directory is not marked as an outdated copy. Only the
+      // connection handshake does that.
       onRefused: (boot) => options.onFatal(refusedAsOld(dataDir.nodeId, dataDir.bootCount, boot)),
       onForeign: (other, yields, from) => {
         const own = dataDir.cluster
@@ -146,7 +147,7 @@ async function joined(
     const address = await members.listen({ host: settings.host, port: membership.port })
     members.setProfile({ data: advertisedAddress(settings, 'data', port) })
     const joining = members.join(membership.seeds)
-    // Who has a cluster goes on in it, and is found by the others if its seeds are gone.
+    // An existing member starts even if its seeds are gone; its peers will contact it.
     joining.catch(() => undefined)
     if (dataDir.cluster === undefined) await options.unlessEnded(joining)
     return {

@@ -1,7 +1,7 @@
-// The metadata of a starting broker: links to the others, its part in the shards, and then waiting until it knows all that
-// anybody was told, so that what it finds on its disk can be judged by that.
+// Metadata start-up. The metadata must catch up before log recovery, which relies on it to
+// interpret the files on disk.
 //
-//   journal begun ─> confirmed ─> listen ─> shards ─> up to date in every shard ─> it has its number
+//   confirm the journal ─> open shards ─> listen ─> catch up ─> register this broker
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { WallClocks } from '../../broker/common/wall-clocks.ts'
@@ -21,11 +21,11 @@ import { isFull } from '../lifecycle/disk-failure.ts'
 import type { ServerPorts, ServerSettings } from '../types.ts'
 import type { Discovery } from './discovery.ts'
 
-/** Entries that stay in memory behind a snapshot, of each shard. */
+/** Raft log entries per shard that stay in memory after a snapshot. */
 const ENTRIES_KEPT = 256
-/** A shard's snapshot is due when it has written such a part of a journal file, at the least. */
+/** The fraction of a journal file that a shard must write before its next snapshot. */
 const SNAPSHOT_SHARE = 1 / 16
-/** A broker that stops gives so long to whoever is to lead its shards instead. */
+/** Timeout for transferring shard leadership at shutdown. */
 const HAND_OVER_MS = 1500
 
 export interface MetadataOptions {
@@ -34,10 +34,10 @@ export interface MetadataOptions {
   readonly settings: ServerSettings
   readonly dataDir: DataDir
   readonly cluster: NodeCluster
-  readonly neighbourhood: Discovery
+  readonly discovery: Discovery
   readonly journal: Journal
   onFailed(error: Error): void
-  /** Another broker has met a start of this node that this data directory does not know. */
+  /** Called when a peer has seen a boot of this node that the data directory does not record. */
   onRefusedAsOld(by: NodeId): void
 }
 
@@ -45,23 +45,23 @@ type Receive = ControlTransportOptions['receive']
 
 export interface OpenedMetadata {
   readonly log: ShardedLog
-  /** Where other brokers reach this one; undefined when it stays alone. */
+  /** The cluster port. Undefined for a stand-alone broker. */
   readonly cluster: Address | undefined
-  /** To another broker, in order, unless it is lost on the way. */
+  /** Sends to a peer. Messages keep their order but may be lost. */
   readonly send: (...to: Parameters<ControlTransport['send']>) => void
-  /** `listener` hears all that other brokers say, of shards too. */
+  /** Subscribes to all control messages from peers, including shard messages. */
   onMessages(listener: Receive): void
-  /** Others lead the shards that this broker leads, if they can. */
+  /** Transfers leadership of this broker's shards to peers, where possible. */
   handOver(): Promise<void>
   close(): Promise<void>
 }
 
-/** Closes the journal when it fails, and from then on with the rest. */
+/** Takes ownership of the journal: it is closed on failure, or by `close`. */
 export async function openMetadata(options: MetadataOptions): Promise<OpenedMetadata> {
-  const { dataDir, journal, neighbourhood } = options
-  const { address } = neighbourhood
+  const { dataDir, journal, discovery } = options
+  const { address } = discovery
   let log: ShardedLog | undefined
-  let keeper: ShardRebalancer | undefined
+  let rebalancer: ShardRebalancer | undefined
   let listener: Receive = () => {}
   const receive: Receive = (from, messages) => {
     log?.shards.receive(from, messages)
@@ -69,7 +69,7 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
   }
   const peers = address === undefined ? undefined : linksOf(options, receive)
   const handOver = async (): Promise<void> => {
-    keeper?.stop()
+    rebalancer?.stop()
     await log?.shards.handAllOver(HAND_OVER_MS)
   }
   const close = async (): Promise<void> => {
@@ -81,9 +81,9 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
     await dataDir.confirm('journal')
     const opened = shardsOf(options, peers)
     log = opened
-    neighbourhood.onHint(({ shard, leader, term }) => opened.shards.hear(shard, leader, term))
+    discovery.onHint(({ shard, leader, term }) => opened.shards.hear(shard, leader, term))
     const bound = address === undefined ? undefined : await peers?.listen(address)
-    keeper = keeperOf(options, opened)
+    rebalancer = keeperOf(options, opened)
     return {
       log,
       cluster: bound?.address,
@@ -103,12 +103,12 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
 }
 
 function linksOf(options: MetadataOptions, receive: Receive): ControlTransport {
-  const { ports, wallClocks, neighbourhood, cluster } = options
+  const { ports, wallClocks, discovery, cluster } = options
   const { nodeId, starts } = options.dataDir
   return new ControlTransport({
-    ports: { ...ports, streams: neighbourhood.streams },
+    ports: { ...ports, streams: discovery.streams },
     identity: { clusterId: cluster.id, nodeId, starts },
-    directory: neighbourhood,
+    directory: discovery,
     receive,
     settings: PEERS_SETTINGS,
     memory: memoryOf(options),
@@ -125,7 +125,7 @@ export function memoryOf(options: MetadataOptions): StartMemory {
       try {
         await dataDir.remember(node, start)
       } catch (error) {
-        // Who was not let in for want of room dials again.
+        // A full disk is not fatal: the connection is rejected and the peer reconnects.
         if (!isFull(error)) options.onFailed(error as Error)
         throw error
       }
@@ -134,11 +134,11 @@ export function memoryOf(options: MetadataOptions): StartMemory {
 }
 
 function shardsOf(options: MetadataOptions, peers: ControlTransport | undefined): ShardedLog {
-  const { ports, settings, dataDir, journal, cluster, neighbourhood } = options
+  const { ports, settings, dataDir, journal, cluster, discovery } = options
   const { nodeId } = dataDir
   const { founder, shards } = cluster
-  // The dead are asked too: they may only be out of reach of those who say so.
-  const others = (): readonly NodeId[] => neighbourhood.neighbours().map((one) => one.nodeId)
+  // Includes peers marked dead, which may still be reachable from this broker.
+  const others = (): readonly NodeId[] => discovery.neighbours().map((one) => one.nodeId)
   return openShardedLog({
     ports,
     journal,
@@ -152,14 +152,14 @@ function shardsOf(options: MetadataOptions, peers: ControlTransport | undefined)
       peers?.send(to, messages)
     },
     others,
-    onLead: (shard, term) => neighbourhood.lead(shard, term),
+    onLead: (shard, term) => discovery.lead(shard, term),
     onFailed: (error) => options.onFailed(error),
   })
 }
 
-/** Undefined when this broker is told by hand what becomes of the shards' members. */
+/** Undefined without gossip membership; the caller then manages shard members. */
 function keeperOf(
-  { ports, settings, dataDir, neighbourhood }: MetadataOptions,
+  { ports, settings, dataDir, discovery }: MetadataOptions,
   log: ShardedLog,
 ): ShardRebalancer | undefined {
   const { membership } = settings
@@ -173,7 +173,7 @@ function keeperOf(
     vnodes: membership.vnodesPerNode,
     stableMs: membership.stableMs,
     replaceMs: membership.replaceMs,
-    sight: () => neighbourhood.sight() ?? NOBODY,
+    sight: () => discovery.sight() ?? NOBODY,
     nodes: () => log.state.nodes,
   })
 }
@@ -205,7 +205,7 @@ async function register({ dataDir, cluster }: MetadataOptions, log: ShardedLog):
   if (!log.state.nodes.has(nodeId)) await insist(log, { kind: 'AddNode', nodeId })
 }
 
-/** For commands that may be given twice. */
+/** Proposes an idempotent command, retrying transient errors indefinitely. */
 async function insist(
   log: ShardedLog,
   command: Parameters<ShardedLog['propose']>[0],

@@ -1,5 +1,5 @@
-// Where the other brokers are is kept in the data directory for the next start. What found a full
-// disk is written later: nothing else need change before that start.
+// Persists peer addresses for the next boot. A write that hits a full disk is retried on a timer,
+// because membership may not change again.
 
 import { type Address, sameAddress } from '../../base/address.ts'
 import type { PeerInfo } from '../../broker/common/options.ts'
@@ -14,15 +14,18 @@ export interface PeersKeptOptions {
   readonly clock: Clock
   readonly log: Log
   readonly dataDir: Pick<DataDir, 'peers' | 'keepPeers'>
-  /** All others that are known. */
+  /** All known peers. */
   readonly known: () => readonly Pick<PeerInfo, 'cluster' | 'state'>[]
-  /** The disk has, and not for want of room. */
+  /** Called on any disk error other than a full disk. */
   onFailed(error: Error): void
 }
 
 export class PeerAddressStore {
   private readonly options: PeersKeptOptions
-  /** Of whom nothing is heard in this start may have lost its disk, and found a cluster of its own when it comes back. */
+  /**
+   * Stored peers not seen in this boot. They are kept because one may return with an empty disk
+   * and, unless contacted, found a separate cluster.
+   */
   private unheard: readonly Address[]
   private again: Timer | undefined
   private stopped = false
@@ -32,7 +35,7 @@ export class PeerAddressStore {
     this.unheard = options.dataDir.peers
   }
 
-  /** To be called when others are known than before. */
+  /** Call when the set of known peers changes. */
   changed(): void {
     const { dataDir } = this.options
     const known = this.options.known()
@@ -53,7 +56,7 @@ export class PeerAddressStore {
     if (this.stopped || this.again !== undefined) return
     const { clock, log } = this.options
     const text =
-      'where the other brokers are could not be written down yet: after a restart, seeds must tell'
+      'could not save peer addresses because the disk is full; until a retry succeeds, a restart relies on seeds'
     log.warn(text, { err: error })
     this.again = clock.after(AGAIN_MS, () => {
       this.again = undefined

@@ -1,8 +1,8 @@
-// What the configuration says of replication, and what follows from it.
+// Derives the replication options from the configuration.
 
 import { REPLICATION_DEFAULTS, type ReplicationOptions } from '../../broker/common/options.ts'
 
-/** By the names of the configuration. */
+/** Named after the configuration keys. */
 interface ReplicationKeys {
   readonly replicaAckTimeoutMs: number
   readonly leaseSyncMs: number
@@ -12,7 +12,7 @@ interface ReplicationKeys {
   readonly repairDelayMs: number
 }
 
-/** Clocks that run apart by less than a tenth never have two brokers lead. */
+/** Lease safety margin: prevents two leaders as long as clock rates differ by less than 10%. */
 const LEASE_GRACE = 1.1
 
 export function replicationOptions(keys: ReplicationKeys): ReplicationOptions {

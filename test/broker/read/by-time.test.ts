@@ -40,7 +40,7 @@ test('who looks for a time where a segment turns out to be damaged is sent to ot
   const { broker } = rig.node(A)
   const mended: SegmentKey[] = []
   broker['context'].damaged = (key) => mended.push(key)
-  await assert.rejects(broker.findOffset(rig.key.topicId, 0, 0), { code: 'NOT_REPLICA' })
+  await assert.rejects(broker.partitions.findOffset(rig.key.topicId, 0, 0), { code: 'NOT_REPLICA' })
   assert.deepEqual(mended, [log.key])
 })
 
@@ -50,7 +50,7 @@ test('a segment that is dropped while it is searched for a time does not end the
     await drop(rig, 2)
     throw new EastGuardError('OFFSET_OUT_OF_RANGE', 'segment 1 of range 0 was dropped')
   }
-  assert.equal((await rig.node(A).broker.findOffset(rig.key.topicId, 0, 0)).offset, 1)
+  assert.equal((await rig.node(A).broker.partitions.findOffset(rig.key.topicId, 0, 0)).offset, 1)
 })
 
 test('nor does one that is dropped while another is searched', async () => {
@@ -59,7 +59,7 @@ test('nor does one that is dropped while another is searched', async () => {
     await drop(rig, 3)
     return undefined
   }
-  assert.equal((await rig.node(A).broker.findOffset(rig.key.topicId, 0, 0)).offset, 2)
+  assert.equal((await rig.node(A).broker.partitions.findOffset(rig.key.topicId, 0, 0)).offset, 2)
 })
 
 test('who finds no record so young is told where the search ended: what commits meanwhile is not passed over', async () => {
@@ -68,7 +68,9 @@ test('who finds no record so young is told where the search ended: what commits 
     await rig.produce(A, 'meanwhile')
     return undefined
   }
-  const found = await rig.node(A).broker.findOffset(rig.key.topicId, 0, Number.MAX_SAFE_INTEGER)
+  const found = await rig
+    .node(A)
+    .broker.partitions.findOffset(rig.key.topicId, 0, Number.MAX_SAFE_INTEGER)
   assert.deepEqual(found, { offset: 1, timestamp: -1 })
 })
 
@@ -91,7 +93,7 @@ test('a time is found though no broker holds all segments: each says where the n
   const search = (at: NodeId, time: number, from: number): Promise<string> =>
     rig
       .node(at)
-      .broker.findOffset(rig.key.topicId, 0, time, undefined, from)
+      .broker.partitions.findOffset(rig.key.topicId, 0, time, undefined, from)
       .then(
         ({ offset }) => `offset ${offset}`,
         (error: EastGuardError) => `${error.code} ${redirectIn(error).segment}`,

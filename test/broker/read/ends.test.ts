@@ -9,7 +9,7 @@ import type { FoundOffset } from '../../../src/broker/read/time-search.ts'
 import { A, B, type Node, Rig } from '../replication/rig.ts'
 
 function cursorAt(rig: Rig, { broker }: Node): Cursor {
-  const cursor = broker.cursor(rig.key.topicId, 0, 0)
+  const cursor = broker.partitions.cursor(rig.key.topicId, 0, 0)
   assert.ok(!(cursor instanceof EastGuardError))
   return cursor
 }
@@ -56,7 +56,7 @@ test('nor does it say that there is no record so young before it has learned tha
   const again = await aloneAndRestarted(rig)
   again.broker.parts.metadata.readBarrier = () => goOnAtB(rig)
   const found = offsetByTime(
-    rig.node(A).broker.timeSearch(),
+    rig.node(A).broker.partitions.timeSearch(),
     cursorAt(rig, again),
     Number.MAX_SAFE_INTEGER,
     0,

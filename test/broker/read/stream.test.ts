@@ -12,7 +12,7 @@ test('a reader that has read more elsewhere than this replica has waits, and is 
   const cursor = {
     offset: 7,
     logStart: 0,
-    runtime: { deleted: false },
+    isTopicDeleted: false,
     next: () => [],
     passed: () => {},
     committedEnd: () => end,

@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { requestContext } from '../../../src/broker/api.ts'
 import { A, B, C, Rig } from './rig.ts'
 
 test('a copy that a broker is about to give up is not said to be whole: another might be given up for it', async () => {
@@ -32,7 +33,8 @@ test('a damaged copy is not described as held', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, '0')
   const { broker, store } = rig.node(B)
-  const held = async () => (await broker.describeTopic({ name: 't' })).ranges[0]?.segments[0]?.held
+  const held = async () =>
+    (await broker.api.topics.describe(requestContext(), { name: 't' })).ranges[0]?.segments[0]?.held
   assert.equal((await held())?.entries, 1)
   Object.assign(store.find(rig.key) ?? {}, { damage: 'a bad block' })
   assert.equal(await held(), undefined)

@@ -362,7 +362,7 @@ test('who reads a copy when it is given away is sent to others, and not out of r
   const { broker, store } = rig.node(B)
   await rig.until('B is whole', async () => (await rig.read(B)).length === 3)
   const key = { ...rig.key, segment: 1 }
-  const cursor = broker.cursor(key.topicId, 0, 0)
+  const cursor = broker.partitions.cursor(key.topicId, 0, 0)
   assert.ok(!(cursor instanceof EastGuardError))
   cursor.passed(await cursor.next(1))
   const log = store.find(key)
@@ -407,8 +407,8 @@ test('of a time that no record has reached, leader and follower say up to where 
   const { topicId } = rig.key
   const later = rig.clock.wall() + 1_000_000
   const known = { offset: 2, timestamp: -1 }
-  assert.deepEqual(await rig.node(A).broker.findOffset(topicId, 0, later), known)
-  assert.deepEqual(await rig.node(B).broker.findOffset(topicId, 0, later), known)
+  assert.deepEqual(await rig.node(A).broker.partitions.findOffset(topicId, 0, later), known)
+  assert.deepEqual(await rig.node(B).broker.partitions.findOffset(topicId, 0, later), known)
 })
 
 test('a segment that ended without entries keeps no time from being found', async () => {
@@ -420,7 +420,7 @@ test('a segment that ended without entries keeps no time from being found', asyn
   const { topicId } = rig.key
   const later = rig.clock.wall() + 1_000_000
   const none = { offset: 1, timestamp: -1 }
-  assert.deepEqual(await rig.node(A).broker.findOffset(topicId, 0, later), none)
+  assert.deepEqual(await rig.node(A).broker.partitions.findOffset(topicId, 0, later), none)
 })
 
 test('a time is looked for where all is that is old', async () => {
@@ -428,7 +428,9 @@ test('a time is looked for where all is that is old', async () => {
   for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
   const key = { ...rig.key, segment: 1 }
   await rig.node(A).store.dropSegments([key])
-  await assert.rejects(rig.node(A).broker.findOffset(key.topicId, 0, 0), { code: 'NOT_REPLICA' })
+  await assert.rejects(rig.node(A).broker.partitions.findOffset(key.topicId, 0, 0), {
+    code: 'NOT_REPLICA',
+  })
 })
 
 test('a damaged copy, when there is no other, is the best that an end by force can be made from, and is read up to it', async () => {

@@ -229,14 +229,14 @@ export class Rig {
         },
       }
       const { broker } = this.node(at)
-      broker.produce(fromHex(TOPIC), 0, 0, 0, 2 ** 32 - 1, batch, acks, 2000, sink, 0)
-      broker.commit()
+      broker.partitions.produce(fromHex(TOPIC), 0, 0, 0, 2 ** 32 - 1, batch, acks, 2000, sink, 0)
+      broker.api.records.commit()
     })
   }
 
   /** Values, or the code of what went wrong. */
   async read(at: NodeId, offset: number = 0): Promise<readonly number[] | string> {
-    const cursor = this.node(at).broker.cursor(TOPIC, 0, offset)
+    const cursor = this.node(at).broker.partitions.cursor(TOPIC, 0, offset)
     if (cursor instanceof EastGuardError) return cursor.code
     const offsets: number[] = []
     try {

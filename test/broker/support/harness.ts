@@ -112,7 +112,7 @@ export async function runBroker(
   await settleRecovered(parts)
   const { metrics } = parts.ports
   const ports = { streams: nodeStreams, clock, metrics }
-  const door = new NativeDoor(ports, { ...SETTINGS, ...settings })
+  const door = new NativeDoor({ ...ports, log: ownPorts.log }, { ...SETTINGS, ...settings })
   const advertised = await door.listen({ host: '127.0.0.1', port: 0 })
   const broker = new Broker(
     {
@@ -139,7 +139,7 @@ export async function runBroker(
     },
     parts,
   )
-  door.open(broker)
+  door.open(broker.api)
   let stopped: Promise<void> | undefined
   const stop = (): Promise<void> => {
     stopped ??= door.stop(STOP_MS).then(() => broker.stop())

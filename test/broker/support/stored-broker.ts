@@ -192,8 +192,8 @@ export function produce(
         reject(new EastGuardError(code, message)),
     }
     const id = fromHex(topicId)
-    broker.produce(id, 0, partition, 0, 0xffffffff, batch, ACKS_ALL, 1000, sink, 0)
-    broker.commit()
+    broker.partitions.produce(id, 0, partition, 0, 0xffffffff, batch, ACKS_ALL, 1000, sink, 0)
+    broker.api.records.commit()
   })
 }
 
@@ -222,7 +222,7 @@ export async function readAll(
   const batches: ReadBatch[] = []
   let end = -1
   try {
-    const cursor = broker.cursor(topicId, partition, offset)
+    const cursor = broker.partitions.cursor(topicId, partition, offset)
     if (cursor instanceof EastGuardError) throw cursor
     end = await cursor.highWatermark()
     for (;;) {

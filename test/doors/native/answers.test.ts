@@ -48,7 +48,7 @@ class Kept implements Connection {
 
 async function greeted(running: Running): Promise<Kept> {
   const kept = new Kept()
-  new NativeConnection(running.broker, SETTINGS, kept, () => {})
+  new NativeConnection(running.broker.api, running.broker.parts.ports, SETTINGS, kept, () => {})
   const versions = { versionMin: 1, versionMax: 1 }
   await kept.ask(requestFrame(hello, 1, 1, { ...versions, clientName: 'test', clusterId: '' }))
   return kept

@@ -47,7 +47,7 @@ class Client implements Connection {
 
 async function connected(running: Running): Promise<Client> {
   const client = new Client()
-  new NativeConnection(running.broker, SETTINGS, client, () => {})
+  new NativeConnection(running.broker.api, running.broker.parts.ports, SETTINGS, client, () => {})
   const greeting = { versionMin: 1, versionMax: 1, clientName: 'test', clusterId: '' }
   client.handlers?.onData(requestFrame(hello, 1, 1, greeting))
   await turns()
@@ -84,7 +84,7 @@ test('of many fetches in one chunk only as many are taken as may be answered, an
   await using running = await runBroker()
   const topicId = await withTopic(running)
   const client = await connected(running)
-  const taken = counted(running.broker, 'cursor')
+  const taken = counted(running.broker.partitions, 'cursor')
   const partitions = [{ topicId, partition: 0, offset: 1, maxBytes: 1 }]
   const request = { maxWaitMs: 100, minBytes: 1, maxBytes: 1, partitions }
   const frames = Array.from({ length: 20 }, (_, i) => requestFrame(fetch, 1, i + 2, request))

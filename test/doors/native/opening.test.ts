@@ -4,12 +4,13 @@ import { test } from 'node:test'
 import { NativeDoor } from '../../../src/doors/native/door.ts'
 import { systemClock } from '../../../src/io/clock/system-clock.ts'
 import { nodeStreams } from '../../../src/io/tcp/node-streams.ts'
+import { simLog } from '../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../src/sim/ports/metrics.ts'
 import { SETTINGS } from '../../broker/support/harness.ts'
 
 test('whoever comes before there is a broker to serve is turned away at once, and the port is taken', async () => {
   const clock = systemClock({ keepAlive: false })
-  const ports = { streams: nodeStreams, clock, metrics: simMetrics() }
+  const ports = { streams: nodeStreams, clock, log: simLog(), metrics: simMetrics() }
   const door = new NativeDoor(ports, SETTINGS)
   const { port } = await door.listen({ host: '127.0.0.1', port: 0 })
   const socket = connect(port, '127.0.0.1')

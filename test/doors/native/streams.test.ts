@@ -3,17 +3,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
-import type { Broker } from '../../../src/broker/broker.ts'
-import { readingClient } from '../../../src/broker/read/file-reads.ts'
+import { type BrokerApi, requestContext } from '../../../src/broker/api.ts'
 import type { ResponseWriter } from '../../../src/doors/native/response-writer.ts'
 import { Streams } from '../../../src/doors/native/streams.ts'
 import { topicId } from '../../../src/model/ids.ts'
 
 test('one connection has no more partitions streamed than it may, and others again when it closes some', async () => {
   const unknown = new EastGuardError('UNKNOWN_TOPIC', 'there is no such topic')
-  const broker = { cursor: () => unknown } as unknown as Broker
+  const broker = { records: { openReader: () => unknown } } as unknown as BrokerApi
   const outbox = { push: () => {}, blocked: false } as unknown as ResponseWriter
-  const streams = new Streams(broker, outbox, readingClient())
+  const streams = new Streams(broker, outbox, requestContext())
   const one = { topicId: topicId('ab'.repeat(16)), partition: 0, offset: 0 }
   const open = (requestId: number, count: number): Promise<void> => {
     const partitions = Array.from({ length: count }, () => one)
@@ -24,7 +23,7 @@ test('one connection has no more partitions streamed than it may, and others aga
   await assert.rejects(open(3, 1), {
     code: 'TOO_MANY_REQUESTS',
     message:
-      '200000 partitions are streamed on this connection and 1 more are asked for; at most 200000 are streamed',
+      '200000 partitions are streamed on this connection and 1 more were requested; the limit is 200000',
   })
   streams.close(2)
   streams.close(2)

@@ -1,0 +1,35 @@
+// The broker as protocol listeners see it, and the only broker file that they import.
+//
+//   listener ──> BrokerApi (interfaces in api/) ──> service/ ──> ranges, log store, metadata
+//
+// Each area is a plain object, so a wrapper can spread it and replace single calls. Helpers such
+// as `append` and `startFetch` are built on those calls and therefore go through any wrapper.
+
+import type { NodeId } from '../model/ids.ts'
+import type { ClusterApi } from './api/cluster.ts'
+import type { RecordsApi } from './api/records.ts'
+import type { TopicsApi } from './api/topics.ts'
+
+export interface BrokerApi {
+  readonly identity: {
+    readonly nodeId: NodeId
+    readonly clusterId: string
+    readonly version: string
+  }
+  readonly records: RecordsApi
+  readonly topics: TopicsApi
+  readonly cluster: ClusterApi
+}
+
+export * from './api/append.ts'
+export type * from './api/cluster.ts'
+export * from './api/fetch.ts'
+export type * from './api/records.ts'
+export * from './api/request-context.ts'
+export type * from './api/topics.ts'
+export { msUntilAlignedTick } from './common/aligned-tick.ts'
+export { toEastGuardError } from './common/errors.ts'
+export { ACKS_ALL, ACKS_LEADER, ACKS_NONE, type ProduceSink } from './common/sinks.ts'
+export type { FetchedPartition } from './read/fetch.ts'
+export type { PartitionReader } from './read/partition-reader.ts'
+export { ConsumeStream, type StreamSink } from './read/stream.ts'

@@ -1,0 +1,63 @@
+// Promise-based produce on top of RecordsApi.
+
+import { fromHex } from '../../base/bytes.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import type { TopicId } from '../../model/ids.ts'
+import { redirectError } from '../../model/redirect.ts'
+import type { ProduceSink } from '../common/sinks.ts'
+import type { RecordsApi } from './records.ts'
+import type { RequestContext } from './request-context.ts'
+
+export interface AppendRequest {
+  /** ACKS_NONE, ACKS_LEADER or ACKS_ALL. */
+  readonly acks: number
+  readonly timeoutMs: number
+  readonly batches: readonly {
+    readonly topicId: TopicId
+    readonly partition: number
+    readonly batch: Uint8Array
+  }[]
+}
+
+export type AppendResult =
+  | { readonly baseOffset: number; readonly logTimeMs: number }
+  | EastGuardError
+
+/** Key hashes are not computed here, so each batch claims the full span. */
+const KEY_HASH_MAX = 0xffffffff
+
+/** Submits the batches synchronously, in order, and resolves with one result for each. */
+export function append(
+  records: RecordsApi,
+  context: RequestContext,
+  { acks, timeoutMs, batches }: AppendRequest,
+): Promise<AppendResult[]> {
+  if (batches.length === 0) return Promise.resolve([])
+  const results: AppendResult[] = []
+  let pending = batches.length
+  let resolve: (all: AppendResult[]) => void
+  // The calls stay outside the executor, which would turn a failed assertion into a rejection.
+  const done = new Promise<AppendResult[]>((settled) => {
+    resolve = settled
+  })
+  const settle = (slot: number, result: AppendResult): void => {
+    results[slot] = result
+    if (--pending === 0) resolve(results)
+  }
+  const sink: ProduceSink = {
+    produced: (slot, baseOffset, logTimeMs) => settle(slot, { baseOffset, logTimeMs }),
+    refused: (slot, code, message, redirect) => {
+      const isRedirect = code === 'NOT_LEADER' && redirect !== undefined
+      settle(
+        slot,
+        isRedirect ? redirectError(code, message, redirect) : new EastGuardError(code, message),
+      )
+    },
+  }
+  for (const [slot, { topicId, partition, batch }] of batches.entries()) {
+    const id = fromHex(topicId)
+    records.produce(context, id, 0, partition, 0, KEY_HASH_MAX, batch, acks, timeoutMs, sink, slot)
+  }
+  records.commit()
+  return done
+}

@@ -1,0 +1,25 @@
+// The cluster administration calls of BrokerApi.
+
+import type {
+  DescribeClusterResponse,
+  ForceEndRequest,
+  ForceEndResponse,
+} from '../../model/cluster-admin.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { NodeRole } from '../../model/metadata.ts'
+import type { ScrubStatus } from '../../model/scrub.ts'
+import type { RequestContext } from './request-context.ts'
+
+export interface ClusterApi {
+  /** Brokers and health. Visits every range, so it is too slow for routing. */
+  describe(context: RequestContext): Promise<DescribeClusterResponse>
+  /** Drains, reinstates or removes a broker. Rejects with UNKNOWN_BROKER or METADATA_CONFLICT. */
+  setRole(context: RequestContext, nodeId: NodeId, role: NodeRole): Promise<NodeRole>
+  /**
+   * Seals a stuck segment at an end chosen by the operator, which may lose records. Rejects with
+   * END_NOT_FORCED, UNKNOWN_TOPIC, METADATA_UNAVAILABLE, or NOT_LEADER naming the coordinator.
+   */
+  forceEnd(context: RequestContext, request: ForceEndRequest): Promise<ForceEndResponse>
+  /** Starts or polls a scrub of this broker's segments. An empty `topic` means all topics. */
+  scrub(context: RequestContext, scrubId: string, topic: string): Promise<ScrubStatus>
+}

@@ -1,0 +1,55 @@
+// Promise-based fetch with long polling on top of RecordsApi.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { Clock } from '../../ports/clock.ts'
+import { Fetch, type FetchedPartition, type FetchLimits } from '../read/fetch.ts'
+import type { ReadPosition, RecordsApi } from './records.ts'
+import type { RequestContext } from './request-context.ts'
+
+/** Caps on what a request may ask for. */
+const WAIT_MS_MAX = 3_600_000
+const BYTES_MAX = 16 * 1024 * 1024
+
+export interface FetchQuery extends FetchLimits {
+  readonly partitions: readonly (ReadPosition & { readonly maxBytes: number })[]
+}
+
+export interface PendingFetch {
+  /** One result per partition, in order. Never rejects, and never resolves once cancelled. */
+  readonly result: Promise<readonly FetchedPartition[]>
+  /** The largest possible result: `maxBytes` plus one batch, since batches are not split. */
+  readonly resultBytesMax: number
+  /** Stops waiting and resolves with the records available now. */
+  finish(): void
+  cancel(): void
+}
+
+export function startFetch(
+  records: RecordsApi,
+  context: RequestContext,
+  clock: Clock,
+  query: FetchQuery,
+): PendingFetch {
+  const maxBytes = Math.min(query.maxBytes, BYTES_MAX)
+  let batchBytes = 0
+  const parts = query.partitions.map((position) => {
+    const cursor = records.openReader(context, position)
+    if (!(cursor instanceof EastGuardError)) batchBytes = Math.max(batchBytes, cursor.batchBytesMax)
+    return { cursor, maxBytes: position.maxBytes }
+  })
+  const limits = {
+    maxWaitMs: Math.min(query.maxWaitMs, WAIT_MS_MAX),
+    minBytes: Math.min(query.minBytes, maxBytes),
+    maxBytes,
+  }
+  let fetch: Fetch
+  return {
+    result: new Promise((resolve) => {
+      fetch = new Fetch(clock, parts, limits, resolve)
+      fetch.start()
+    }),
+    resultBytesMax: maxBytes + batchBytes,
+    finish: () => fetch.finish(),
+    cancel: () => fetch.cancel(),
+  }
+}

@@ -1,0 +1,57 @@
+// The record calls of BrokerApi: produce, read and offset lookup.
+
+import type { EastGuardError } from '../../base/errors.ts'
+import type { TopicId } from '../../model/ids.ts'
+import type { ProduceSink } from '../common/sinks.ts'
+import type { PartitionReader } from '../read/partition-reader.ts'
+import type { FoundOffset } from '../read/time-search.ts'
+import type { RequestContext } from './request-context.ts'
+
+export interface ReadPosition {
+  readonly topicId: TopicId
+  readonly partition: number
+  readonly offset: number
+}
+
+export interface OffsetQuery {
+  readonly topicId: TopicId
+  readonly partition: number
+  /** A number is a timestamp in milliseconds. */
+  readonly at: 'earliest' | 'latest' | number
+  /** Resumes a timestamp search at the segment named by another broker's NOT_REPLICA. */
+  readonly fromSegment?: number
+}
+
+export interface RecordsApi {
+  /**
+   * Appends one batch without a promise or request object; `append` is the convenient form. The
+   * 16-byte topic id is at `idAt` in `id`. The broker takes ownership of `batch`. The sink is
+   * called exactly once, possibly synchronously. Call `commit` in the same event loop turn.
+   */
+  produce(
+    context: RequestContext,
+    id: Uint8Array,
+    idAt: number,
+    partition: number,
+    leastKeyHash: number,
+    greatestKeyHash: number,
+    batch: Uint8Array,
+    acks: number,
+    timeoutMs: number,
+    sink: ProduceSink,
+    slot: number,
+  ): void
+  /** Starts a group commit of the produced batches, unless one is running. */
+  commit(): void
+  /** Returns an id for an idempotent producer. Ids are never reused. */
+  allocateProducerId(context: RequestContext): Promise<number>
+  /** Returns the error instead of throwing it, because it affects only this partition. */
+  openReader(context: RequestContext, position: ReadPosition): PartitionReader | EastGuardError
+  /** Back-pressure: while paused, no file read starts for this caller. */
+  setReadsPaused(context: RequestContext, paused: boolean): void
+  /** One result per query, in order. The queries share one decompression limit. */
+  findOffsets(
+    context: RequestContext,
+    queries: readonly OffsetQuery[],
+  ): Promise<(FoundOffset | EastGuardError)[]>
+}

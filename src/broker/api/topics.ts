@@ -1,0 +1,35 @@
+// The topic administration calls of BrokerApi.
+
+import type { TopicView } from '../../model/metadata.ts'
+import type { TopicPolicy } from '../../model/policy.ts'
+import type { TopicRef } from '../metadata/types.ts'
+import type { RequestContext } from './request-context.ts'
+
+export interface CreateTopicRequest {
+  readonly name: string
+  /** Absent fields get defaults. Replication factor 0: the default, capped at the broker count. */
+  readonly policy: Partial<TopicPolicy>
+  /** Idempotency token in hexadecimal, or empty. A retry with it gets the original result. */
+  readonly creationToken: string
+  readonly ifNotExists: boolean
+}
+
+/** Asynchronous calls may reject with METADATA_UNAVAILABLE or, given a `ref`, UNKNOWN_TOPIC. */
+export interface TopicsApi {
+  create(
+    context: RequestContext,
+    request: CreateTopicRequest,
+  ): Promise<{ readonly topic: TopicView; readonly existing: boolean }>
+  /** Resolves when the deletion is committed and this broker has freed the disk space. */
+  delete(context: RequestContext, ref: TopicRef): Promise<void>
+  /** Rejects with INVALID_POLICY if `changes` has `partitions`, `rangeMode` or `ranges`. */
+  alter(context: RequestContext, ref: TopicRef, changes: Partial<TopicPolicy>): Promise<TopicView>
+  /** Raises the partition count to `total`. */
+  addPartitions(context: RequestContext, ref: TopicRef, total: number): Promise<TopicView>
+  /** A linearizable read, including the sizes of the segments stored on this broker. */
+  describe(context: RequestContext, ref: TopicRef): Promise<TopicView>
+  /** For routing: falls back to local metadata if the shard leader does not respond promptly. */
+  route(context: RequestContext, ref: TopicRef): Promise<TopicView>
+  /** All topics in the local metadata, which may be stale, sorted by name. */
+  list(context: RequestContext): readonly TopicView[]
+}

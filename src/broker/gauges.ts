@@ -1,0 +1,38 @@
+// The broker-wide gauges.
+
+import type { BrokerParts } from './parts.ts'
+import type { RangeContext } from './range/context.ts'
+import type { SegmentRepairer } from './repair/segment-repairer.ts'
+
+export function registerGauges(
+  parts: BrokerParts,
+  context: Pick<RangeContext, 'held' | 'census' | 'totals'>,
+  repairs: SegmentRepairer,
+): void {
+  const { metrics } = parts.ports
+  metrics.gauge('eastguard_topics', 'Topics', () => parts.metadata.state.topics.size)
+  metrics.gauge(
+    'eastguard_produce_waiting_bytes',
+    'Bytes of produce requests waiting for a writable range or storage capacity',
+    () => context.held.bytes,
+  )
+  metrics.gauge(
+    'eastguard_segments_under_repair',
+    'Local replicas of sealed segments that are being repaired',
+    () => repairs.underWay,
+  )
+  metrics.gauge(
+    'eastguard_segments_unfit',
+    'Open segments whose local replica cannot accept appends',
+    () => context.census.unfit.size,
+  )
+  metrics.gauge('eastguard_disk_free_bytes', 'Free bytes of the disk', () => {
+    return parts.store.freeBytes
+  })
+  metrics.gauge('eastguard_disk_full', '1 if writes are rejected because the disk is full', () => {
+    return Number(parts.store.isFull)
+  })
+  const { totals } = context
+  metrics.gauge('eastguard_produced_batches', 'Batches appended', () => totals.batches)
+  metrics.gauge('eastguard_produced_bytes', 'Bytes of batches appended', () => totals.bytes)
+}

@@ -1,0 +1,33 @@
+// The read position that fetches and consume streams work on. Cursor is the local implementation.
+
+import type { EastGuardError } from '../../base/errors.ts'
+import type { Entry } from '../../model/entry.ts'
+import type { Watcher } from '../common/sinks.ts'
+
+export interface PartitionReader {
+  /** The next offset to read. */
+  readonly offset: number
+  readonly logStart: number
+  /** The topic's batch size limit, by which `next` may exceed `maxBytes`. */
+  readonly batchBytesMax: number
+  readonly isTopicDeleted: boolean
+  /** The high watermark known to this broker; a promise while the range is loading. */
+  highWatermark(): number | Promise<number>
+  /** The high watermark without waiting. Valid once `highWatermark` or `next` has completed. */
+  committedEnd(): number
+  /** OFFSET_OUT_OF_RANGE if `offset` is outside the log. Valid when `committedEnd` is. */
+  misplaced(): EastGuardError | undefined
+  /**
+   * Returns committed entries without advancing: the one containing `offset`, then as many as fit
+   * in `maxBytes`. Empty at the high watermark. Throws or rejects with UNKNOWN_TOPIC,
+   * OFFSET_OUT_OF_RANGE, NOT_REPLICA, RECORDS_LOST or DAMAGED.
+   */
+  next(maxBytes: number): readonly Entry[] | Promise<readonly Entry[]>
+  /** Advances `offset` past the entries. */
+  passed(entries: readonly Entry[]): void
+  /** Wakes `watcher` once, when records are committed or the partition changes state. */
+  watch(watcher: Watcher): void
+  unwatch(watcher: Watcher): void
+  /** Cancels a queued read. Its promise never settles. */
+  giveUp(): void
+}

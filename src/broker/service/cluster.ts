@@ -1,0 +1,53 @@
+// Implements ClusterApi.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { DiskSpace } from '../../ports/disk.ts'
+import type { LogStore } from '../../storage/types.ts'
+import { brokenHere, describeCluster, reachable } from '../admin/describe-cluster.ts'
+import { forceEnd } from '../admin/force-end.ts'
+import type { TopicService } from '../admin/topic-service.ts'
+import type { ClusterApi } from '../api/cluster.ts'
+import type { BrokerOptions } from '../common/options.ts'
+import type { MetadataLog } from '../metadata/types.ts'
+import type { ReplicaIndex } from '../range/replica-index.ts'
+import type { CoordinatorClient } from '../range/types.ts'
+import type { Scrubber } from '../repair/scrubber.ts'
+
+interface Dependencies {
+  readonly options: BrokerOptions
+  readonly metadata: MetadataLog
+  readonly store: LogStore
+  readonly topics: TopicService
+  readonly control: CoordinatorClient
+  readonly replicaIndex: ReplicaIndex
+  readonly scrubber: Scrubber
+  space(): Promise<DiskSpace>
+}
+
+export function clusterApi(deps: Dependencies): ClusterApi {
+  const { options, metadata, store, topics, control, replicaIndex, scrubber } = deps
+  return {
+    async describe() {
+      const space = await deps.space()
+      const alerts = [...control.troubles(), ...brokenHere(replicaIndex)]
+      return describeCluster(options, metadata.state, space, alerts, (node) =>
+        node === options.nodeId ? store.isFull : control.diskFull(node),
+      )
+    },
+    async setRole(_context, nodeId, role) {
+      const result = await metadata.propose({ kind: 'SetNodeRole', nodeId, role })
+      if (result.ok) return result.answer.role
+      throw new EastGuardError(result.code, result.message, { detail: result.detail })
+    },
+    async forceEnd(_context, request) {
+      const topic = await topics.findFresh({ name: request.topic })
+      return forceEnd(topic, request, control, (node) => reachable(options, [node]))
+    },
+    async scrub(_context, scrubId, name) {
+      const status = scrubber.poll(scrubId)
+      if (status !== undefined) return status
+      const topic = name === '' ? undefined : await topics.findFresh({ name })
+      return scrubber.start(scrubId, topic)
+    },
+  }
+}

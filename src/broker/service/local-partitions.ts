@@ -1,0 +1,136 @@
+// Routes produce and read requests to local replicas, or redirects them to another broker.
+
+import { toHex } from '../../base/bytes.ts'
+import { DecompressionBudget } from '../../base/compression/budget.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import type { TopicId } from '../../model/ids.ts'
+import { redirectError, redirectIn } from '../../model/redirect.ts'
+import { reachable } from '../admin/describe-cluster.ts'
+import { toEastGuardError } from '../common/errors.ts'
+import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
+import type { ProduceSink } from '../common/sinks.ts'
+import type { MetadataLog } from '../metadata/types.ts'
+import type { TopicRuntime } from '../range/topic-runtime.ts'
+import type { TopicRuntimes } from '../range/topic-runtimes.ts'
+import { Cursor, type CursorDeps } from '../read/cursor.ts'
+import { type FileReads, type ReadingClient, readingClient } from '../read/file-reads.ts'
+import { earliestOffset, latestOffset, offsetByTime } from '../read/offsets.ts'
+import { type FoundOffset, TimeSearch } from '../read/time-search.ts'
+
+interface Dependencies {
+  readonly options: BrokerOptions
+  readonly ports: BrokerPorts
+  readonly metadata: MetadataLog
+  readonly runtimes: TopicRuntimes
+  readonly context: CursorDeps
+  readonly reads: FileReads
+  isStopped(): boolean
+}
+
+export class LocalPartitions {
+  private readonly deps: Dependencies
+  private readonly decompression = new DecompressionBudget()
+
+  constructor(deps: Dependencies) {
+    this.deps = deps
+  }
+
+  /** See RecordsApi.produce. */
+  produce(
+    id: Uint8Array,
+    idAt: number,
+    partition: number,
+    leastKeyHash: number,
+    greatestKeyHash: number,
+    batch: Uint8Array,
+    acks: number,
+    timeoutMs: number,
+    sink: ProduceSink,
+    slot: number,
+  ): void {
+    const runtime = this.deps.runtimes.find(id, idAt)
+    if (runtime === undefined) {
+      const { code, message } = this.unknownTopic(toHex(id.subarray(idAt, idAt + 16)) as TopicId)
+      sink.refused(slot, code, message)
+      return
+    }
+    if (runtime.system) {
+      const message = `the topic ${runtime.topic.name} is written by the cluster itself`
+      sink.refused(slot, 'TOPIC_PROTECTED', message)
+      return
+    }
+    const leader = runtime.leaderOf(partition)
+    if (leader === undefined) {
+      const error = this.notHere(runtime, partition)
+      sink.refused(slot, error.code, error.message, redirectIn(error))
+      return
+    }
+    leader.produce(partition, batch, leastKeyHash, greatestKeyHash, acks, timeoutMs, sink, slot)
+  }
+
+  /** Opens a reader whose file reads are charged to `client`. */
+  cursor(
+    topicId: TopicId,
+    partition: number,
+    offset: number,
+    client: ReadingClient = readingClient(),
+  ): Cursor | EastGuardError {
+    if (this.deps.isStopped()) return new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+    const runtime = this.deps.runtimes.get(topicId)
+    if (runtime === undefined) {
+      return this.unknownTopic(topicId)
+    }
+    if (runtime.openSegment(partition) === undefined) return this.notHere(runtime, partition)
+    return new Cursor(this.deps.context, this.deps.reads, runtime, partition, offset, client)
+  }
+
+  /** Share one among the lookups of a request, so that they have one decompression limit. */
+  timeSearch(): TimeSearch {
+    return new TimeSearch(this.deps.ports, this.decompression)
+  }
+
+  /** See OffsetQuery in api/records.ts. Rejects with an EastGuardError. */
+  async findOffset(
+    topicId: TopicId,
+    partition: number,
+    at: 'earliest' | 'latest' | number,
+    client: ReadingClient = readingClient(),
+    fromSegment: number = 0,
+    search: TimeSearch = this.timeSearch(),
+  ): Promise<FoundOffset> {
+    const cursor = this.cursor(topicId, partition, 0, client)
+    if (cursor instanceof EastGuardError) throw cursor
+    try {
+      if (at === 'earliest') return await earliestOffset(cursor)
+      if (at === 'latest') return await latestOffset(cursor)
+      return await offsetByTime(search, cursor, at, fromSegment)
+    } catch (error) {
+      throw toEastGuardError(error)
+    }
+  }
+
+  private notHere(runtime: TopicRuntime, partition: number): EastGuardError {
+    const { name, policy } = runtime.topic
+    const open = runtime.openSegment(partition)
+    if (open === undefined) {
+      const message = `the topic ${name} has ${policy.partitions} partitions and no partition ${partition}`
+      return new EastGuardError('UNKNOWN_PARTITION', message)
+    }
+    const [leader] = open.replicas
+    const message = `partition ${partition} of topic ${name} is led by node ${leader ?? 'none'}`
+    const brokers = leader === undefined ? [] : reachable(this.deps.options, [leader])
+    return redirectError('NOT_LEADER', message, { segment: open.segment, brokers })
+  }
+
+  private unknownTopic(topicId: TopicId): EastGuardError {
+    return this.deps.metadata.isDeferred(topicId)
+      ? new EastGuardError(
+          'METADATA_UNAVAILABLE',
+          `the metadata shard of topic ${topicId} has no quorum`,
+        )
+      : new EastGuardError(
+          'UNKNOWN_TOPIC',
+          `there is no topic with the id ${topicId}; it may have been deleted`,
+        )
+  }
+}

@@ -1,0 +1,38 @@
+// Implements RecordsApi for the partitions stored on this broker.
+
+import type { LogStore } from '../../storage/types.ts'
+import type { TopicService } from '../admin/topic-service.ts'
+import type { RecordsApi } from '../api/records.ts'
+import { toEastGuardError } from '../common/errors.ts'
+import type { FileReads } from '../read/file-reads.ts'
+import type { LocalPartitions } from './local-partitions.ts'
+
+interface Dependencies {
+  readonly partitions: LocalPartitions
+  readonly topics: TopicService
+  readonly store: LogStore
+  readonly reads: FileReads
+}
+
+export function recordsApi({ partitions, topics, store, reads }: Dependencies): RecordsApi {
+  return {
+    produce(_context, id, idAt, partition, minHash, maxHash, batch, acks, timeoutMs, sink, slot) {
+      partitions.produce(id, idAt, partition, minHash, maxHash, batch, acks, timeoutMs, sink, slot)
+    },
+    commit: () => store.commit(),
+    allocateProducerId: () => topics.allocateProducerId(),
+    openReader: (context, { topicId, partition, offset }) =>
+      partitions.cursor(topicId, partition, offset, context.reads),
+    setReadsPaused: (context, paused) => reads.setBehind(context.reads, paused),
+    findOffsets(context, queries) {
+      const search = partitions.timeSearch()
+      return Promise.all(
+        queries.map(({ topicId, partition, at, fromSegment }) =>
+          partitions
+            .findOffset(topicId, partition, at, context.reads, fromSegment, search)
+            .catch(toEastGuardError),
+        ),
+      )
+    },
+  }
+}

@@ -1,0 +1,16 @@
+// Handlers for cluster administration requests.
+
+import { describeCluster } from '../../../wire/native/describe-cluster.ts'
+import { forceEnd } from '../../../wire/native/force-end.ts'
+import { scrub } from '../../../wire/native/scrub.ts'
+import { setBrokerRole } from '../../../wire/native/set-broker-role.ts'
+import { type HandlerEntry, handler } from './handler.ts'
+
+export const CLUSTER_HANDLERS: readonly HandlerEntry[] = [
+  handler(describeCluster, (api, context) => api.cluster.describe(context)),
+  handler(setBrokerRole, async (api, context, { nodeId, role }) => ({
+    role: await api.cluster.setRole(context, nodeId, role),
+  })),
+  handler(forceEnd, (api, context, request) => api.cluster.forceEnd(context, request)),
+  handler(scrub, (api, context, { scrubId, topic }) => api.cluster.scrub(context, scrubId, topic)),
+]

@@ -1,0 +1,66 @@
+// Handlers for topic administration requests.
+
+import { type BrokerApi, type RequestContext, toEastGuardError } from '../../../broker/api.ts'
+import { addPartitions } from '../../../wire/native/add-partitions.ts'
+import { alterTopic } from '../../../wire/native/alter-topic.ts'
+import { createTopic } from '../../../wire/native/create-topic.ts'
+import { deleteTopic } from '../../../wire/native/delete-topic.ts'
+import { describeTopics, type TopicDescription } from '../../../wire/native/describe-topics.ts'
+import { listTopics } from '../../../wire/native/list-topics.ts'
+import { type HandlerEntry, handler } from './handler.ts'
+
+const NO_TOKEN = '0'.repeat(32)
+
+export const TOPIC_HANDLERS: readonly HandlerEntry[] = [
+  handler(createTopic, async (api, context, { name, policy, token, ifNotExists }) => {
+    const request = { name, policy, creationToken: token === NO_TOKEN ? '' : token, ifNotExists }
+    const { topic, existing } = await api.topics.create(context, request)
+    return { topicId: topic.topicId, created: !existing, policy: topic.policy }
+  }),
+  handler(deleteTopic, async (api, context, { name }) => {
+    await api.topics.delete(context, { name })
+    return {}
+  }),
+  handler(alterTopic, async (api, context, { name, changes }) => ({
+    policy: (await api.topics.alter(context, { name }, changes)).policy,
+  })),
+  handler(addPartitions, async (api, context, { name, partitions }) => {
+    const topic = await api.topics.addPartitions(context, { name }, partitions)
+    return { partitions: topic.policy.partitions }
+  }),
+  handler(describeTopics, async (api, context, { names, brief = false }) => ({
+    topics: await Promise.all(names.map((name) => describe(api, context, name, brief))),
+  })),
+  handler(listTopics, (api, context, { after, limit }) => {
+    const found = api.topics.list(context).filter((topic) => topic.name > after)
+    return {
+      more: found.length > limit,
+      topics: found.slice(0, limit).map(({ name, topicId, policy, ranges }) => ({
+        name,
+        topicId,
+        partitions: policy.partitions,
+        ranges: ranges.filter(({ state }) => state === 'active').length,
+        replicationFactor: policy.replicationFactor,
+      })),
+    }
+  }),
+]
+
+async function describe(
+  { topics }: BrokerApi,
+  context: RequestContext,
+  name: string,
+  brief: boolean,
+): Promise<TopicDescription> {
+  try {
+    const topic = await (brief
+      ? topics.route(context, { name })
+      : topics.describe(context, { name }))
+    return { topic, brief }
+  } catch (error) {
+    const known = toEastGuardError(error)
+    // A retriable error fails the whole request, so that the client resends it.
+    if (known.retriable) throw known
+    return { error: known.code, message: known.message, name }
+  }
+}

@@ -1,0 +1,126 @@
+// Recovers the log store and constructs the Broker on it.
+
+import { Broker } from '../../broker/broker.ts'
+import type { BrokerOptions } from '../../broker/common/options.ts'
+import { settleRecovered } from '../../broker/maintenance/recovery.ts'
+import { catalogOf } from '../../broker/metadata/catalog.ts'
+import type { ShardedLog } from '../../broker/metadata/sharded-log.ts'
+import type { BrokerParts } from '../../broker/parts.ts'
+import type { Address } from '../../ports/streams.ts'
+import type { DataDir } from '../../storage/datadir/data-dir.ts'
+import { openLogStore } from '../../storage/log-store.ts'
+import type { LogStore } from '../../storage/types.ts'
+import { advertisedAddress } from './advertised.ts'
+import { openControl } from './control.ts'
+import { dataLinks } from './data.ts'
+import type { MetadataOptions, OpenedMetadata } from './metadata.ts'
+import type { Startup } from './state.ts'
+
+export interface StartedBroker {
+  readonly broker: Broker
+  /** Starts accepting replication connections. */
+  listenForPeers(): Promise<void>
+  /** Transfers the leadership of this broker's ranges to peers. */
+  drain(): Promise<void>
+}
+
+export async function startBroker(
+  startup: Startup,
+  member: MetadataOptions,
+  opened: OpenedMetadata,
+  client: Address,
+): Promise<StartedBroker> {
+  const { ports, settings, shutdown, fatal } = startup
+  const { dataDir, wallClocks, discovery } = member
+  const { log: metadata } = opened
+  const recovering = (step: string, done: number, of: number): void => {
+    startup.notReady = `the broker is recovering its log: ${step}, ${done} of ${of}`
+  }
+  startup.notReady = 'the broker is recovering its log'
+  let broker: Broker | undefined
+  const store = await openStore(startup, dataDir, metadata, {
+    roomAgain: () => broker?.roomAgain(),
+    recovering,
+    failed: (error) => fatal.diskFailed(error),
+  })
+  shutdown.add(() => store.close())
+  const links = dataLinks(member, (from, boot, message) => broker?.received(from, boot, message))
+  if (links !== undefined) shutdown.add(() => links.stop())
+  let control: ReturnType<typeof openControl> | undefined
+  const parts: BrokerParts = {
+    ports,
+    wallClocks,
+    metadata,
+    store,
+    space: () => ports.disk.space(),
+    ...(links !== undefined && { data: links }),
+    control: (replicas) => (control = openControl(member, opened, store, replicas)),
+  }
+  await settleRecovered(parts, (done, of) => recovering('applying segment ends', done, of))
+  await fatal.unlessEnded(dataDir.confirm('wal'))
+
+  const running = new Broker(brokerOptions(startup, member, metadata, client), parts)
+  broker = running
+  shutdown.add(() => running.stop())
+  return {
+    broker,
+    async listenForPeers() {
+      if (discovery.data !== undefined) await links?.listen(discovery.data.address)
+    },
+    async drain() {
+      await control?.drain(settings.drainTimeoutMs)
+    },
+  }
+}
+
+function brokerOptions(
+  { settings, version }: Startup,
+  { dataDir, cluster, discovery }: MetadataOptions,
+  metadata: ShardedLog,
+  client: Address,
+): BrokerOptions {
+  return {
+    nodeId: dataDir.nodeId,
+    clusterId: cluster.id,
+    displayName: settings.displayName,
+    hostLabel: settings.hostLabel,
+    rackLabel: settings.membership?.rackLabel ?? '',
+    shards: () => metadata.shards.places(),
+    version,
+    advertised: advertisedAddress(settings, 'client', client.port),
+    defaultPolicy: settings.defaultPolicy,
+    defaultReplicationFactor: settings.defaultReplicationFactor,
+    retentionCheckMs: settings.retentionCheckMs,
+    scrub: settings.scrub,
+    producerIdExpiryMs: settings.producerIdExpiryMs,
+    heldBytesMax: settings.unflushedBytesMax,
+    boot: dataDir.bootCount,
+    others: () => discovery.known(),
+    segmentTiming: settings.segmentTiming,
+    leaseSyncMs: settings.leaseSyncMs,
+    hwStaleMs: settings.hwStaleMs,
+  }
+}
+
+function openStore(
+  { ports, settings, fatal }: Startup,
+  dataDir: DataDir,
+  metadata: ShardedLog,
+  listener: Parameters<typeof openLogStore>[0]['listener'],
+): Promise<LogStore> {
+  return openLogStore({
+    ...ports,
+    identity: dataDir.identity,
+    catalog: {
+      ...catalogOf(metadata.state, dataDir.nodeId),
+      ...(metadata.deferred.size > 0 && {
+        unavailable: {
+          has: (topicId) => metadata.isDeferred(topicId),
+          waitForAll: () => fatal.unlessEnded(metadata.activateAll()),
+        },
+      }),
+    },
+    listener,
+    options: settings,
+  })
+}

@@ -1,0 +1,45 @@
+// The client protocol listeners. To add one, add an entry to `bindListeners`.
+//
+// Ports are bound before the broker founds or joins a cluster, so that a port conflict leaves no
+// new cluster behind. Clients are served only after recovery.
+
+import type { BrokerApi } from '../../broker/api.ts'
+import { NativeDoor } from '../../doors/native/door.ts'
+import type { Address } from '../../ports/streams.ts'
+import type { ShutdownStack } from '../lifecycle/shutdown-stack.ts'
+import type { ListenerAddresses, ServerOptions } from '../types.ts'
+
+interface ProtocolListener {
+  /** Binds the port and returns the bound address. Clients are rejected until `open`. */
+  listen(address: Address): Promise<Address>
+  open(api: BrokerApi): void
+  /** Gives requests in flight `withinMs` to finish. Must be safe to call twice or unbound. */
+  stop(withinMs: number): Promise<void>
+}
+
+export interface Listeners extends Omit<ProtocolListener, 'listen'> {
+  readonly addresses: ListenerAddresses
+}
+
+export async function bindListeners(
+  { ports, settings }: ServerOptions,
+  shutdown: ShutdownStack,
+): Promise<Listeners> {
+  const listeners: ProtocolListener[] = []
+  const bind = (listener: ProtocolListener, port: number): Promise<Address> => {
+    listeners.push(listener)
+    shutdown.add(() => listener.stop(0))
+    return listener.listen({ host: settings.host, port })
+  }
+  return {
+    addresses: {
+      client: await bind(new NativeDoor(ports, settings), settings.clientPort),
+    },
+    open(api) {
+      for (const listener of listeners) listener.open(api)
+    },
+    async stop(withinMs) {
+      await Promise.all(listeners.map((listener) => listener.stop(withinMs)))
+    },
+  }
+}

@@ -1,0 +1,14 @@
+// The state shared by all start-up phases.
+
+import type { DecommissionWatcher } from '../lifecycle/decommission-watcher.ts'
+import type { FatalErrorHandler } from '../lifecycle/fatal-error-handler.ts'
+import type { ShutdownStack } from '../lifecycle/shutdown-stack.ts'
+import type { ServerOptions } from '../types.ts'
+
+export interface Startup extends ServerOptions {
+  readonly shutdown: ShutdownStack
+  readonly fatal: FatalErrorHandler
+  /** The reason reported by /readyz. Undefined between start-up and shutdown. */
+  notReady: string | undefined
+  removal?: DecommissionWatcher | undefined
+}
