@@ -1,6 +1,6 @@
-// An entry: one batch in its place. The stored form is an envelope of ENVELOPE_BYTES and then the batch,
-// untouched but for baseOffset and partitionLeaderEpoch, which the batch's own CRC does not cover. So the envelope has
-// a CRC of its own that covers the envelope and the batch's first 21 bytes; together the two cover every byte.
+// A log entry: one record batch preceded by an envelope that gives its position. The broker sets
+// the batch's baseOffset and partitionLeaderEpoch, which the batch CRC does not cover. The envelope
+// CRC includes the batch's first 21 bytes, so the two CRCs together cover every byte.
 //
 //   0  u32  CRC32C over bytes 4..88 and the first 21 bytes of the batch
 //   4  16B  topic id
@@ -10,7 +10,7 @@
 //  40  u32  partition
 //  44  u64  base offset
 //  52  u32  record count
-//  56  u64  log time, ms (the leader's monotonic log clock, PROTOCOLS §8)
+//  56  u64  log time, ms (the leader's monotonic log clock, docs/internals/protocols.md §8)
 //  64  u64  high watermark known when written
 //  72  u32  least key hash        (xxh32; 0 and 0xffffffff when unknown: full span)
 //  76  u32  greatest key hash
@@ -25,7 +25,7 @@ export const ENVELOPE_BYTES = 88
 /** The part of a batch that its own CRC leaves out. */
 export const BATCH_UNCOVERED_BYTES = 21
 
-/** An entry as the leader numbers it. `batch` is the whole batch v2, base offset and epoch already set in it. */
+/** A numbered entry. `batch` is a whole v2 batch with its base offset and epoch set. */
 export interface Entry {
   readonly entryNumber: number
   readonly partition: number
@@ -38,14 +38,13 @@ export interface Entry {
   readonly batch: Uint8Array
 }
 
-/** The place that all entries of one segment share. */
+/** The segment identifier stored in every envelope. */
 export interface SegmentPlace {
   readonly topicIdBytes: Uint8Array
   readonly range: number
   readonly segment: number
 }
 
-/** Of the same segment. */
 export function samePlace(a: SegmentPlace, b: SegmentPlace): boolean {
   return (
     a.segment === b.segment && a.range === b.range && equalBytes(a.topicIdBytes, b.topicIdBytes)
@@ -55,7 +54,7 @@ export function samePlace(a: SegmentPlace, b: SegmentPlace): boolean {
 /** Writes the envelope, checksum included, at `at` in `into`. */
 export function putEnvelope(into: Uint8Array, at: number, place: SegmentPlace, entry: Entry): void {
   const { topicIdBytes } = place
-  // Sixteen bytes by hand: a third of what a call of `set` costs.
+  // For 16 bytes, a loop costs a third as much as `set`.
   for (let i = 0; i < 16; i++) into[at + 4 + i] = topicIdBytes[i] as number
   putU32(into, at + 20, place.range)
   putI64(into, at + 24, place.segment)
@@ -79,8 +78,8 @@ export interface DecodedEnvelope {
 }
 
 /**
- * Reads an envelope at `at` and the batch behind it. Undefined when the bytes end too early or the envelope's checksum is
- * wrong; the batch's own CRC is for the caller to check (model/batch).
+ * Reads the envelope at `at` and the batch after it. Returns undefined if the bytes are truncated
+ * or the envelope CRC is wrong. The caller checks the batch CRC.
  */
 export function getEnvelope(bytes: Uint8Array, at: number): DecodedEnvelope | undefined {
   const start = at + ENVELOPE_BYTES

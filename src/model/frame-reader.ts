@@ -1,17 +1,16 @@
-// Cuts a byte stream into frames. The chunks are lent (ports/streams.ts), the frames are their receiver's: every byte is
-// copied once, a run of whole frames at a time, or straight to its place in a frame that spans chunks.
+// Length-prefixed frame decoder. Input chunks are borrowed (ports/streams.ts) and the receiver owns
+// the frames, so bytes are copied: in runs of whole frames, or into a frame that spans chunks.
 //
 //   chunk  ┌─────┬─────────────┬─────┬───────┬─────┬──────        chunk  ──────┬─────┬───
 //          │ len │ payload     │ len │ pay.. │ len │ begin..                ..end│ len │
 //          └─────┴─────────────┴─────┴───────┴─────┴──────               ──────┴─────┴───
 //            one copy, frames are views of it    └───── put together ──────┘
 //
-// Why lent: memory that is made anew for every read is what drives the engine's garbage collector on a broker, which
-// otherwise makes next to nothing. So a byte takes new memory once, here, and no more of it than the frames need.
+// Borrowing avoids a new buffer per read, which would dominate a broker's garbage collection.
 //
-// An announced length is checked against the limit before anything is allocated, and is not trusted beyond EAGER_BYTES
-// until bytes have come: the buffer then has at most GROWTH times what has arrived. So a peer cannot reserve 72 MiB by
-// sending four bytes, nor make a byte cost more than a few by sending them one at a time.
+// A declared length is checked against the limit before allocating. Beyond EAGER_BYTES the buffer
+// grows to at most GROWTH times the bytes received, so a peer can neither reserve 72 MiB with four
+// bytes nor cause quadratic copying.
 
 import { EMPTY, getU32 } from '../base/bytes.ts'
 import { EastGuardError } from '../base/errors.ts'
@@ -26,23 +25,23 @@ declare const Buffer: { allocUnsafeSlow(bytes: number): Uint8Array }
 const FRAME_BYTES_MIN = 6
 const EAGER_BYTES = 256 * 1024
 const GROWTH = 4
-/** Whole frames that are copied together: a frame that is kept keeps no more neighbours than these. */
+/** Limit on frames copied together, which bounds the memory that one retained frame pins. */
 const RUN_BYTES_MAX = 64 * 1024
-/** Less than this is copied into a slab that all readers share, since few bytes are not worth a buffer. */
+/** Smaller copies go into a slab shared by all readers. */
 const OWN_BUFFER_FROM_BYTES = 16 * 1024
 const SLAB_BYTES = 64 * 1024
 
 export class FrameReader {
   /** May be raised after HELLO. */
   frameBytesMax: number
-  /** A length field that the end of a chunk cut in two. */
+  /** Holds a length prefix that is split across chunks. */
   private readonly lengthField: Uint8Array = new Uint8Array(LENGTH_BYTES)
   private lengthHave = 0
-  /** The frame that is being put together; `want` is 0 when none is. */
+  /** The frame being reassembled; `want` is 0 if there is none. */
   private gathered: Uint8Array = EMPTY
   private have = 0
   private want = 0
-  /** It threw, or was told to stop: where the next frame begins is not known. */
+  /** Set after an error or a stop, when the next frame boundary is unknown. */
   private ended = false
 
   constructor(frameBytesMax: number) {
@@ -55,9 +54,9 @@ export class FrameReader {
   }
 
   /**
-   * Calls `onFrame` with each whole frame, without its length field. Throws FRAME_TOO_LARGE or MALFORMED_REQUEST, or what
-   * `onFrame` throws; the stream cannot be read further then. `onFrame` may return false to stop for good: what is left of
-   * the chunk and all that follows is dropped.
+   * Calls `onFrame` with each complete frame, without its length prefix. Throws FRAME_TOO_LARGE,
+   * MALFORMED_REQUEST or the callback's error. After a throw, or if `onFrame` returns false, all
+   * further input is dropped.
    */
   push(chunk: Uint8Array, onFrame: (frame: Uint8Array) => boolean | void): void {
     if (this.ended) return
@@ -87,7 +86,7 @@ export class FrameReader {
     this.ended = false
   }
 
-  /** Where the run of whole frames that begins at `at` ends; at a length that is refused, too. */
+  /** Returns the end of the run of complete, valid frames that starts at `at`. */
   private runEnd(chunk: Uint8Array, at: number): number {
     let end = at
     while (chunk.length - end >= LENGTH_BYTES) {
@@ -100,7 +99,7 @@ export class FrameReader {
     return end
   }
 
-  /** Begins a frame that is put together, unless the chunk ends within its length field. */
+  /** Reads a length prefix and, once it is complete, starts reassembling the frame. */
   private readLength(chunk: Uint8Array, from: number): number {
     let at = from
     while (this.lengthHave < LENGTH_BYTES) {
@@ -129,7 +128,7 @@ export class FrameReader {
     if (length > this.frameBytesMax) {
       throw new EastGuardError(
         'FRAME_TOO_LARGE',
-        `a frame of ${length} bytes is announced, at most ${this.frameBytesMax} are taken`,
+        `a frame of ${length} bytes exceeds the limit of ${this.frameBytesMax} bytes`,
         { detail: { length, frameBytesMax: this.frameBytesMax } },
       )
     }
@@ -143,7 +142,7 @@ export class FrameReader {
   }
 }
 
-/** Copies whole frames, length fields and all, and gives views of the copy; false when told to stop. */
+/** Copies a run of frames and emits views of the copy. Returns false if `onFrame` does. */
 function giveRun(lent: Uint8Array, onFrame: (frame: Uint8Array) => boolean | void): boolean {
   const run = memory(lent.length)
   run.set(lent)
@@ -159,7 +158,7 @@ let slab: Uint8Array = EMPTY
 let slabAt = 0
 
 function memory(bytes: number): Uint8Array {
-  // Not from Node's own pool, where whatever is kept would share its fate with things of any other kind.
+  // Avoid Node's shared pool, where a retained frame would pin unrelated allocations.
   if (bytes >= OWN_BUFFER_FROM_BYTES) return Buffer.allocUnsafeSlow(bytes)
   if (slabAt + bytes > slab.length) {
     slab = Buffer.allocUnsafeSlow(SLAB_BYTES)

@@ -1,4 +1,4 @@
-// Ids as bytes, for every codec. Reading throws Truncated for what is too short.
+// Binary encoding of ids, shared by all codecs. Readers throw Truncated on short input.
 //
 //   id   16 bytes        node ids   u8 count, ids
 
@@ -10,11 +10,11 @@ import type { ClusterId, NodeId, TopicId } from './ids.ts'
 export const ID_BYTES = 16
 const NODE_IDS_MAX = 255
 
-/** Any 32 hexadecimal digits. */
+/** `id` must be 32 hexadecimal digits. */
 export function writeId(w: ByteWriter, id: string): void {
   w.hex(id)
 }
-// Sixteen bytes are an id whatever they are: nothing is checked.
+// Any 16 bytes are a valid id, so the readers need no validation.
 export function readTopicId(r: ByteReader): TopicId {
   return toHex(r.raw(ID_BYTES)) as TopicId
 }
@@ -26,7 +26,7 @@ export function readClusterId(r: ByteReader): ClusterId {
 }
 
 export function writeNodeIds(w: ByteWriter, ids: readonly NodeId[]): void {
-  assert(ids.length <= NODE_IDS_MAX, `at most ${NODE_IDS_MAX} node ids stand together`)
+  assert(ids.length <= NODE_IDS_MAX, `at most ${NODE_IDS_MAX} node ids fit in a list`)
   w.u8(ids.length)
   for (const id of ids) writeId(w, id)
 }

@@ -1,9 +1,10 @@
-// Branded ids: the compiler keeps a node id from being used as a topic id; at run time they are plain values.
+// Branded ids: the compiler keeps a node id from being used as a topic id; at run time they are
+// plain values.
 
 declare const brand: unique symbol
 type Brand<T, Name> = T & { readonly [brand]: Name }
 
-/** 32 hexadecimal digits (16 bytes on the wire), made once at creation: a recreated topic has another. */
+/** 32 hexadecimal digits (16 bytes on the wire). A recreated topic gets a new id. */
 export type TopicId = Brand<string, 'TopicId'>
 /** 32 hexadecimal digits, made once per data directory. */
 export type NodeId = Brand<string, 'NodeId'>

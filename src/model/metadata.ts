@@ -1,11 +1,11 @@
-// What clients and brokers see of the metadata: plain, immutable views of the metadata machine's state.
+// Immutable metadata views, shared by clients and brokers.
 
 import type { NodeId, TopicId } from './ids.ts'
 import type { TopicPolicy } from './policy.ts'
 import type { MemberState } from './swim.ts'
 
 export interface SegmentView {
-  /** Grows along the range's lineage; also the leader epoch that clients see. */
+  /** The segment number, which increases with each roll and serves as the leader epoch. */
   readonly segment: number
   readonly state: 'open' | 'sealed'
   /** replicas[0] leads while the segment is open. */
@@ -13,31 +13,31 @@ export interface SegmentView {
   /** Each partition's first offset in this segment, in the range's partition order. */
   readonly firstOffsets: readonly number[]
   readonly openedAtMs: number
-  /** Entries in it, once sealed. */
+  /** Number of entries, once the segment is sealed. */
   readonly endEntry?: number
-  /** Over all its entries, once every replica is known to have them: it is settled. Empty or absent: it is not. */
+  /** Digest of all entries. Empty or absent until verified on the replicas (settled). */
   readonly digest?: string
-  /** Of a sealed one that is not settled: entries from here on may be on other brokers only, until repair has copied them. */
+  /** Until the segment is settled, entries from here on may exist only on other brokers. */
   readonly tail?: { readonly from: number } | undefined
-  /** What the broker that was asked has of it. */
+  /** Size of the responding broker's local copy. */
   readonly held?: HeldSegment
 }
 
 interface HeldSegment {
   readonly entries: number
-  /** Of the entries with their envelopes. */
+  /** Size of the entries including envelopes. */
   readonly bytes: number
 }
 
 export const ISSUE_KINDS = ['under-replicated', 'unavailable'] as const
 
-/** A range that is not as it should be. */
+/** An under-replicated or unavailable range. */
 export interface RangeIssue {
   readonly topic: string
   readonly range: number
   readonly segment: number
   readonly kind: (typeof ISSUE_KINDS)[number]
-  /** For people. */
+  /** A human-readable explanation. */
   readonly why: string
 }
 
@@ -76,11 +76,11 @@ export interface BrokerView {
   readonly clientPort: number
   readonly state: MemberState
   readonly role: NodeRole
-  /** Brokers with the same one are taken to fail together. */
+  /** Brokers with the same host label are assumed to fail together. */
   readonly hostLabel: string
-  /** Likewise, of a rack; empty: not known. */
+  /** The broker's rack; empty if unknown. */
   readonly rackLabel: string
-  /** Metadata shards that it holds, and leads. */
+  /** Number of metadata shards on the broker. `leads` counts those that it leads. */
   readonly shards: number
   readonly leads: number
 }

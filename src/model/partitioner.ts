@@ -1,5 +1,6 @@
-// partition(key) = (murmur2(key) & 0x7fffffff) mod P, as Kafka's default partitioner has it, so that a key goes to
-// one partition whichever client wrote it. murmur2 is Austin Appleby's 32-bit MurmurHash2 with Kafka's seed.
+// partition(key) = (murmur2(key) & 0x7fffffff) mod P, as Kafka's default partitioner has it, so
+// that a key goes to one partition whichever client wrote it. murmur2 is Austin Appleby's 32-bit
+// MurmurHash2 with Kafka's seed.
 
 const SEED = 0x9747b28c
 const M = 0x5bd1e995

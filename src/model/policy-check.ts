@@ -1,5 +1,4 @@
-// Whether a policy's values are allowed, each by itself and together. Messages name keys as people write them
-// (policy-keys.ts), whatever they are called in here.
+// Topic policy validation. Error messages use the snake_case keys of policy-keys.ts.
 
 import { EastGuardError } from '../base/errors.ts'
 import { BATCH_BYTES_MAX } from './limits.ts'
@@ -9,8 +8,8 @@ import { policyKeyName as name, REQUIRED_POLICY_PROPERTIES } from './policy-keys
 const REPLICATION_FACTOR_MAX = 7
 
 interface Bounds {
-  readonly least: number
-  readonly most: number
+  readonly min: number
+  readonly max: number
   /** -1, "no limit", is allowed too. */
   readonly unlimited?: boolean
 }
@@ -20,17 +19,17 @@ type NumberKey = {
 }[keyof TopicPolicy]
 
 const BOUNDS: readonly (readonly [NumberKey, Bounds])[] = [
-  ['partitions', { least: 1, most: PARTITIONS_MAX }],
-  ['ranges', { least: 1, most: PARTITIONS_MAX }],
-  ['replicationFactor', { least: 1, most: REPLICATION_FACTOR_MAX }],
-  ['minInsyncReplicas', { least: 1, most: REPLICATION_FACTOR_MAX }],
-  ['retentionMs', { least: 1000, most: Number.MAX_SAFE_INTEGER, unlimited: true }],
-  ['retentionBytes', { least: MIB, most: Number.MAX_SAFE_INTEGER, unlimited: true }],
-  ['segmentBytes', { least: 64 * 1024, most: 16 * 1024 * MIB }],
-  ['segmentEntries', { least: 1, most: 100_000_000 }],
-  ['segmentMs', { least: 1000, most: 365 * 24 * 3600 * 1000 }],
-  ['maxMessageBytes', { least: 1024, most: BATCH_BYTES_MAX }],
-  ['producerIdExpiryMs', { least: 1000, most: 365 * 24 * 3600 * 1000 }],
+  ['partitions', { min: 1, max: PARTITIONS_MAX }],
+  ['ranges', { min: 1, max: PARTITIONS_MAX }],
+  ['replicationFactor', { min: 1, max: REPLICATION_FACTOR_MAX }],
+  ['minInsyncReplicas', { min: 1, max: REPLICATION_FACTOR_MAX }],
+  ['retentionMs', { min: 1000, max: Number.MAX_SAFE_INTEGER, unlimited: true }],
+  ['retentionBytes', { min: MIB, max: Number.MAX_SAFE_INTEGER, unlimited: true }],
+  ['segmentBytes', { min: 64 * 1024, max: 16 * 1024 * MIB }],
+  ['segmentEntries', { min: 1, max: 100_000_000 }],
+  ['segmentMs', { min: 1000, max: 365 * 24 * 3600 * 1000 }],
+  ['maxMessageBytes', { min: 1024, max: BATCH_BYTES_MAX }],
+  ['producerIdExpiryMs', { min: 1000, max: 365 * 24 * 3600 * 1000 }],
 ]
 
 /** Throws INVALID_POLICY with the key, the value and what is allowed. */
@@ -43,22 +42,22 @@ export function checkPolicy(policy: TopicPolicy): void {
     if (
       value === undefined ||
       !Number.isSafeInteger(value) ||
-      value < bounds.least ||
-      value > bounds.most
+      value < bounds.min ||
+      value > bounds.max
     ) {
       const extra = bounds.unlimited === true ? ', or -1 for no limit' : ''
-      throw invalid(policy, key, `${bounds.least} to ${bounds.most} is allowed${extra}`)
+      throw invalid(policy, key, `${bounds.min} to ${bounds.max} is allowed${extra}`)
     }
   }
   if (ranges > partitions) {
     throw invalid(policy, 'ranges', `at most ${name('partitions')}, ${partitions}, is allowed`)
   }
   if (rangeMode === 'auto' && ranges !== 1) {
-    throw invalid(policy, 'ranges', 'in mode auto a topic begins with one: use mode fixed')
+    throw invalid(policy, 'ranges', 'more than one range requires range_mode fixed')
   }
   if (minInsyncReplicas > replicationFactor) {
-    const most = `${name('replicationFactor')}, ${replicationFactor}`
-    throw invalid(policy, 'minInsyncReplicas', `at most ${most}, is allowed`)
+    const max = `${name('replicationFactor')}, ${replicationFactor}`
+    throw invalid(policy, 'minInsyncReplicas', `at most ${max}, is allowed`)
   }
   mustBeOneOf(policy, 'acksDefault', ACKS)
   mustBeOneOf(policy, 'tier', TIERS)

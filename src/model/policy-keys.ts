@@ -1,5 +1,5 @@
-// A policy's keys and values as texts: in the native protocol, on the command line (--config k=v) and in tables. Keys are
-// those of policy.ts in snake_case; values are decimal numbers or words.
+// Text form of topic policies, used by the native protocol and the CLI. Keys are the fields of
+// policy.ts in snake_case; values are decimal numbers or keywords.
 
 import { EastGuardError } from '../base/errors.ts'
 import { ACKS, RANGE_MODES, TIERS, type TopicPolicy } from './policy.ts'
@@ -24,7 +24,7 @@ function word(allowed: readonly string[]): Reader {
   }
 }
 
-/** Every key of a policy by its name on the wire and on the command line, with how its value is read. */
+/** Maps each snake_case key to its property and parser. */
 const KEYS: ReadonlyMap<string, readonly [keyof TopicPolicy, Reader]> = new Map<
   string,
   readonly [keyof TopicPolicy, Reader]
@@ -49,12 +49,12 @@ const NAMES: ReadonlyMap<keyof TopicPolicy, string> = new Map(
   [...KEYS].map(([name, [key]]) => [key, name]),
 )
 
-/** A key as people write it. */
+/** The snake_case name of a policy property. */
 export function policyKeyName(key: keyof TopicPolicy): string {
   return NAMES.get(key) ?? key
 }
 
-/** The keys as programs write them. */
+/** The camelCase property names. */
 export const POLICY_PROPERTIES: readonly (keyof TopicPolicy)[] = [...NAMES.keys()]
 
 export const POLICY_KEYS: readonly string[] = [...KEYS.keys()]
@@ -69,7 +69,7 @@ export function isCompletePolicy(policy: Partial<TopicPolicy>): policy is TopicP
   return REQUIRED_POLICY_PROPERTIES.every((key) => policy[key] !== undefined)
 }
 
-/** Some of a policy, from texts by wire name. Throws INVALID_POLICY for an unknown key or an unreadable value. */
+/** Parses key-value pairs. Throws INVALID_POLICY for an unknown key or an invalid value. */
 export function parsePolicy(texts: Iterable<readonly [string, string]>): Partial<TopicPolicy> {
   const policy: Record<string, number | string> = {}
   for (const [name, text] of texts) {
@@ -84,7 +84,7 @@ export function parsePolicy(texts: Iterable<readonly [string, string]>): Partial
   return policy as Partial<TopicPolicy>
 }
 
-/** A policy's texts by wire name, in a fixed order. */
+/** Formats a policy as key-value pairs in a fixed order. */
 export function policyTexts(policy: Partial<TopicPolicy>): readonly (readonly [string, string])[] {
   const texts: (readonly [string, string])[] = []
   for (const [name, [key]] of KEYS) {

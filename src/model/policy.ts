@@ -1,5 +1,5 @@
-// A topic's policy: what its creator decides, and what AlterTopic can change. Durations are milliseconds, sizes
-// bytes. `-1` means without limit where it is allowed.
+// Topic policy: the equivalent of Kafka's topic configuration. Durations are in milliseconds and
+// sizes in bytes. Where allowed, -1 means unlimited.
 
 export const ACKS = ['0', '1', 'all'] as const
 export type Acks = (typeof ACKS)[number]
@@ -11,21 +11,21 @@ export type Tier = (typeof TIERS)[number]
 export interface TopicPolicy {
   /** Fixed at creation; only AddPartitions raises it. */
   readonly partitions: number
-  /** auto: one range at first, split and merged by load. fixed: `ranges` of them, never split. */
+  /** `auto` starts with one range. `fixed` starts with `ranges` ranges and forbids splits. */
   readonly rangeMode: RangeMode
   readonly ranges: number
   readonly replicationFactor: number
   readonly minInsyncReplicas: number
   readonly acksDefault: Acks
   readonly retentionMs: number
-  /** Of the whole topic, counted once and not per replica. */
+  /** Size limit of the whole topic, not multiplied by the number of replicas. */
   readonly retentionBytes: number
   readonly segmentBytes: number
   readonly segmentEntries: number
   readonly segmentMs: number
-  /** The largest batch taken. */
+  /** The largest record batch accepted. */
   readonly maxMessageBytes: number
-  /** How much a bad write costs; permissions go by it. */
+  /** How critical the topic's data is. */
   readonly tier: Tier
   // Further keys are optional, because topics and brokers of an older release lack them.
   /** Idle time after which a partition forgets an idempotent producer. Fixed once set. */

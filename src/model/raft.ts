@@ -1,22 +1,22 @@
-// The words of Raft (Ongaro and Ousterhout, "In search of an understandable consensus algorithm", 2014; Ongaro's thesis,
-// 2014, for membership, transfer and reads), as values: entries, members and messages.
+// Raft entries, membership and messages (Ongaro and Ousterhout, "In search of an understandable
+// consensus algorithm", 2014; Ongaro's thesis, 2014, for membership, transfer and reads).
 
 import type { NodeId } from './ids.ts'
 
-/** Chosen by the proposer and unique: the entry that bears it answers that proposal, wherever in the log it comes to lie. */
+/** A unique id chosen by the proposer. Entries are matched to proposals by id, not by index. */
 export type ProposalId = string
 
 export interface Members {
   readonly voters: readonly NodeId[]
-  /** Receive the log and are counted in no quorum. */
+  /** Members that replicate the log but do not vote. */
   readonly learners: readonly NodeId[]
 }
 
 export type Payload =
-  /** What a leader begins its term with: once it has committed, so has all before it. */
+  /** A new leader's no-op entry. Committing it commits all earlier entries. */
   | { readonly kind: 'empty' }
   | { readonly kind: 'command'; readonly id: ProposalId; readonly data: Uint8Array }
-  /** In force from when it is appended. */
+  /** A membership change, effective as soon as it is appended. */
   | { readonly kind: 'members'; readonly id: ProposalId; readonly members: Members }
 
 export interface Entry {
@@ -25,13 +25,13 @@ export interface Entry {
   readonly payload: Payload
 }
 
-/** Must be durable before anything that follows from it leaves. Outlives membership: it is never deleted. */
+/** Must be durable before dependent messages are sent. Kept even after the member's removal. */
 export interface HardState {
   readonly term: number
   readonly vote: NodeId | undefined
   /**
-   * Of a member that was removed and has deleted its log: where that ended. Others may count on its vote still, by members
-   * of before its removal, and it must not vote for a log that lacks what its own had.
+   * The end of the log that a removed member deleted. Candidates with an older membership may still
+   * request its vote, and it must refuse those whose log is less up to date.
    */
   readonly deletedUpTo?: LogEnd
 }
@@ -41,7 +41,7 @@ export interface LogEnd {
   readonly term: number
 }
 
-/** The state machine after `index`, and who the members were then. */
+/** The state machine and membership as of `index`. */
 export interface Snapshot {
   readonly index: number
   readonly term: number
@@ -52,15 +52,15 @@ export interface Snapshot {
 interface Routed {
   readonly from: NodeId
   readonly to: NodeId
-  /** The sender's; of a pre-vote and its granting answer, the one that the candidate would have. */
+  /** The sender's term. A pre-vote request or grant carries the candidate's next term. */
   readonly term: number
 }
 
 export interface VoteRequest extends Routed {
   readonly kind: 'vote'
-  /** Only asks whether it would be given. */
+  /** A pre-vote, which changes no term or vote. */
   readonly pre: boolean
-  /** The leader has asked for this election: nobody holds to it. */
+  /** The election is a leadership transfer, so leader stickiness does not apply. */
   readonly transfer: boolean
   readonly lastIndex: number
   readonly lastTerm: number
@@ -78,7 +78,7 @@ export interface Append extends Routed {
   readonly prevTerm: number
   readonly entries: readonly Entry[]
   readonly commit: number
-  /** The answer repeats it: so the leader knows that it was heard after the round began. */
+  /** The heartbeat round. The response echoes it to confirm leadership. */
   readonly round: number
 }
 
@@ -88,15 +88,15 @@ export interface Heartbeat extends Routed {
   readonly round: number
 }
 
-/** To an append, a heartbeat, and the last part of a snapshot. */
+/** The response to an append, a heartbeat or the last part of a snapshot. */
 export interface AppendAnswer extends Routed {
   readonly kind: 'append-answer'
   readonly round: number
   readonly result: /** The log agrees with the leader's up to `match`, durably. */
     | { readonly ok: true; readonly match: number }
-    /** A heartbeat says nothing of the log. */
+    /** A heartbeat response carries no match index. */
     | { readonly ok: true; readonly match?: undefined }
-    /** What `prevIndex` named is not here; `hint` may be, at that term or a lower one. */
+    /** The logs conflict at `prevIndex`. The hint is the last position at which they may match. */
     | {
         readonly ok: false
         readonly prevIndex: number
@@ -119,12 +119,12 @@ export interface SnapshotPart extends Routed {
 export interface SnapshotAnswer extends Routed {
   readonly kind: 'snapshot-answer'
   readonly index: number
-  /** Send from here on. */
+  /** The next byte offset that the follower expects. */
   readonly offset: number
   readonly round: number
 }
 
-/** Begin an election now: the leader has stepped down for it. */
+/** Tells the target of a leadership transfer to start an election immediately. */
 interface TimeoutNow extends Routed {
   readonly kind: 'timeout-now'
 }
@@ -139,23 +139,23 @@ export type Message =
   | SnapshotAnswer
   | TimeoutNow
 
-/** Why a proposal or a change was not taken; nothing of it is in the log. Peers name them by place: new ones go to the end. */
+/** Reasons why a proposal was not appended. Encoded by position, so only append to this list. */
 export const REFUSALS = [
   'not-leader',
   /** No entry of this term has committed yet. */
   'term-not-begun',
   /** Another change has not committed yet. */
   'change-under-way',
-  /** The node is not what the change needs it to be, or it is the last voter. */
+  /** The node has the wrong role for the change, or is the last voter. */
   'no-such-member',
-  /** The learner lacks too much of the log, or is not heard from. */
+  /** The learner is lagging or unresponsive. */
   'not-caught-up',
   'leadership-is-leaving',
-  /** So many bytes wait to be committed already. */
+  /** The limit on uncommitted bytes is reached. */
   'too-much-under-way',
-  /** The leader's disk has no space for it. */
+  /** The leader's disk is full. */
   'storage-full',
-  /** The leader cannot read it: whoever proposes it is of a newer version. */
+  /** The leader cannot decode the command, which comes from a newer version. */
   'not-understood',
 ] as const
 export type Refusal = (typeof REFUSALS)[number]

@@ -1,11 +1,10 @@
-// Where a broker sends a client that asked the wrong one: what an error with NOT_LEADER or NOT_REPLICA carries.
+// Redirects carried by NOT_LEADER and NOT_REPLICA errors.
 //
 //   NOT_LEADER    the leader of the open segment        A ──"segment 7 is led by B"──> client ──> B
-//   NOT_REPLICA   those who hold what was to be read    A ──"C and D have it"────────> client ──> C or D
+//   NOT_REPLICA   the replicas of the requested data    A ──"C and D have it"──> client ──> C or D
 //
-// Segment numbers grow along a range's lineage, so that of two redirects, or of a redirect and what the client has looked up
-// itself, the one with the greater number is the newer. Without it a client between two brokers, one of which lags, could
-// not tell whom to believe.
+// Segment numbers only increase, like leader epochs, so a client can recognise a stale redirect
+// from a lagging broker.
 
 import type { Address } from '../base/address.ts'
 import { EastGuardError, type ErrorCode } from '../base/errors.ts'
@@ -13,21 +12,21 @@ import { type NodeId, nodeId } from './ids.ts'
 
 export interface RedirectBroker {
   readonly nodeId: NodeId
-  /** Where clients reach it. */
+  /** The broker's client address. */
   readonly address: Address
 }
 
 export interface Redirect {
-  /** The segment that they lead, or hold; -1: not known. */
+  /** The segment that the brokers lead or hold; -1 if unknown. */
   readonly segment: number
-  /** Empty: nobody is known; ask again in a while. */
+  /** Empty if no broker is known, in which case the client retries later. */
   readonly brokers: readonly RedirectBroker[]
 }
 
 export const SEGMENT_UNKNOWN = -1
 export const NO_REDIRECT: Redirect = { segment: SEGMENT_UNKNOWN, brokers: [] }
 
-/** Whether an answer with this code says where to go instead. */
+/** Whether errors with this code carry a redirect. */
 export function redirects(code: ErrorCode | undefined): boolean {
   return code === 'NOT_LEADER' || code === 'NOT_REPLICA'
 }
@@ -41,7 +40,7 @@ export function redirectError(
   return new EastGuardError(code, message, { detail: { segment, brokers: places } })
 }
 
-/** What `redirectError` put there; nobody when there is nothing, or nothing that can be understood. */
+/** Extracts an error's redirect. It has no brokers if missing or malformed. */
 export function redirectIn(error: EastGuardError): Redirect {
   const { segment, brokers } = error.detail
   if (!redirects(error.code) || !Array.isArray(brokers)) return NO_REDIRECT

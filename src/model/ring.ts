@@ -1,12 +1,12 @@
-// Who should hold which shard: a consistent-hash ring (Karger et al., 1997) of tokens, some hundred of each broker, with a
-// bound on what one broker is given (Mirrokni, Thorup and Zadimoghaddam, 2018), so that the parts are even as well.
+// Shard placement by consistent hashing with virtual nodes (Karger et al., 1997) and bounded loads
+// (Mirrokni, Thorup and Zadimoghaddam, 2018).
 //
-//            shard 7                   from its place clockwise: the first brokers that are not full yet,
-//       t─────┴──t──t──────t──t        of other racks and hosts than those before, as far as there are any
+//            shard 7                   walk clockwise and take the first brokers with capacity,
+//       t─────┴──t──t──────t──t        on distinct racks and hosts where possible
 //       a        b  a      c  b
 //
-// A pure function of the brokers: whoever sees the same brokers comes to the same plan, and when one comes or goes most of it
-// stays as it was. The first holder of a shard should lead it.
+// The plan depends only on the set of brokers, and changes little when one joins or leaves. A
+// shard's first holder is its preferred leader.
 
 import { fromHex, putU32 } from '../base/bytes.ts'
 import { xxh32 } from '../base/checksum.ts'
@@ -19,7 +19,7 @@ export interface RingNode {
   readonly rackLabel: string
 }
 
-/** Nobody is given more than this many times the mean, rounded up. */
+/** A broker's capacity as a multiple of the mean shard count, rounded up. */
 const BOUND = 1.02
 
 interface Token {
@@ -32,7 +32,7 @@ interface Owner extends RingNode {
   led: number
 }
 
-/** By shard, who should hold it: `copies` of them as far as there are brokers, the first to lead. */
+/** Returns up to `copies` brokers for each shard, preferred leader first. */
 export function shardPlan(
   nodes: readonly RingNode[],
   shards: number,
@@ -67,7 +67,7 @@ function placeOf(shard: number): number {
   return xxh32(bytes)
 }
 
-/** All owners in the order in which their first tokens follow the place. */
+/** Brokers in the order of their first token clockwise from `place`. */
 function clockwise(tokens: readonly Token[], place: number, count: number): readonly Owner[] {
   const order = new Set<Owner>()
   let low = 0
@@ -84,8 +84,8 @@ function clockwise(tokens: readonly Token[], place: number, count: number): read
 }
 
 /**
- * Towards the end there may be so little room that whoever has much of it must be chosen now, since a shard takes nobody twice: each
- * that could hold all shards that are left, and is not chosen, costs one place of those to spare.
+ * Moves to the front the brokers that must be chosen for the remaining shards to fit. A shard uses
+ * a broker only once, so skipping one with capacity for all remaining shards wastes a slot.
  */
 function neededFirst(
   order: readonly Owner[],
@@ -100,7 +100,10 @@ function neededFirst(
   return needed.length === 0 ? order : [...new Set([...needed, ...order])]
 }
 
-/** Racks that differ come before hosts that differ, and these before having room. Where nobody has, whoever holds least is given more. */
+/**
+ * Prefers distinct racks, distinct hosts and free capacity, giving up racks first and hosts last.
+ * If all are full, takes the least loaded.
+ */
 function choose(order: readonly Owner[], count: number, heldMax: number): readonly Owner[] {
   const chosen: Owner[] = []
   const fits: readonly ((owner: Owner) => boolean)[] = [
@@ -128,11 +131,11 @@ function choose(order: readonly Owner[], count: number, heldMax: number): readon
 }
 
 function apart(chosen: readonly Owner[], owner: Owner, label: 'hostLabel' | 'rackLabel'): boolean {
-  // Brokers that do not say where they stand may all stand together.
+  // Brokers without a label are assumed to share a failure domain.
   return !chosen.some((other) => other[label] === owner[label])
 }
 
-/** Who leads least so far leads: handing over costs little, so evenness counts for more than staying. */
+/** Picks the holder leading the fewest shards. Transfers are cheap, so balance comes first. */
 function leaderFirst(holders: readonly Owner[]): readonly NodeId[] {
   let leader = holders[0]
   if (leader === undefined) return []

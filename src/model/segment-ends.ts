@@ -1,9 +1,8 @@
-// How a segment's end is found, as values: what its replicas say, over whichever link, and what the machines of core/segment
-// take and answer.
+// Values exchanged between replicas and the coordinator to roll, fence and inspect segments.
 
 import type { NodeId } from './ids.ts'
 
-/** Why a replica is out, or an end is asked for: for logs and for people. The place is the format: new ones go to the end. */
+/** Reasons for ending a segment. Encoded by position, so only append to this list. */
 export const END_REASONS = [
   'full',
   'old',
@@ -25,7 +24,7 @@ export interface FailedReplica {
   readonly why: string
 }
 
-/** An end that a leader gave, under an attempt. It appends nothing any more, until it learns what became of it. */
+/** The end reported by a leader, which stays frozen until it is committed or cancelled. */
 export interface LeadersEnd {
   readonly attempt: number
   readonly end: number
@@ -34,45 +33,45 @@ export interface LeadersEnd {
   readonly why: EndReason
 }
 
-/** What a fenced replica says. It counts for the start that gave it. */
+/** A replica's response to a fence. Valid only until that replica restarts. */
 export interface FenceAnswer {
   readonly boot: number
-  /** Its entries that are durable. */
+  /** Number of durable entries on the replica. */
   readonly end: number
-  /** The greatest that it has seen. */
+  /** The greatest high watermark that the replica has seen. */
   readonly highWatermark: number
-  /** Undefined: sure. Else damage can touch this segment here, and this says what. */
+  /** Describes local damage that may have removed entries; undefined if the end is sure. */
   readonly unsure: string | undefined
 }
 
-/** What is known of an open segment that nobody but an operator can bring to an end. */
+/** The replica state of an open segment that only a force-end can seal. */
 export interface Forceable {
-  /** Of those replicas that are there. Unsure: why that may not be all; undefined: it is, as far as they know. */
+  /** Ends of the reachable replicas. `unsure` explains why a copy may be incomplete. */
   readonly answers: readonly {
     readonly node: NodeId
     readonly end: number
     readonly unsure: string | undefined
   }[]
-  /** Replicas of which nothing is known: they may have more than the others. */
+  /** Replicas that did not respond. They may have more entries than the others. */
   readonly silent: readonly NodeId[]
-  /** Entries below it were readable, and may have been acknowledged; so may others above. */
+  /** Entries below this were readable. Later entries may also have been acknowledged. */
   readonly highWatermark: number
 }
 
-/** What became of a staging, as its holder says. */
+/** The result of a staging, reported by the replica that sent the snapshot. */
 export type StageOutcome =
-  /** All have stored state and tail. Next offsets: of each partition of the range, in order. */
+  /** All replicas stored the state and tail. `nextOffsets` is in partition order. */
   | { readonly nextOffsets: readonly number[]; readonly stateDigest: string }
   | { readonly failed: readonly FailedReplica[] }
 
-/** What a holder says of a staging when it is asked again: what became of it or, while it is at it, how many bytes it has moved. */
+/** A staging's outcome or, while it is running, the bytes transferred so far. */
 export type StageReport = StageOutcome | { readonly moved: number }
 
 /** How much of a sealed segment a replica holds. */
 export type InspectAnswer =
   | { readonly kind: 'whole'; readonly digest: string; readonly bytes?: number }
-  /** Entries below `end`, which may be none. With `ahead` its copy waits for others: so many entries has the broker copied in all. */
+  /** Has entries below `end`. If repair is queued, `ahead` is the broker's total entries copied. */
   | { readonly kind: 'part'; readonly end: number; readonly ahead?: number }
-  /** No answer yet: its digest is being made, or waits for others. So many blocks has the broker digested in all. */
+  /** The digest is queued or running. `digested` is the broker's total blocks digested. */
   | { readonly kind: 'reading'; readonly digested: number }
   | { readonly kind: 'damaged'; readonly why: string }

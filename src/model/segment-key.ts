@@ -1,5 +1,5 @@
-// Which segment: the same segment number may occur in two ranges of a topic. Its key as text names it in maps, files and logs;
-// its place is what is stored beside each of its entries.
+// Segment identifiers. A key includes the range because segment numbers are unique only within a
+// range. The text form is used in maps, files and logs; SegmentPlace is the form in envelopes.
 
 import { fromHex } from '../base/bytes.ts'
 import type { SegmentPlace } from './entry.ts'
@@ -23,7 +23,7 @@ export function keyText(key: SegmentKey): string {
 
 const TOKEN = /^[\w-]{0,64}$/
 
-/** Under which something of a segment was staged. It is a part of files' names, whoever has sent it. */
+/** Validates a staging token, which comes from a peer and becomes part of a file name. */
 export function isToken(text: string): boolean {
   return TOKEN.test(text)
 }

@@ -1,5 +1,5 @@
-// Which shard owns a topic. The names of topics are hashed to [0, 2^32), which the shards divide into equal arcs. A topic's id
-// begins with the hash of its name, so that the owner is found by name and by id alike, without a lookup.
+// Maps topics to metadata shards, which divide the 32-bit hash space of topic names equally. A
+// topic id starts with the hash of its name, so either one gives the shard without a lookup.
 //
 //   topic id   u32 xxh32(name) │ 12 random bytes
 
@@ -8,9 +8,9 @@ import { xxh32 } from '../base/checksum.ts'
 import { type TopicId, topicId } from './ids.ts'
 import { SHARDS_MAX } from './swim.ts'
 
-/** Owns what belongs to the whole cluster, beside topics. */
+/** The shard that holds cluster-wide metadata in addition to its topics. */
 export const CLUSTER_SHARD = 0
-/** Of a topic id, after the hash of its name. */
+/** Random bytes in a topic id, after the name hash. */
 export const TOPIC_ID_RANDOM_BYTES = 12
 
 export function isShardCount(count: number): boolean {
@@ -26,7 +26,7 @@ export function shardOfTopic(id: TopicId, shards: number): number {
   return arcOf(Number.parseInt(id.slice(0, 8), 16), shards)
 }
 
-/** `random`: TOPIC_ID_RANDOM_BYTES fresh ones, so that a topic that is made again has another id. */
+/** `random` is TOPIC_ID_RANDOM_BYTES random bytes, so a recreated topic gets a new id. */
 export function newTopicId(name: string, random: Uint8Array): TopicId {
   const hash = new Uint8Array(4)
   putU32(hash, 0, xxh32(utf8(name)))

@@ -1,14 +1,12 @@
-// The starts of a node, as it tells them and as others remember them. Each start of a data directory has a number, the
-// boot count, and an id that was drawn for it. The number alone does not tell a directory from an older copy of itself that
-// counts on by itself; the id of a start that both should share does:
+// Boot history, used to detect a data directory restored from an older copy. Each boot has a count
+// and a random id. A copy can reach the same count, but with a different id:
 //
-//                      5:a ── 6:b ── 7:c                       the directory; a peer has met 7:c
-//                        └─── 6:x                               a copy from start 5: behind what the peer has met
-//                        └─── 6:x ── 7:y ── 8:z                 the same, later: its start 7 is another
-//                      5:a ── 6:b ── 7:c ── ... ── 52:p          its last starts reach back to 21: nothing speaks against it
+//   5:a ── 6:b ── 7:c                   the original; a peer has seen 7:c
+//     └─── 6:x                          a copy from boot 5: its count is too low
+//     └─── 6:x ── 7:y ── 8:z            the same copy later: boot 7 has another id
+//   5:a ── 6:b ── 7:c ── ... ── 52:p    history starts at boot 21: accepted
 //
-// So a node tells its last starts, and whoever has met one of them, or one before, knows whether it is in the past of the
-// node that speaks.
+// A node sends its recent boots, and each peer checks them against the last boot that it saw.
 
 import type { NodeId } from './ids.ts'
 
@@ -20,16 +18,16 @@ export interface Start {
 }
 
 export const START_ID_BYTES = 8
-/** So many of its last starts a node tells. */
+/** Number of recent boots that a node sends to its peers. */
 export const STARTS_MAX = 32
 
-/** The last starts of a node, each later than the one before; at least one, at most STARTS_MAX. */
+/** A node's recent boots, oldest first: from 1 to STARTS_MAX. */
 export type Starts = readonly [Start, ...Start[]]
 
-/** Of each node the newest start that was met. */
+/** Stores the latest boot seen of each node. */
 export interface StartMemory {
   met(node: NodeId): Start | undefined
-  /** Resolves when it would outlive a crash. Changes nothing when a later start of the node has been met. */
+  /** Resolves once durable. Does nothing if a later boot is already stored. */
   remember(node: NodeId, start: Start): Promise<void>
 }
 
@@ -42,7 +40,7 @@ export function newestStart(starts: Starts): Start {
   return starts.at(-1) ?? starts[0]
 }
 
-/** Whether who tells `starts` has been through `met`, a start of the same node; where they reach back too little, by the count. */
+/** Whether the history `starts` includes the boot `met`, or begins after it. */
 export function inPast(met: Start, starts: Starts): boolean {
   if (met.bootCount > newestStart(starts).bootCount) return false
   if (met.bootCount < starts[0].bootCount) return true

@@ -1,49 +1,49 @@
-// What brokers tell one another about who is there: SWIM's words as values (Das, Gupta and Motivala, 2002, with the
-// corrections of Dadgar, Phillips and Currey, "Lifeguard", 2017). core/swim decides by them, wire/swim puts them into bytes.
+// SWIM membership messages (Das, Gupta and Motivala, 2002) with the Lifeguard extensions (Dadgar,
+// Phillips and Currey, 2017). core/swim has the logic and wire/swim the encoding.
 //
-//   packets   ping, ping-request, ack, nack, gossip, refused: UDP, at most PACKET_BYTES_MAX, any of them may be lost
-//   syncs     all that one knows for all that the other knows: over a stream, on joining and now and then
+//   packets   ping, ping-request, ack, nack, gossip, refused: over UDP, and may be lost
+//   syncs     full state exchange over TCP, on joining and periodically
 
 import type { Address } from '../base/address.ts'
 import type { ClusterId, NodeId } from './ids.ts'
 
-/** The whole payload of one datagram: no network on the way has to cut it up. */
+/** Datagram payload limit, chosen to avoid IP fragmentation. */
 export const PACKET_BYTES_MAX = 1400
-/** Of that, kept free for what encrypting and authenticating a packet adds. */
+/** Bytes of each datagram reserved for encryption overhead. */
 export const PACKET_SEAL_BYTES = 40
-/** Nodes that vouch for a suspicion: more change nothing. */
+/** Accusers tracked per suspicion. More would not shorten its time-out. */
 export const SUSPECTERS_MAX = 3
-/** In UTF-8: the longest DNS name. */
+/** The longest DNS name, in UTF-8 bytes. */
 export const HOST_BYTES_MAX = 253
-/** In UTF-8: display names and labels. */
+/** The longest display name or label, in UTF-8 bytes. */
 export const NAME_BYTES_MAX = 64
-/** No member gets there by itself; what claims more could not be contradicted. */
+/** Limit on received incarnations, so that a refutation can always use a greater one. */
 export const INCARNATION_MAX: number = 2 ** 52
 /** Shards are numbered below this. */
 export const SHARDS_MAX = 4096
-/** Members that one broker keeps in mind, the dead ones with them. */
+/** Size limit of the member table, including dead members. */
 export const MEMBERS_MAX = 2000
 
-/** What a broker says of itself. */
+/** The addresses, labels and capacity that a broker advertises. */
 export interface Profile {
   readonly name: string
   /** UDP for packets and TCP for syncs, on one port. */
   readonly cluster: Address
   readonly client: Address
-  /** For what brokers replicate: TCP. */
+  /** The TCP address for replication. */
   readonly data: Address
   /** Brokers of one host, or one rack, fail together. */
   readonly hostLabel: string
   readonly rackLabel: string
-  /** What it can store, and what it does store. */
+  /** Storage capacity. `loadBytes` is the amount in use. */
   readonly capacityBytes: number
   readonly loadBytes: number
 }
 
-/** One start of a node. The boot count tells starts apart; the nonce tells apart two that claim the same one. */
+/** Identifies one boot of a node. The nonce distinguishes processes with equal boot counts. */
 export interface Life {
   readonly boot: number
-  /** By chance, below 2^32. */
+  /** A random integer below 2^32. */
   readonly nonce: number
 }
 
@@ -52,20 +52,20 @@ export type MemberState = (typeof MEMBER_STATES)[number]
 
 export interface Member extends Life {
   readonly node: NodeId
-  /** Raised by the member itself only: to change its profile, to contradict a suspicion, to leave. */
+  /** Raised only by the member itself, to change its profile, refute a suspicion or leave. */
   readonly incarnation: number
   readonly state: MemberState
   readonly profile: Profile
 }
 
-/** News of one member. */
+/** A gossiped update about one member. */
 export interface Update {
   readonly member: Member
-  /** Who found out by themselves that it does not answer; empty unless it is suspect. */
+  /** Members whose own probes of it failed; empty unless it is suspect. */
   readonly suspectedBy: readonly NodeId[]
 }
 
-/** Who leads a shard: it speeds routing, and nothing that must be right rests on it. */
+/** A routing hint for a shard's leader. Correctness never depends on it. */
 export interface ShardHint {
   readonly shard: number
   readonly term: number
@@ -74,26 +74,26 @@ export interface ShardHint {
 
 export interface ClusterIdentity {
   readonly id: ClusterId
-  /** By the founder's wall clock, in ms: tells the older of two clusters that meet by mistake. */
+  /** The founder's wall-clock time, used to find the older of two clusters that meet. */
   readonly foundedMs: number
-  /** Of its metadata, chosen at its founding for ever: a power of two, at most SHARDS_MAX. */
+  /** Number of metadata shards, fixed at founding: a power of two up to SHARDS_MAX. */
   readonly shards: number
 }
 
-/** A cluster as one of its brokers names it. */
+/** A cluster identity as sent by one of its brokers. */
 export interface NamedCluster extends ClusterIdentity {
-  /** That broker knows of no other in it. */
+  /** The sender knows no other member of its cluster. */
   readonly lone: boolean
 }
 
-/** Are you there? For `to` only: another node may have the address meanwhile. */
+/** A direct probe. Only node `to` answers, since another node may have taken the address. */
 interface Ping {
   readonly kind: 'ping'
   readonly sequence: number
   readonly to: NodeId
 }
 
-/** Ask `target` for me, and answer with its ack, or a nack when it does not answer you either. */
+/** An indirect probe: the recipient pings `target` and relays the ack, or sends a nack. */
 interface PingRequest {
   readonly kind: 'ping-request'
   readonly sequence: number
@@ -116,7 +116,7 @@ interface Gossip {
   readonly kind: 'gossip'
 }
 
-/** `refused` is not a new life of its node: `boot` is remembered already. */
+/** Rejects the stale boot `refused`. `boot` is the count that the sender knows for that node. */
 interface Refused {
   readonly kind: 'refused'
   readonly refused: Life
@@ -133,7 +133,7 @@ export interface Packet extends Life {
   readonly hints: readonly ShardHint[]
 }
 
-/** All that a broker knows, itself first. */
+/** A broker's full membership state, with its own record first. */
 export interface SyncState extends Life {
   readonly from: NodeId
   readonly updates: readonly Update[]
@@ -142,7 +142,7 @@ export interface SyncState extends Life {
 
 export interface SyncRequest extends SyncState {
   readonly kind: 'sync'
-  /** Undefined: a new broker, which takes the cluster that it is answered. */
+  /** Undefined for a new broker, which adopts the responder's cluster. */
   readonly cluster: NamedCluster | undefined
 }
 
@@ -159,17 +159,17 @@ export interface EmptySeed {
 
 type SyncRefusal =
   | EmptySeed
-  /** Asker and answerer belong to two clusters: `cluster` is the answerer's. */
+  /** The responder belongs to a different cluster, `cluster`. */
   | {
       readonly kind: 'sync-refused'
       readonly reason: 'other-cluster'
       readonly cluster: NamedCluster
     }
-  /** The asker's boot count is not above the remembered one. */
+  /** The requester's boot count is not above the remembered one. */
   | { readonly kind: 'sync-refused'; readonly reason: 'old-life'; readonly boot: number }
-  /** The asker has asked itself. */
+  /** The requester connected to itself. */
   | { readonly kind: 'sync-refused'; readonly reason: 'itself' }
-  /** The answerer belongs to no cluster yet, or not any more. */
+  /** The responder has not joined a cluster, or has left it. */
   | { readonly kind: 'sync-refused'; readonly reason: 'no-member' }
 
 export type SyncAnswer =

@@ -10,7 +10,7 @@ export function topicNameFault(name: string): string | undefined {
     return `a topic name has ${name.length} characters, at most ${TOPIC_NAME_MAX} are allowed`
   if (name === '.' || name === '..') return `a topic may not be named '${name}'`
   if (!ALLOWED.test(name))
-    return `the topic name '${name}' has other characters than A-Z a-z 0-9 . _ -`
+    return `the topic name '${name}' contains characters other than A-Z a-z 0-9 . _ -`
   return undefined
 }
 
@@ -20,7 +20,7 @@ export function checkTopicName(name: string): void {
   if (fault !== undefined) throw new EastGuardError('INVALID_TOPIC_NAME', fault)
 }
 
-/** System topics begin so; they refuse deletion and plain produce. */
+/** Clients cannot delete system topics or produce to them. */
 export function isSystemTopic(name: string): boolean {
   return name.startsWith('__eastguard_')
 }

@@ -1,4 +1,4 @@
-// Time comes in here. Durations are measured on `monotonic`; `wall` is for what people and record timestamps see.
+// The clock port. Use `monotonic` for durations, and `wall` for timestamps.
 
 export interface Timer {
   cancel(): void

@@ -1,4 +1,4 @@
-// Unreliable packets between brokers (UDP): any may be lost, doubled, delayed or overtaken.
+// Datagrams between brokers (UDP). They may be lost, duplicated, delayed or reordered.
 
 import type { Address } from './streams.ts'
 

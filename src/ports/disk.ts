@@ -1,12 +1,11 @@
-// The disk, as narrow as the engine needs it. What each call promises after a power cut:
+// The file system port. What each call guarantees after a power failure:
 //
 //   write        nothing, until `sync` on the same file returned (or the file was opened `durable`)
 //   sync         the file's bytes and length (fdatasync)
 //   create, rename, remove   nothing, until `syncDir` on the directory returned
 //
-// A failed `sync` leaves the file in an unknown state: it must never be retried as if nothing had happened. It is never `full`, nor
-// is a failed `syncDir`: that stands for what may be tried again when there is room.
-// Every call may reject with a DiskError.
+// Any call may reject with a DiskError. A failed `sync` leaves the file in an unknown state and
+// must not be retried, so `sync` and `syncDir` never report the retriable fault `full`.
 
 export type DiskFault = 'not-found' | 'exists' | 'full' | 'read-only' | 'denied' | 'locked' | 'io'
 
@@ -22,7 +21,7 @@ export class DiskError extends Error {
   }
 }
 
-/** It may be tried again when there is room; all else that fails is final. */
+/** Whether the disk was full, which is the only retriable disk error. */
 export function foundNoRoom(error: unknown): error is DiskError {
   return error instanceof DiskError && error.fault === 'full'
 }
@@ -31,12 +30,15 @@ export interface DiskFile {
   readonly path: string
   /** Reads up to `into.length` bytes at `position`; fewer only at the end of the file. */
   read(into: Uint8Array, position: number): Promise<number>
-  /** Writes all the buffers, one after another, at `position`. They must not change until this resolves. */
+  /**
+   * Writes all the buffers, one after another, at `position`. They must not change until this
+   * resolves.
+   */
   write(buffers: readonly Uint8Array[], position: number): Promise<void>
   sync(): Promise<void>
   size(): Promise<number>
   truncate(length: number): Promise<void>
-  /** Takes disk blocks up to `length` by writing zeros from the present end on; `full` when there are none. */
+  /** Extends the file to `length` with zeros to reserve space. Fails with `full`. */
   allocate(length: number): Promise<void>
   close(): Promise<void>
 }
@@ -44,7 +46,10 @@ export interface DiskFile {
 export interface OpenOptions {
   /** read: must exist. write: must exist. create: made when missing. create-new: must not exist. */
   readonly mode: 'read' | 'write' | 'create' | 'create-new'
-  /** Every `write` is durable when it resolves (O_DSYNC): one call where `write` and `sync` would be two. */
+  /**
+   * Every `write` is durable when it resolves (O_DSYNC): one call where `write` and `sync` would be
+   * two.
+   */
   readonly durable?: boolean
 }
 
@@ -55,7 +60,7 @@ export interface DirEntry {
 
 export interface DiskSpace {
   readonly totalBytes: number
-  /** What this process may still take. */
+  /** Bytes available to this process. */
   readonly freeBytes: number
 }
 
@@ -66,14 +71,14 @@ export interface DiskLock {
 /** Paths are relative to the disk's root (the data directory) and use `/`. */
 export interface Disk {
   open(path: string, options: OpenOptions): Promise<DiskFile>
-  /** With all missing parents; no error when it exists. */
+  /** Creates a directory and any missing parents. Succeeds if it exists. */
   makeDir(path: string): Promise<void>
   list(path: string): Promise<readonly DirEntry[]>
   rename(from: string, to: string): Promise<void>
-  /** A file, or a directory with all that is in it; no error when it is not there. */
+  /** Removes a file or a directory tree. Succeeds if the path does not exist. */
   remove(path: string): Promise<void>
   syncDir(path: string): Promise<void>
   space(): Promise<DiskSpace>
-  /** Takes the exclusive right to this disk against other processes; `locked` when another has it. */
+  /** Takes an exclusive lock. Fails with `locked` if another process holds it. */
   lock(path: string): Promise<DiskLock>
 }

@@ -1,4 +1,5 @@
-// A small HTTP server for health, metrics and the dashboard. Requests without bodies are all that is needed.
+// A small HTTP server for health, metrics and the dashboard. Requests without bodies are all that
+// is needed.
 
 import type { Address, Listener } from './streams.ts'
 

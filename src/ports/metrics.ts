@@ -1,5 +1,5 @@
-// Metric names are snake_case with the unit last (`eastguard_wal_sync_seconds`). Make them once, at start; the
-// hot path then only adds numbers.
+// Metric names are snake_case with the unit last (`eastguard_wal_sync_seconds`). Make them once, at
+// start; the hot path then only adds numbers.
 
 export interface Counter {
   add(amount: number): void

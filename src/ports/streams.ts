@@ -1,4 +1,5 @@
-// Ordered byte streams between processes (TCP). Callbacks, not promises, because this is the hot path.
+// Ordered byte streams between processes (TCP). Callbacks, not promises, because this is the hot
+// path.
 
 import type { Address } from '../base/address.ts'
 
@@ -7,17 +8,17 @@ export type { Address }
 export interface Connection {
   readonly remote: Address
   /**
-   * Set once, at once on receipt of the connection. Chunks are lent: their bytes may be changed, and are written over
-   * when `onData` has returned, so what is to be kept is copied. `onClose` comes exactly once, last; `error` is absent
-   * after an orderly end.
+   * Call once, immediately on receiving the connection. Chunks are borrowed: `onData` may modify
+   * them but must copy what it keeps. `onClose` is called exactly once, last, and without an error
+   * after a clean close.
    */
   handle(handlers: ConnectionHandlers): void
   /**
-   * Queues buffers, which must not change afterwards; all that is queued in one turn leaves in one system call.
-   * False when more than `highWaterBytes` wait: then stop until `onDrain`, which comes when half as many do.
+   * Queues buffers, which must not change afterwards. Writes in one event loop turn share a system
+   * call. Returns false above `highWaterBytes`; then wait for `onDrain`, which fires at half that.
    */
   write(buffers: readonly Uint8Array[]): boolean
-  /** Higher: fewer stalls. Lower: what is urgent waits behind less. A MiB until it is set. */
+  /** Backpressure threshold, 1 MiB by default. Lower values trade throughput for latency. */
   highWaterBytes: number
   /** Bytes queued and not yet taken by the operating system. */
   readonly queuedBytes: number
@@ -36,9 +37,9 @@ export interface ConnectionHandlers {
 }
 
 export interface Listener {
-  /** The address it listens on, with the port that was chosen when 0 was asked for. */
+  /** The bound address, with the assigned port if port 0 was requested. */
   readonly address: Address
-  /** Stops taking connections; those that are open live on. */
+  /** Stops accepting connections. Open ones are unaffected. */
   close(): Promise<void>
 }
 

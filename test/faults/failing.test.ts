@@ -20,7 +20,7 @@ interface LastWords {
 const ALWAYS = 1_000_000_000
 
 /** What a coordinator says of a restart that takes longer than fence_wait_ms, which on a busy machine it may. */
-const UNAVAILABLE = '"msg":"unavailable: no replica of the open segment is there'
+const UNAVAILABLE = '"msg":"unavailable: no reachable replica of the open segment'
 
 async function hasStopped(rig: Rig, path: RegExp): Promise<void> {
   const { broker } = rig

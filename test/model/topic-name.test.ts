@@ -14,10 +14,10 @@ it('any other name is refused with what is wrong', () => {
     ['.', /may not be/],
     ['..', /may not be/],
     ['x'.repeat(250), /250/],
-    ['a b', /other characters/],
-    ['a/b', /other characters/],
-    ['ä', /other characters/],
-    ['a\n', /other characters/],
+    ['a b', /characters other than/],
+    ['a/b', /characters other than/],
+    ['ä', /characters other than/],
+    ['a\n', /characters other than/],
   ]
   for (const [name, message] of cases) {
     assert.throws(

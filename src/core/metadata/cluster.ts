@@ -1,10 +1,10 @@
-// What belongs to the cluster as a whole. Shard 0 is given these commands; in the others they never occur.
+// Cluster-wide commands: founding and the broker registry. Only shard 0 receives them.
 
 import type { AddNode, FoundCluster, ResultOf, SetNodeRole } from './commands.ts'
 import { refuse } from './topic.ts'
 import type { MetadataState } from './types.ts'
 
-/** 0 is what an unset field looks like, so it is nobody's number. */
+/** Node number 0 is reserved, because it looks like an unset field. */
 export const FIRST_NODE_NUMBER = 1
 
 export function foundCluster(
@@ -20,7 +20,7 @@ export function foundCluster(
   return { ok: true, answer: {} }
 }
 
-/** A node has one number for ever, and nobody else gets it. */
+/** Assigns a permanent node number that is never reused. Idempotent. */
 export function addNode(state: MetadataState, { nodeId }: AddNode): ResultOf<'AddNode'> {
   let known = state.nodes.get(nodeId)
   if (known === undefined) {

@@ -1,11 +1,11 @@
-// Commands as bytes, as they stand in the metadata log:
+// Binary encoding of commands in the metadata log:
 //
 //   0  u8  kind      the numbers below never change their meaning
 //   1  u8  version   of this kind's body; the newest is written, older ones are read as well
 //   2      body      codec/ has one file per family
 //
-// A number that is unknown, or a body that does not end where the bytes end, is Truncated: what a newer broker has
-// written must not be half understood.
+// An unknown kind or version, or trailing bytes, throws Truncated, so that a newer broker's command
+// is never partly applied.
 
 import { ByteReader, ByteWriter } from '../../base/cursor.ts'
 import {
@@ -48,7 +48,7 @@ import { malformed } from './fields.ts'
 
 interface Codec<K extends CommandKind> {
   readonly number: number
-  /** The newest; absent: there is only the first. */
+  /** The version written. Default: 1. */
   readonly version?: number
   readonly write: (w: ByteWriter, command: CommandOf<K>) => void
   readonly read: (r: ByteReader, version: number) => CommandOf<K>
@@ -89,7 +89,7 @@ export function encodeCommand(command: Command): Uint8Array {
   const w = new ByteWriter()
   w.u8(codec.number).u8(codec.version ?? FIRST_VERSION)
   codec.write(w, command)
-  // Of its own: the shard's log keeps it.
+  // Copy to an exact-size buffer, because the Raft log retains it.
   return new Uint8Array(w.finish())
 }
 
@@ -101,7 +101,7 @@ export function decodeCommand(bytes: Uint8Array): Command {
   if (codec === undefined) throw malformed(`there is no metadata command ${number}`)
   const version = r.u8()
   if (version < FIRST_VERSION || version > (codec.version ?? FIRST_VERSION)) {
-    throw malformed(`metadata command ${number} has version ${version}`)
+    throw malformed(`metadata command ${number} has unsupported version ${version}`)
   }
   const command = codec.read(r, version)
   r.done()

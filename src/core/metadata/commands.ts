@@ -1,6 +1,5 @@
-// The commands of the metadata log and what each answers. A command carries everything that its effect depends on: fresh
-// ids, tokens, times and placement are chosen by the proposer, so that applying it is a pure function of state and
-// command. Conditions are evaluated when it is applied, never when it is proposed.
+// Metadata commands and their results. The proposer chooses ids, tokens, times and placement, so
+// applying a command is deterministic. Preconditions are checked when it is applied.
 
 import type { ErrorCode } from '../../base/errors.ts'
 import type { ClusterId, NodeId, TopicId } from '../../model/ids.ts'
@@ -19,7 +18,7 @@ export interface CreateTopic {
   readonly creationToken: string
   /** An existing topic of equal policy is a success. */
   readonly ifNotExists: boolean
-  /** The broker itself creates a topic of a protected name. */
+  /** Allows a reserved name. Set only when the broker creates a system topic. */
   readonly system: boolean
   readonly timeMs: number
 }
@@ -38,32 +37,32 @@ export interface AlterTopic {
   readonly changes: PolicyChanges
 }
 
-/** The new partitions form a range of their own at the end; the ranges there are stay untouched. */
+/** The new partitions form a new range. Existing ranges are unchanged. */
 export interface AddPartitions {
   readonly kind: 'AddPartitions'
   readonly topicId: TopicId
-  /** The new total. Equal to the present one: nothing changes. */
+  /** The new total. Passing the current total changes nothing. */
   readonly partitions: number
   readonly placement: Placement
   readonly timeMs: number
 }
 
-/** The end that a leader gave for an open segment, under an attempt. */
+/** The end at which to seal an open segment. */
 export interface GivenEnd {
   readonly range: number
-  /** The open segment, compared when applied. */
+  /** Must equal the open segment's number when applied. */
   readonly segment: number
-  /** Likewise. */
+  /** Must equal the open segment's attempt when applied. */
   readonly attempt: number
   readonly endEntry: number
-  /** Of each partition of the range, in order. */
+  /** The next offset of each partition of the range, in order. */
   readonly nextOffsets: readonly number[]
 }
 
 export interface RollSegment extends GivenEnd {
   readonly kind: 'RollSegment'
   readonly topicId: TopicId
-  /** Entries from here to the end are stored on the successor's replicas under its token; the end itself: none are. */
+  /** First entry of the tail staged on the successor's replicas; `endEntry` if none. */
   readonly tailFrom: number
   readonly placement: Placement
   readonly timeMs: number
@@ -78,7 +77,10 @@ export interface CancelEnd {
 }
 
 export interface ChildPlacement extends Placement {
-  /** The range number under which the state was staged: the topic's `nextRange`, and the one after it. */
+  /**
+   * The range number under which the state was staged: the topic's `nextRange`, and the one after
+   * it.
+   */
   readonly range: number
 }
 
@@ -101,20 +103,20 @@ export interface MergeRange {
   readonly timeMs: number
 }
 
-/** Every replica of a sealed segment has all of it, with this digest: its tail is needed no more. */
+/** Records the digest of a fully replicated sealed segment and releases its tail. */
 export interface SettleSegment {
   readonly kind: 'SettleSegment'
   readonly topicId: TopicId
   readonly range: number
   readonly segment: number
   readonly digest: string
-  /** Of its entries with their envelopes. Absent: not known. */
+  /** Size of the entries including envelopes, if known. */
   readonly bytes?: number
 }
 
 /**
- * Changes who holds a sealed segment: first one that adds, later one that drops. It compares and sets: what is right for the
- * replicas that its proposer saw may lose a copy too many after another change, which may be under way already.
+ * Adds or drops one replica of a sealed segment. It is a compare-and-set on the replica set, so
+ * that concurrent changes cannot drop too many copies.
  */
 export interface ReassignSegment {
   readonly kind: 'ReassignSegment'
@@ -123,11 +125,11 @@ export interface ReassignSegment {
   readonly segment: number
   readonly change: 'add' | 'drop'
   readonly replica: NodeId
-  /** The segment's replicas, as the proposer saw them. Empty, as in version 1: whatever they are. */
+  /** The expected replica set. Empty, as in version 1, skips the comparison. */
   readonly seen: readonly NodeId[]
 }
 
-/** Retention: the sealed segments of a range below `belowSegment` go, and log start offsets rise to what is left. */
+/** Retention: drops sealed segments below `belowSegment` and raises log start offsets. */
 export interface DropSegments {
   readonly kind: 'DropSegments'
   readonly topicId: TopicId
@@ -135,7 +137,7 @@ export interface DropSegments {
   readonly belowSegment: number
 }
 
-/** DeleteRecords: offsets below are gone for readers. Only ever raises. */
+/** DeleteRecords: raises log start offsets. It never lowers them. */
 export interface SetLogStart {
   readonly kind: 'SetLogStart'
   readonly topicId: TopicId
@@ -151,18 +153,18 @@ export interface AllocateProducerIds {
 export interface FoundCluster {
   readonly kind: 'FoundCluster'
   readonly clusterId: ClusterId
-  /** How many there are, for ever. */
+  /** Number of metadata shards. It never changes. */
   readonly shards: number
   readonly timeMs: number
 }
 
-/** Gives a node its number; asked again, the same. */
+/** Assigns a node number. Idempotent. */
 export interface AddNode {
   readonly kind: 'AddNode'
   readonly nodeId: NodeId
 }
 
-/** Drains a broker, ends that, or removes it for good. */
+/** Starts or cancels a drain, or removes a broker permanently. */
 export interface SetNodeRole {
   readonly kind: 'SetNodeRole'
   readonly nodeId: NodeId
@@ -189,13 +191,13 @@ export type Command =
 export type CommandKind = Command['kind']
 export type CommandOf<K extends CommandKind> = Extract<Command, { kind: K }>
 
-/** What a successful command of each kind answers. */
+/** The success result of each command. */
 interface Answers {
   CreateTopic: { readonly topic: Topic; readonly outcome: 'created' | 'existing' }
   DeleteTopic: { readonly topic: Topic }
   AlterTopic: { readonly topic: Topic }
   AddPartitions: { readonly topic: Topic }
-  /** What the roll that committed first says, which for a retry with another token is not what it proposed. */
+  /** Describes the first committed roll, whose token may differ from that of a retry. */
   RollSegment: {
     readonly topic: Topic
     readonly segment: number

@@ -1,5 +1,5 @@
-// The parts that commands and snapshots are made of, written and read. Reading throws Truncated for anything that was not
-// written by the functions beside it: never another error, and never more memory than the bytes can account for.
+// Field codecs shared by commands and snapshots. Readers throw only Truncated for invalid input,
+// and their allocations are bounded by the input size.
 //
 //   ids      model/id-bytes.ts     text     u16 length, UTF-8
 //   offsets  u32 count, count x u64

@@ -1,5 +1,5 @@
-// What holds of every topic at every log index. `topicFault` says what does not: a snapshot is checked by it before it
-// is believed, tests check it after every command; the machine itself asserts the tiling [I9] whenever it changes it.
+// Metadata invariants, checked when a snapshot is decoded and by tests after every command. The
+// state machine also asserts [I9] whenever the active ranges change.
 
 import { assert } from '../../base/assert.ts'
 import { rangeByNumber } from './lookup.ts'
@@ -10,11 +10,11 @@ export function requireTiles(topic: Topic): void {
   assert(fault === undefined, `active ranges tile the topic '${topic.name}': ${fault}`)
 }
 
-/** Active ranges tile [0, P) exactly [I9]. */
+/** Active ranges must cover all partitions without gaps or overlaps [I9]. */
 function tilingFault(topic: Topic): string | undefined {
   let at = 0
   for (const range of topic.active) {
-    if (range.firstPartition !== at) return `range ${range.range} begins elsewhere than ${at}`
+    if (range.firstPartition !== at) return `range ${range.range} does not begin at partition ${at}`
     if (range.endPartition <= at) return `range ${range.range} is empty`
     at = range.endPartition
   }
@@ -34,17 +34,18 @@ function topicFault(topic: Topic): string | undefined {
     const fault = rangeFault(topic, range)
     if (fault !== undefined) return `range ${range.range}: ${fault}`
   }
-  if (previous >= topic.nextRange) return `range ${previous} exists before its number is given`
+  if (previous >= topic.nextRange) return `range ${previous} has an unallocated number`
   return tilingFault(topic)
 }
 
 function rangeFault(topic: Topic, range: Range): string | undefined {
   const width = range.endPartition - range.firstPartition
   const { segments } = range
-  if (width < 1 || range.endPartition > topic.policy.partitions) return 'its partitions'
+  if (width < 1 || range.endPartition > topic.policy.partitions) return 'invalid partition bounds'
   if (segments.length === 0) return 'it has no segment'
   const sealed = range.children.length > 0
-  if (sealed !== (range.state === 'sealed')) return 'it is sealed exactly when it has children'
+  if (sealed !== (range.state === 'sealed'))
+    return 'it must be sealed if and only if it has children'
   for (let i = 0; i < segments.length; i++) {
     const fault = segmentFault(segments, i, width, i < segments.length - 1 || sealed)
     if (fault !== undefined) return fault
@@ -62,15 +63,16 @@ function segmentFault(
   const before = segments[index - 1]
   const name = `segment ${one.segment}`
   if (one.segment < 1) return `${name}: numbers begin at 1`
-  if (before !== undefined && one.segment !== before.segment + 1) return `${name}: a hole before it`
+  if (before !== undefined && one.segment !== before.segment + 1)
+    return `${name}: the previous segment is missing`
   if (one.state !== (sealed ? 'sealed' : 'open')) return `${name}: it is ${one.state}`
-  if (sealed !== (one.endEntry !== undefined)) return `${name}: an end goes with a seal`
-  if (one.replicas.length === 0) return `${name}: nobody holds it`
+  if (sealed !== (one.endEntry !== undefined)) return `${name}: its end does not match its state`
+  if (one.replicas.length === 0) return `${name}: it has no replicas`
   if (one.firstOffsets.length !== width) return `${name}: ${one.firstOffsets.length} first offsets`
   const fault = settlementFault(one)
   if (fault !== undefined) return `${name}: ${fault}`
   const back = one.firstOffsets.some((o, i) => o < (before?.firstOffsets[i] ?? 0))
-  return back ? `${name}: an offset goes back` : undefined
+  return back ? `${name}: a first offset decreases` : undefined
 }
 
 function settlementFault({ endEntry, digest, tail }: Segment): string | undefined {
@@ -78,16 +80,18 @@ function settlementFault({ endEntry, digest, tail }: Segment): string | undefine
   if (tail === undefined) return undefined
   if (endEntry === undefined || tail.from >= endEntry) return 'its tail is beyond its end'
   if (digest !== '') return 'it has a tail though it is settled'
-  return tail.holders.length === 0 || tail.token === '' ? 'nobody holds its tail' : undefined
+  return tail.holders.length === 0 || tail.token === ''
+    ? 'its tail has no holder or token'
+    : undefined
 }
 
-/** Children that are still kept continue the numbers and the offsets of the range. */
+/** Child ranges must continue their parent's segment numbers and offsets. */
 function childrenFault(topic: Topic, range: Range): string | undefined {
   const last = range.segments[range.segments.length - 1] as Segment
   let covered = 0
   for (const number of range.children) {
     const child = rangeByNumber(topic, number)
-    if (child === undefined) return `child ${number} is gone before it`
+    if (child === undefined) return `child ${number} was dropped before its parent`
     const first = child.segments[0] as Segment
     if (first.segment <= last.segment) return `child ${number}: its segment numbers go back`
     const from = Math.max(range.firstPartition, child.firstPartition)
@@ -106,7 +110,8 @@ function childrenFault(topic: Topic, range: Range): string | undefined {
 export function stateFault(state: MetadataView): string | undefined {
   if (state.topics.size !== state.topicsByName.size) return 'names and ids do not match'
   for (const topic of state.topics.values()) {
-    if (state.topicsByName.get(topic.name) !== topic) return `'${topic.name}' is another by name`
+    if (state.topicsByName.get(topic.name) !== topic)
+      return `'${topic.name}' differs between the name and id indexes`
     const fault = topicFault(topic)
     if (fault !== undefined) return `topic '${topic.name}': ${fault}`
   }

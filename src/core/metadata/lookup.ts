@@ -1,6 +1,5 @@
-// Finding things in a topic: the active range of a partition, and which segment holds an offset. A partition's history
-// is a walk back along the lineage: while an offset lies before a range's first segment, it is the parent holding the
-// partition that has it [I11]. Readers do not notice.
+// Metadata lookups: a partition's active range and the segment that holds an offset. An offset
+// before a range's first segment is looked up in its parent range [I11].
 
 import type { Range, Segment, Topic } from './types.ts'
 
@@ -8,7 +7,7 @@ import type { Range, Segment, Topic } from './types.ts'
 export interface SegmentOfPartition {
   readonly range: Range
   readonly segment: Segment
-  /** The partition's first offset in it. */
+  /** The partition's first offset in this segment. */
   readonly firstOffset: number
   /** The partition's first offset in the next segment; undefined while this one is open. */
   readonly endOffset: number | undefined
@@ -42,8 +41,8 @@ export function openOf(range: Range): Segment | undefined {
 }
 
 /**
- * The segment that holds the offset, or would: at or past the partition's end that is the open one. Undefined when the
- * partition does not exist or retention has dropped the segment.
+ * Finds the segment that holds the offset, or the open one for an offset past the end. Undefined if
+ * the partition does not exist or retention has dropped the segment.
  */
 export function segmentAt(
   topic: Topic,
@@ -72,7 +71,9 @@ export function segmentAt(
   return undefined
 }
 
-/** All segments of a partition that are kept, oldest first; empty when there is no such partition. */
+/**
+ * All segments of a partition that are kept, oldest first; empty when there is no such partition.
+ */
 export function segmentsOf(topic: Topic, partition: number): readonly SegmentOfPartition[] {
   const found: SegmentOfPartition[] = []
   let endOffset: number | undefined
@@ -99,7 +100,7 @@ function parentOf(topic: Topic, range: Range, partition: number): Range | undefi
   return undefined
 }
 
-/** How many of 0 .. length-1 come before the first for which `before` is false: binary search. */
+/** Binary search for the first index at which `before` is false, or `length`. */
 function countWhere(length: number, before: (index: number) => boolean): number {
   let low = 0
   let high = length

@@ -1,7 +1,6 @@
-// The metadata machine: what the log of commands folds to. `apply` is a pure function of the state (which it changes in
-// place) and the command: no clock, no chance. A command whose conditions do not hold changes nothing and is answered
-// with a refusal; every replica of the log answers the same. This file owns the state and the switch; each family of
-// commands is a sibling of leaf functions that turn one topic into the next.
+// The replicated metadata state machine. `apply` updates the state in place and is deterministic,
+// so every replica gets the same result. A command whose preconditions fail is refused. This file
+// dispatches to the command handlers in its sibling files.
 
 import { assert, unreachable } from '../../base/assert.ts'
 import type { TopicId } from '../../model/ids.ts'
@@ -14,18 +13,18 @@ import { refuse } from './topic.ts'
 import { addPartitions, alterTopic, createTopic, deleteTopic } from './topics.ts'
 import type { MetadataState, Topic } from './types.ts'
 
-/** Ids of one block at most: enough for any broker, and 2^53 lasts for nine billion of them. */
+/** The largest producer id block. 2^53 ids allow nine billion such blocks. */
 const PRODUCER_IDS_MAX = 1_000_000
-/** 0 is what an unset field looks like, so it is nobody's id. */
+/** Producer id 0 is reserved, because it looks like an unset field. */
 const FIRST_PRODUCER_ID = 1
 
 export interface Applied {
   readonly result: Result
-  /** For whoever watches: topics that are other than before, or gone. */
+  /** Topics that were created, changed or deleted. */
   readonly changed: readonly TopicId[]
 }
 
-/** What a leaf function answers: the result and, when something changed, the topic as it is now. */
+/** A command handler's result, with the updated or deleted topic if any. */
 export interface Step<R extends Result = Result> {
   readonly result: R
   readonly topic?: Topic
@@ -112,7 +111,7 @@ function allocate(state: MetadataState, command: AllocateProducerIds): Result {
   const { count } = command
   const first = state.nextProducerId
   if (!Number.isSafeInteger(count) || count < 1 || count > PRODUCER_IDS_MAX) {
-    return refuse('INTERNAL', `${count} producer ids were asked for, 1 to ${PRODUCER_IDS_MAX} go`)
+    return refuse('INTERNAL', `${count} producer ids requested; expected 1 to ${PRODUCER_IDS_MAX}`)
   }
   if (!Number.isSafeInteger(first + count)) return refuse('INTERNAL', 'producer ids are used up')
   state.nextProducerId = first + count

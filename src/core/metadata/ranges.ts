@@ -1,6 +1,6 @@
-// Splits and merges: one command seals the parents at ends that their leaders gave and opens the children, so that the
-// active ranges tile the topic at every index [I9]. Offsets run on; segment numbers continue from the greatest of the
-// parents' (they are the epochs of the partitions, and must grow).
+// Range split and merge commands. One command seals the parents and opens the children, so each
+// partition is always in exactly one active range [I9]. Offsets continue. Segment numbers serve as
+// leader epochs, so they continue from the greatest parent's.
 //
 //   [0, 64) segment 7  ──SplitRange at 32──>  [0, 32) segment 8     [0, 32) segment 8  ┐ MergeRange
 //                                             [32, 64) segment 8    [32, 64) segment 11 ┴──> [0, 64) segment 12
@@ -93,8 +93,8 @@ export function mergeRange(topic: Topic, command: MergeRange): Step<ResultOf<'Me
 }
 
 /**
- * A merge that fails for one parent must set the other free too: its leader is frozen under an attempt that nobody would
- * cancel. Raising the attempt is always safe, since then nothing commits under the old one.
+ * Cancels the parents' ends after a failed merge, so that neither leader stays frozen. Incrementing
+ * an attempt is always safe.
  */
 function cancelBoth(
   topic: Topic,
@@ -112,7 +112,7 @@ function refusalIn(found: Range | Refusal): Refusal | undefined {
   return 'ok' in found ? found : undefined
 }
 
-/** The children of a range whose last segment was sealed under this very end. */
+/** The range's children, if it was already sealed with this segment and attempt. */
 function childrenSealedBy(topic: Topic, given: GivenEnd): readonly number[] | undefined {
   const range = rangeByNumber(topic, given.range)
   if (range === undefined || range.state === 'active') return undefined
@@ -140,7 +140,7 @@ function fixed(topic: Topic): Refusal {
   return refuse('RANGE_FIXED', `the ranges of '${topic.name}' are fixed by its policy`)
 }
 
-/** The states were staged under range numbers, so these must be the ones that come next. */
+/** Children must have the next range numbers, because their state was staged under them. */
 function childFault(topic: Topic, children: readonly ChildPlacement[]): Refusal | undefined {
   for (const [i, child] of children.entries()) {
     if (child.range !== topic.nextRange + i) {

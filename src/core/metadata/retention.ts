@@ -1,6 +1,6 @@
-// What leaves a log at its old end. Retention drops whole sealed segments, oldest first along the lineage, and raises the
-// log start offsets to what is left; DeleteRecords raises log starts alone. Log start offsets live here only: they are no
-// part of what folds out of entries (PROTOCOLS §2).
+// Retention and DeleteRecords commands. Retention drops whole sealed segments, parent ranges first,
+// and raises the log start offsets. DeleteRecords only raises the offsets. Log start offsets are
+// metadata and are not part of the range state (docs/internals/protocols.md §2).
 
 import type { DropSegments, Refusal, ResultOf, SetLogStart } from './commands.ts'
 import { rangeByNumber } from './lookup.ts'
@@ -11,7 +11,7 @@ import type { Range, Segment, Topic } from './types.ts'
 
 export function dropSegments(topic: Topic, command: DropSegments): Step<ResultOf<'DropSegments'>> {
   const range = rangeByNumber(topic, command.range)
-  // A range that is gone has nothing left to drop: a retry.
+  // The range was already dropped, so this is a retry.
   if (range === undefined) return { result: { ok: true, answer: { topic, dropped: [] } } }
   const keep = range.segments.findIndex(
     (one) => one.state === 'open' || one.segment >= command.belowSegment,
@@ -26,7 +26,7 @@ export function dropSegments(topic: Topic, command: DropSegments): Step<ResultOf
 }
 
 function olderFirst(topic: Topic, range: Range, older: number): Refusal {
-  const message = `range ${range.range} of '${topic.name}' continues range ${older}, which has segments still`
+  const message = `range ${range.range} of '${topic.name}' continues range ${older}, which still has segments`
   return refuse('METADATA_CONFLICT', message, { range: older })
 }
 
@@ -68,7 +68,7 @@ function startsFault(topic: Topic, command: SetLogStart): Refusal | undefined {
       return refuse('UNKNOWN_PARTITION', message, { partition })
     }
     if (!Number.isSafeInteger(offset) || offset < 0) {
-      return refuse('INTERNAL', `${offset} is no offset`)
+      return refuse('INTERNAL', `${offset} is not a valid offset`)
     }
   }
   return undefined

@@ -1,14 +1,15 @@
-// The life of a segment (PROTOCOLS §5): its leader gives an end under an attempt number, and then either the roll
-// commits, which seals it and opens the successor, or CancelEnd commits, which raises the attempt so that the end that
-// was given can never commit any more.
+// Segment lifecycle commands (docs/internals/protocols.md §5). A leader reports an end under an
+// attempt number. Then either RollSegment seals the segment and opens its successor, or CancelEnd
+// increments the attempt so that the reported end can never commit.
 //
 //   open, attempt a ──RollSegment(a)──> sealed at the end; successor open, attempt 0
 //        └──CancelEnd(a)──> open, attempt a + 1          RollSegment(a) is refused from then on
 //
-// Retries compare and set on (range, segment, attempt), so the second of two rolls gets the first's result.
+// Retries compare and set on (range, segment, attempt), so the second of two rolls gets the first's
+// result.
 //
-// A sealed segment may still lack entries on some of its replicas: the commit of its end acknowledged what lay in the tail,
-// and the tail is on the successor's replicas. It stays there until the segment is settled:
+// Some replicas of a sealed segment may lack its last entries, the tail. The successor's replicas
+// keep the tail until the segment is settled:
 //
 //   sealed, tail held by others ──SettleSegment(digest)──> sealed, no tail, every replica provable by the digest
 
@@ -42,10 +43,10 @@ export function rollSegment(topic: Topic, command: RollSegment): Step<ResultOf<'
 
 function tailFault({ tailFrom, endEntry, placement }: RollSegment): Refusal | undefined {
   if (!Number.isSafeInteger(tailFrom) || tailFrom < 0 || tailFrom > endEntry) {
-    return refuse('INTERNAL', `a tail from ${tailFrom} of ${endEntry} entries`)
+    return refuse('INTERNAL', `invalid tail start ${tailFrom} in a segment of ${endEntry} entries`)
   }
   const unnamed = tailFrom < endEntry && placement.token === ''
-  return unnamed ? refuse('INTERNAL', 'a tail goes with the token it was stored under') : undefined
+  return unnamed ? refuse('INTERNAL', 'a tail requires a staging token') : undefined
 }
 
 function tailOf({ tailFrom, endEntry, placement }: RollSegment): Tail | undefined {
@@ -70,7 +71,7 @@ function rolled(topic: Topic, successor: Segment, endEntry: number): ResultOf<'R
   return { ok: true, answer: { topic, segment, token, endEntry } }
 }
 
-/** The active range whose open segment the end was given for, or why that end may not commit. */
+/** Returns the active range to seal, or a refusal if the end is stale or invalid. */
 export function rangeToSeal(topic: Topic, given: GivenEnd): Range | Refusal {
   const range = rangeByNumber(topic, given.range)
   const open = range === undefined ? undefined : openOf(range)
@@ -99,7 +100,7 @@ function conflict(
 ): Refusal {
   const range = rangeByNumber(topic, at.range)
   const open = range === undefined ? undefined : openOf(range)
-  const message = `range ${at.range} of '${topic.name}' ${what} (segment ${at.segment} was meant)`
+  const message = `range ${at.range} of '${topic.name}' ${what} (requested segment: ${at.segment})`
   const detail = { range: at.range, segment: open?.segment, attempt: open?.attempt }
   return refuse('METADATA_CONFLICT', message, detail)
 }
@@ -108,9 +109,9 @@ export function cancelEnd(topic: Topic, command: CancelEnd): Step<ResultOf<'Canc
   const range = rangeByNumber(topic, command.range)
   const open = range === undefined ? undefined : openOf(range)
   if (range === undefined || open === undefined || open.segment !== command.segment) {
-    return { result: conflict(topic, command, 'has sealed it') }
+    return { result: conflict(topic, command, 'has already sealed the segment') }
   }
-  // The attempt to cancel is past already: this is a retry.
+  // The attempt was already cancelled, so this is a retry.
   if (open.attempt > command.attempt) {
     return { result: { ok: true, answer: { attempt: open.attempt } } }
   }
@@ -135,14 +136,19 @@ export function settleSegment(
   const range = rangeByNumber(topic, command.range)
   const segment = range === undefined ? undefined : segmentByNumber(range, command.segment)
   if (range === undefined || segment === undefined) {
-    return { result: conflict(topic, command, 'has dropped it') }
+    return { result: conflict(topic, command, 'no longer has the segment') }
   }
-  if (segment.state === 'open') return { result: conflict(topic, command, 'has it open') }
-  if (digest === '') return { result: refuse('INTERNAL', 'a segment is settled by its digest') }
+  if (segment.state === 'open')
+    return { result: conflict(topic, command, 'has not sealed the segment') }
+  if (digest === '') return { result: refuse('INTERNAL', 'settling requires a digest') }
   if (segment.digest === digest) return { result: { ok: true, answer: { topic } } }
   if (segment.digest !== '') {
     return {
-      result: conflict(topic, command, `has settled it as ${segment.digest}, not ${digest}`),
+      result: conflict(
+        topic,
+        command,
+        `has settled the segment with digest ${segment.digest}, not ${digest}`,
+      ),
     }
   }
   const settled: Segment = {
@@ -168,20 +174,21 @@ export function reassignSegment(
   const range = rangeByNumber(topic, command.range)
   const segment = range === undefined ? undefined : segmentByNumber(range, command.segment)
   if (range === undefined || segment === undefined) {
-    return { result: conflict(topic, command, 'has dropped it') }
+    return { result: conflict(topic, command, 'no longer has the segment') }
   }
-  // The set of an open segment is fixed; it changes with the next roll.
-  if (segment.state === 'open') return { result: conflict(topic, command, 'has it open') }
+  // An open segment's replica set is fixed. Only a roll chooses a new one.
+  if (segment.state === 'open')
+    return { result: conflict(topic, command, 'has not sealed the segment') }
   if (segment.replicas.includes(replica) === (change === 'add')) {
     return { result: { ok: true, answer: { topic, replicas: segment.replicas } } }
   }
-  // One of two drops that were each right for these replicas may not follow the other.
+  // Compare-and-set: two drops that are each safe may not be safe together.
   if (seen.length > 0 && seen.join() !== segment.replicas.join()) {
-    return { result: conflict(topic, command, 'has given it to others meanwhile') }
+    return { result: conflict(topic, command, 'has since reassigned the segment') }
   }
-  // Until all of it is known to be on those who stay, the one that goes may have what they lack.
+  // Until the segment is settled, any replica may hold entries that the others lack.
   if (change === 'drop' && segment.digest === '') {
-    return { result: conflict(topic, command, 'has not settled it') }
+    return { result: conflict(topic, command, 'has not settled the segment') }
   }
   const replicas =
     change === 'add'

@@ -1,4 +1,4 @@
-// The machine's state as bytes: what a checkpoint stores, and what Raft sends to a member that is far behind.
+// The metadata snapshot format, used for checkpoints and for lagging Raft members.
 //
 //   u16 version (5), i64 applied index, i64 next producer id,
 //   bool founded, then 16B cluster id, u32 shards, i64 founded at; u32 next node number, u32 nodes, then each:
@@ -11,8 +11,9 @@
 //         digest of the state, [from version 3: digest of the entries, bool tail, then i64 from, holders, token],
 //         [from version 4: bool size, then i64 bytes]
 //
-// Topics go in the order of creation, which is the same on every replica, so equal states have equal bytes. A decoded
-// state is checked by the invariants before it is believed. Older versions are read too: 4 has a positional policy, 3 knew no sizes, 2 one replica and no tails.
+// Topics are written in creation order, so equal states have equal bytes. Decoding checks the
+// invariants. Older versions are still read: 4 has a positional policy, 3 has no sizes, and 2 has
+// no digests or tails.
 
 import { ByteReader, ByteWriter, readList, writeList } from '../../base/cursor.ts'
 import {
@@ -61,7 +62,7 @@ export function decodeSnapshot(bytes: Uint8Array): MetadataState {
   const r = new ByteReader(bytes)
   const version = r.u16()
   if (version < VERSION_OLDEST || version > VERSION) {
-    throw malformed(`a metadata snapshot of version ${version}`)
+    throw malformed(`unsupported metadata snapshot version ${version}`)
   }
   const state = emptyState()
   state.appliedIndex = r.u53()
@@ -96,7 +97,7 @@ function readCluster(r: ByteReader, state: MetadataState): void {
   for (let left = r.count(NODE_BYTES); left > 0; left--) {
     const node = readNodeId(r)
     const number = r.u32()
-    if (number >= state.nextNodeNumber) throw malformed(`node number ${number} was never given`)
+    if (number >= state.nextNodeNumber) throw malformed(`node number ${number} was never assigned`)
     state.nodes.set(node, { number, role: readNodeRole(r) })
   }
 }

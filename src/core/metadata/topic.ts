@@ -1,5 +1,4 @@
-// Making and changing topics: immutable values that share what stayed the same. The leaf functions of the machine build
-// on these few.
+// Helpers that build and update immutable topic values, sharing unchanged parts.
 
 import type { ErrorCode } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -53,13 +52,13 @@ export function openRange(
   }
 }
 
-/** The range with its open segment sealed; still without a successor, which the caller adds. */
+/** Returns the range's segments with the last one sealed. The caller adds the successor. */
 export function sealLast(range: Range, endEntry: number, tail?: Tail): readonly Segment[] {
   const last = lastSegment(range)
   return [...range.segments.slice(0, -1), { ...last, state: 'sealed', endEntry, tail }]
 }
 
-/** There is always one: a range without segments leaves the list. */
+/** Always defined, because a range is removed with its last segment. */
 export function lastSegment(range: Range): Segment {
   return range.segments[range.segments.length - 1] as Segment
 }
@@ -75,7 +74,7 @@ export function withRange(topic: Topic, changed: Range): Topic {
   }
 }
 
-/** Gives the topic another list of ranges, in ascending order of their numbers. */
+/** Replaces the topic's ranges, which must be sorted by number. */
 export function withRanges(topic: Topic, ranges: readonly Range[]): Topic {
   return { ...topic, version: topic.version + 1, ranges, active: activeOf(ranges) }
 }
@@ -86,7 +85,7 @@ export function activeOf(ranges: readonly Range[]): readonly Range[] {
     .sort((a, b) => a.firstPartition - b.firstPartition)
 }
 
-/** Raises log start offsets; the same array when none rises. */
+/** Raises log start offsets. Returns the same array if none changes. */
 export function raised(
   starts: readonly number[],
   firstPartition: number,
@@ -115,7 +114,7 @@ export function placementFault(placement: Placement, policy: TopicPolicy): Refus
   if (replicas.length < policy.minInsyncReplicas) {
     return refuse(
       'NOT_ENOUGH_REPLICAS',
-      `a segment would open on ${replicas.length} of at least ${policy.minInsyncReplicas} replicas`,
+      `a new segment needs at least ${policy.minInsyncReplicas} replicas, but has ${replicas.length}`,
     )
   }
   return undefined

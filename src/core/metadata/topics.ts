@@ -1,8 +1,7 @@
-// Topics as wholes: create, delete, alter, add partitions.
+// Topic commands: create, delete, alter and add partitions.
 //
-// Partitions that are added form a range of their own behind the last one, with a first segment of its own. Widening
-// the last range would need its leader to freeze and roll (its entries and state cover a fixed run of partitions),
-// which can fail; a new range touches nothing that exists, and in mode auto a merge joins it later if load is low.
+// Added partitions form a new range. Widening the last range would require a roll, which can fail,
+// because a segment covers a fixed set of partitions.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { PARTITIONS_MAX, type TopicPolicy } from '../../model/policy.ts'
@@ -69,7 +68,9 @@ function createFault(state: MetadataView, command: CreateTopic): Refusal | undef
   const nameFault = topicNameFault(name)
   if (nameFault !== undefined) return refuse('INVALID_TOPIC_NAME', nameFault, { name })
   if (isSystemTopic(name) && !command.system) {
-    return refuse('TOPIC_PROTECTED', `names like '${name}' belong to the system`, { name })
+    return refuse('TOPIC_PROTECTED', `names like '${name}' are reserved for system topics`, {
+      name,
+    })
   }
   if (state.topics.has(command.topicId)) {
     return refuse('INTERNAL', `the topic id ${command.topicId} is taken`)
@@ -86,7 +87,7 @@ function createFault(state: MetadataView, command: CreateTopic): Refusal | undef
   return undefined
 }
 
-/** Contiguous tiles that differ by one partition at most, the wider ones first. */
+/** Divides the partitions evenly into contiguous ranges, the wider ones first. */
 function firstRanges(
   policy: TopicPolicy,
   placement: readonly Placement[],
@@ -110,7 +111,7 @@ export function deleteTopic(topic: Topic): Step<ResultOf<'DeleteTopic'>> {
 }
 
 export function alterTopic(topic: Topic, command: AlterTopic): Step<ResultOf<'AlterTopic'>> {
-  // The shape is not an AlterTopic's to change, whatever a decoder let through.
+  // AlterTopic cannot change the partition layout, even if the command contains those keys.
   const { partitions, rangeMode, ranges } = topic.policy
   const policy = { ...topic.policy, ...command.changes, partitions, rangeMode, ranges }
   const fault = faultOf(policy) ?? expiryChangeFault(topic.policy, policy)
@@ -153,7 +154,7 @@ export function addPartitions(
   return { result: { ok: true, answer: { topic: changed } }, topic: changed }
 }
 
-/** Refuses what clients may not do to the system's own topics. */
+/** Refuses the operation if the topic is a system topic. */
 export function protectedFault(topic: Topic, what: string): Refusal | undefined {
   if (!isSystemTopic(topic.name)) return undefined
   return refuse('TOPIC_PROTECTED', `the system topic '${topic.name}' cannot be ${what}`, {
@@ -178,7 +179,7 @@ function faultOf(policy: TopicPolicy): Refusal | undefined {
   }
 }
 
-/** Only what differs, as people write it. */
+/** Describes the keys that differ; empty if the policies are equal. */
 function difference(present: TopicPolicy, asked: TopicPolicy): string {
   const has = new Map(policyTexts(present))
   const wanted = new Map(policyTexts(asked))

@@ -1,35 +1,40 @@
-// What the metadata machine knows. A topic is an immutable value: a change makes a new one that shares all that stayed
-// the same, so readers keep what they looked up without a copy, and the views that clients see cost nothing to make.
+// The metadata state. Topics are immutable values with structural sharing, so readers can keep them
+// without copying.
 //
 //   topic  ──ranges──>  range 0  [0, 64)   sealed   segments 1 2 3        ┐ lineage: offsets of a partition run on
 //                       range 1  [0, 32)   active   segments 4 5(open)    │ from range 0 into 1 (or 2), segment
 //                       range 2  [32, 64)  active   segments 4(open)      ┘ numbers grow along it
 //
-// The active ranges tile [0, P) at every log index [I9]; a range is active exactly while its last segment is open.
-// Ranges of which retention has dropped every segment are gone from the list.
+// Each partition is in exactly one active range [I9]. A range is active while its last segment is
+// open, and is removed when retention drops its last segment.
 
 import type { ClusterId, NodeId, TopicId } from '../../model/ids.ts'
 import type { NodeRole, RangeView, SegmentView, TopicView } from '../../model/metadata.ts'
 
 export interface Segment extends SegmentView {
-  /** Grows with every CancelEnd; sealing names the attempt it means (PROTOCOLS §5). */
+  /**
+   * Incremented by CancelEnd. A seal must name the current attempt (docs/internals/protocols.md
+   * §5).
+   */
   readonly attempt: number
-  /** Which of the states staged for this segment number is the one: `LogStore.loadState(key, token)`. Empty: none was
-   * staged, the range state is the empty one at `firstOffsets`. */
+  /**
+   * Identifies the staged range state for `LogStore.loadState(key, token)`. If empty, the segment
+   * starts from an empty state at `firstOffsets`.
+   */
   readonly token: string
-  /** Of that state; empty with an empty token. */
+  /** Digest of the staged range state; empty if the token is. */
   readonly stateDigest: string
-  /** Empty: open, or not settled, which is until every replica has shown that it has all of it. */
+  /** Digest of the entries; empty until the segment is settled (verified on its replicas). */
   readonly digest: string
-  /** Of its entries with their envelopes. Absent: it is not settled, or was settled without them. */
+  /** Size of the entries including envelopes, if recorded when the segment was settled. */
   readonly bytes?: number
-  /** Of an unsettled one, when its own replicas may lack its last entries. */
+  /** Set while the replicas of an unsettled segment may lack its last entries. */
   readonly tail: Tail | undefined
 }
 
-/** The last entries of a sealed segment, which those who were chosen for its successor have stored with the range state. */
+/** The last entries of a sealed segment, staged on its successor's replicas. */
 export interface Tail {
-  /** The entry number of its first; it goes to the segment's end. */
+  /** The first entry number. The tail runs to the segment's end. */
   readonly from: number
   readonly holders: readonly NodeId[]
   readonly token: string
@@ -41,15 +46,15 @@ export interface Range extends RangeView {
 
 export interface Topic extends TopicView {
   readonly ranges: readonly Range[]
-  /** The active ones, by first partition. */
+  /** The active ranges, sorted by first partition. */
   readonly active: readonly Range[]
   /** The number that the next range gets. */
   readonly nextRange: number
-  /** Chosen by the creator, so that a retried creation is known again; empty: none. */
+  /** Idempotency token of the create request; empty if none. */
   readonly creationToken: string
 }
 
-/** What a cluster is from its founding on. */
+/** Cluster properties that are fixed at founding. */
 interface ClusterRecord {
   readonly clusterId: ClusterId
   readonly shards: number
@@ -58,19 +63,19 @@ interface ClusterRecord {
 
 /** A broker as the cluster knows it. */
 export interface NodeRecord {
-  /** For ever, and nobody else's. */
+  /** Permanent and never reused. */
   readonly number: number
-  /** draining: it is given nothing, and what it has goes to others. removed: likewise, and it never comes back. */
+  /** Replicas move off a draining or removed broker. Removal is permanent. */
   readonly role: NodeRole
 }
 
-/** The state as others may see it. `apply` (machine.ts) changes it in place. */
+/** Read-only view of the state, which `apply` (machine.ts) changes in place. */
 export interface MetadataView {
   readonly topics: ReadonlyMap<TopicId, Topic>
   readonly topicsByName: ReadonlyMap<string, Topic>
-  /** Producer ids below it are given out. */
+  /** The lowest unallocated producer id. */
   readonly nextProducerId: number
-  /** Undefined before the first entry of the cluster, and for ever in all shards but one. */
+  /** Set only in shard 0, once the cluster is founded. */
   readonly cluster: ClusterRecord | undefined
   readonly nodes: ReadonlyMap<NodeId, NodeRecord>
   /** The log index of the last command applied. */
@@ -87,7 +92,7 @@ export interface MetadataState extends MetadataView {
   appliedIndex: number
 }
 
-/** Who holds a new segment, and under which token its range state was staged with them. */
+/** The replicas of a new segment and the token of the range state staged on them. */
 export interface Placement {
   /** replicas[0] leads. */
   readonly replicas: readonly NodeId[]

@@ -1,13 +1,12 @@
-// Which brokers get a new segment: as far apart as they can be, and the least loaded of those.
+// Rack-aware replica placement for a new segment. In order of priority, it prefers:
 //
-//   kept     who holds the segment before it, and is well: nothing has to be copied later
-//   apart    another host than all that are chosen, then another rack
-//   loaded   segments held, then segments led
-//   salt     by chance, but always the same for a range: equal brokers share ranges out among themselves
+//   1. healthy replicas of the previous segment
+//   2. a different host from those already chosen, then a different rack
+//   3. fewer segments held, then fewer segments led
+//   4. a hash of the range and broker, which spreads ties deterministically
 //
-// The leader: who is asked for; else of those kept, else of all chosen, the one that leads least.
-//
-// A pure function of what is given. The caller leaves out whoever is not healthy, is drained, or failed lately.
+// The leader is the requested broker, or else the one that leads the fewest segments, preferring
+// kept replicas. The caller excludes unhealthy, draining and recently failed brokers.
 
 import { utf8 } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
@@ -15,10 +14,10 @@ import type { NodeId } from '../../model/ids.ts'
 
 export interface PlacedBroker {
   readonly node: NodeId
-  /** Brokers with the same one are taken to fail together. Empty: it is alone. */
+  /** Failure domain label. An empty label is shared with no other broker. */
   readonly host: string
   readonly rack: string
-  /** Segments that it has a replica of, and open ones that it leads. */
+  /** Number of segment replicas on the broker. `led` counts the open segments that it leads. */
   readonly held: number
   readonly led: number
 }
@@ -27,11 +26,11 @@ interface Wish {
   readonly count: number
   readonly keep?: readonly NodeId[]
   readonly first?: NodeId | undefined
-  /** What ties are broken by: the topic and range, say. */
+  /** Seed for breaking ties, such as the topic and range. */
   readonly salt: string
 }
 
-/** At most `count`, the leader first; fewer when there are not so many. */
+/** Returns up to `count` replicas, leader first. */
 export function placeSegment(brokers: readonly PlacedBroker[], wish: Wish): readonly NodeId[] {
   const { count, keep = [], first, salt } = wish
   const chosen: PlacedBroker[] = []

@@ -1,27 +1,26 @@
-// The next step that brings a shard's group to the members that it should have, or none. One step at a time, each of which
-// keeps a quorum of members that live; the next is decided when this one has committed.
+// Shard rebalancing: computes the next Raft membership change towards a shard's target members.
+// Every step keeps a live quorum, and the next is computed after it commits.
 //
-//   too few      a broker that should hold it becomes a learner, catches up, is promoted
-//   too many     when all who should vote do: whoever should not is removed, the dead first; a leader hands over first.
-//                One that lives stays while another is dead, if the loss of one more would be too much without it
-//   then         leadership goes to the one that should have it
+//   1. Add missing members as learners and promote them when they have caught up.
+//   2. Remove surplus voters, dead ones first. A leader transfers leadership first.
+//   3. Transfer leadership to the preferred leader.
 //
-// A voter that is dead and that nobody takes the place of stays: without it the group would need the others no less, and when
-// it comes back it is at home. Only who has left for good is removed without a successor.
+// A dead voter without a replacement stays, because it may return and removing it would not improve
+// availability. Only drained or removed brokers are dropped without a replacement.
 
 import type { NodeId } from '../../model/ids.ts'
 import type { Members } from '../../model/raft.ts'
 
 export interface ShardFacts {
   readonly members: Members
-  /** This broker: it leads. */
+  /** This broker, which leads the shard. */
   readonly self: NodeId
-  /** Who should hold the shard, the first to lead it. */
+  /** The target members, preferred leader first. */
   readonly wanted: readonly NodeId[]
-  /** How many should hold it, if there were enough brokers. */
+  /** The target replica count, which may exceed the number of brokers. */
   readonly copies: number
   alive(node: NodeId): boolean
-  /** It was removed from the cluster, or is being drained: it will hold nothing. */
+  /** Whether the broker is draining or removed. */
   gone(node: NodeId): boolean
 }
 
@@ -32,7 +31,7 @@ export type ShardStep =
 /** A group of one grows by two at once, see Raft.change. */
 const LEARNERS_MAX = 2
 
-/** The steps that make sense now, the best first: the first that Raft takes is the one. */
+/** Returns candidate steps, best first. The caller runs the first one that Raft accepts. */
 export function shardSteps(facts: ShardFacts): readonly ShardStep[] {
   const { members, wanted } = facts
   const { voters, learners } = members
@@ -70,18 +69,18 @@ function removals(facts: ShardFacts): readonly ShardStep[] {
   return steps
 }
 
-/** Those who are left can go on, and can afford to lose one more if they could before: it may be lost already, and nobody knows. */
+/** Whether removal keeps a live quorum, and tolerance of one more (undetected) failure. */
 function affords(facts: ShardFacts, removed: NodeId): boolean {
   const { voters } = facts.members
   const left = voters.filter((node) => node !== removed)
   const spare = spareOf(facts, left)
   if (spare < 0) return false
-  // An operator waits for those who are gone; and where all live none is lost yet.
+  // A bare quorum is enough if an operator asked for the removal or all others are alive.
   if (facts.gone(removed) || left.every((node) => facts.alive(node))) return true
   return spare >= Math.min(1, spareOf(facts, voters))
 }
 
-/** How many may be lost before there is no quorum. */
+/** How many more voters can fail without losing the quorum. */
 function spareOf(facts: ShardFacts, voters: readonly NodeId[]): number {
   const living = voters.filter((node) => facts.alive(node)).length
   return living - (Math.floor(voters.length / 2) + 1)

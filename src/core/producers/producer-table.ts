@@ -1,34 +1,33 @@
-// The idempotent producers of a range (PROTOCOLS §8): whoever writes to several partitions is one in each. Per producer:
+// Idempotent producer state of a range (docs/internals/protocols.md §8). For each partition and
+// producer id:
 //
 //   committed   epoch, the last 5 batches (first sequence, last sequence, base offset), log time of the last one
 //   pending     batches appended by the leader and not yet committed, oldest first
 //
-// Both live in one object, found by partition and producer id. A verdict looks at the pending ones first: they are what the
-// next batch must continue. Only committed producers are part of range state; they form a list by last use, oldest first,
-// which is also the order of their log times, so that expiry looks at one element and an encoded table is the same on every
-// replica. The list is bounded for all partitions together, since all of it is handed on with the range.
+// A new batch must continue the pending ones. Only committed state is part of the range state.
+// Committed producers form an LRU list ordered by log time, so expiry checks only the head and all
+// replicas encode the same bytes. The list is bounded per range because every roll transfers it.
 //
-// The table knows at any time what a hash of each committed producer adds up to: whoever compares tables need not go
-// through them.
+// A running sum of per-producer hashes lets replicas compare tables without scanning them.
 //
-// Sequences count records and wrap from 2^31 - 1 to 0. "Behind" is meaningful only for sequences that the epoch has
-// really used: an epoch begins at 0, so until it has wrapped nothing above the last sequence is behind it.
+// Sequences count records and wrap from 2^31 - 1 to 0. Each epoch starts at 0, so until it wraps, a
+// sequence above the last one cannot be a duplicate.
 
 import { assert } from '../../base/assert.ts'
 import { PRODUCER_WINDOW, RANGE_PRODUCERS_MAX } from '../../model/limits.ts'
 import type { Verdict } from './types.ts'
 
 const SEQUENCE_MASK = 0x7fffffff
-/** Half of the sequences: in an epoch that has wrapped, what is no further back than this is behind. */
+/** Half the sequence space. After a wrap, sequences up to this far back are duplicates. */
 const HALF = 0x40000000
-/** first sequence, last sequence, base offset: so many numbers per batch in the window. */
+/** Numbers per committed batch: first sequence, last sequence, base offset. */
 export const WINDOW_STRIDE = 3
-/** The same and epoch, entry number: per pending batch. */
+/** Numbers per pending batch: those of a committed batch, then epoch and entry number. */
 const PENDING_STRIDE = 5
 const NO_EPOCH = -1
 
 export interface Producer {
-  /** Counted from the range's first. */
+  /** Relative to the range's first partition. */
   readonly partition: number
   readonly id: number
   /** NO_EPOCH: nothing committed. */
@@ -37,18 +36,18 @@ export interface Producer {
   wrapped: boolean
   /** Log time of the last committed batch. */
   lastTimeMs: number
-  /** Flat, oldest first. The arrays never shrink: the counts say how much of them means something. */
+  /** Flattened batches, oldest first. The arrays never shrink; the counts give the used part. */
   readonly window: number[]
   windowCount: number
   readonly pending: number[]
   pendingCount: number
-  /** Of what is committed, as it counts in the table's sum; 0: nothing is. */
+  /** Hash of the committed state, included in `hashSum`; 0 if nothing is committed. */
   hash: number
   older: Producer | undefined
   newer: Producer | undefined
 }
 
-/** The facts of a verdict; one object, reused. */
+/** Output fields of `check`, reused to avoid allocation. */
 export interface VerdictFacts {
   verdictOffset: number
   verdictEntry: number
@@ -60,10 +59,10 @@ export class ProducerTable {
   private oldest: Producer | undefined
   private newest: Producer | undefined
   private committed = 0
-  /** Of the hashes of the committed producers: below 2^53, for there are few enough. */
+  /** Sum of the committed producers' hashes. The producer limit keeps it below 2^53. */
   hashSum = 0
 
-  /** It remembers so many producers at `most`; then the one idle for longest leaves, as if it had expired. */
+  /** Beyond `most` producers, the least recently used one expires. */
   constructor(partitions: number, most: number = RANGE_PRODUCERS_MAX) {
     this.byId = Array.from({ length: partitions })
     this.most = most
@@ -74,7 +73,10 @@ export class ProducerTable {
     return this.committed
   }
 
-  /** `greatestExpired`: what `expire` has answered. `facts` is filled for seen and pending. */
+  /**
+   * Checks a batch's sequence. `greatestExpired` is the last result of `expire`. Fills `facts` for
+   * the verdicts `seen` and `pending`.
+   */
   check(
     partition: number,
     id: number,
@@ -127,7 +129,7 @@ export class ProducerTable {
     return producer
   }
 
-  /** The producer's oldest pending batch is committed at this log time: the window moves. */
+  /** Moves the producer's oldest pending batch into its committed window. */
   commit(producer: Producer, timeMs: number): void {
     const { pending, window } = producer
     assert(producer.pendingCount > 0, 'a commit follows an append')
@@ -158,7 +160,10 @@ export class ProducerTable {
     producer.hash = hash
   }
 
-  /** Drops who was last used at or before `timeMs`, or is one too many. The greatest id dropped, or `greatest`. */
+  /**
+   * Expires producers last used by `timeMs` or over the limit. Returns the maximum of their ids and
+   * `greatest`.
+   */
   expire(timeMs: number, greatest: number): number {
     let most = greatest
     let producer = this.oldest
@@ -181,7 +186,7 @@ export class ProducerTable {
     return this.byId[partition]?.has(id) === true
   }
 
-  /** Puts back what the iterator gave, in its order. */
+  /** Restores a committed producer. Call in iteration order. */
   restore(
     partition: number,
     id: number,
@@ -231,7 +236,7 @@ export class ProducerTable {
     producer.epoch = NO_EPOCH
     producer.wrapped = false
     producer.windowCount = 0
-    // With something pending it comes back at that commit, as a producer that begins in the middle.
+    // Keep a producer with pending batches: its next commit restores it mid-sequence.
     if (producer.pendingCount === 0) this.byId[producer.partition]?.delete(producer.id)
   }
 
@@ -262,7 +267,7 @@ function hashOf(producer: Producer): number {
   return hash >>> 0
 }
 
-/** A hash of 32 bits that goes on with a whole number below 2^53. */
+/** Mixes an integer below 2^53 into a 32-bit hash. */
 export function mix(hash: number, value: number): number {
   const low = Math.imul(hash ^ value, 0x9e3779b1)
   const both = Math.imul(low ^ (low >>> 15) ^ (value / 2 ** 32), 0x85ebca6b)
@@ -313,8 +318,8 @@ function findSeen(producer: Producer, first: number, last: number, facts: Verdic
 }
 
 /**
- * Whether every record of a batch that is neither next nor known is certainly committed: the epoch has used its
- * sequences, in this order. What overlaps something pending is not certain, and so no duplicate.
+ * Whether all sequences of a batch are committed in this epoch. A batch that overlaps pending
+ * sequences is not a duplicate.
  */
 function isStored(producer: Producer, first: number, last: number): boolean {
   const next = committedNext(producer)

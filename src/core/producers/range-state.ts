@@ -1,4 +1,4 @@
-// Range state in memory, and as the bytes that are staged at every segment boundary:
+// Range state (next offsets, producers, log time) and its encoding, which is staged at every roll:
 //
 //   u16 version (1), u32 first partition, u32 partitions, i64 greatest producer id ever expired (-1: none), i64 log time,
 //   then per partition: i64 next offset
@@ -6,13 +6,12 @@
 //     u32 partition, counted from the first, i64 id, u16 epoch, bool wrapped, i64 log time of its last batch, u8 batches, then each:
 //       u32 first sequence, u32 last sequence, i64 base offset
 //
-// Equal folds have equal bytes, and equal digests, which compare replicas at every roll and so are kept up as producers change.
-// Log start offsets are no part of either. With many producers the bytes take long: they are written and read in steps.
+// Equal states have equal bytes and digests. Replicas compare digests at every roll, so the digest
+// is maintained incrementally. Encoding and decoding run in steps to avoid blocking the event loop.
 //
 //   check ──> append ──> (durable on all replicas) ──> commit: table, committed offset and log time move
 //
-// What is appended and not committed stands in a queue of plain numbers, one slot per entry: the leader calls these for
-// every batch, so nothing here allocates once the queue has grown.
+// Uncommitted entries wait in a ring of reused slots, which avoids an allocation per batch.
 
 import { assert } from '../../base/assert.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
@@ -35,7 +34,7 @@ const HEAD_BYTES = 30
 const PARTITION_BYTES = 8
 const PRODUCER_BYTES_LEAST = 24
 const PRODUCER_BYTES_MOST = PRODUCER_BYTES_LEAST + PRODUCER_WINDOW * 16
-/** What the state of any range takes. */
+/** The largest possible encoded range state. */
 export const RANGE_STATE_BYTES_MAX: number =
   HEAD_BYTES + PARTITION_BYTES * PARTITIONS_MAX + PRODUCER_BYTES_MOST * RANGE_PRODUCERS_MAX
 const PRODUCERS_PER_STEP = 1000
@@ -55,14 +54,14 @@ interface Pending {
 export class RangeState implements RangeFold {
   readonly firstPartition: number
   readonly endPartition: number
-  /** By partition, counted from the first. */
+  /** Next offsets, indexed relative to the range's first partition. */
   private readonly next: Float64Array
   private readonly committed: Float64Array
   private readonly producers: ProducerTable
   readonly expiryMs: number
   private greatestExpired = NO_PRODUCER
   private greatestTime = 0
-  /** Of what is committed. */
+  /** The greatest log time of a committed entry. */
   private committedTime = 0
   /** A ring whose length is a power of two; the oldest entry stands at `head`. */
   private queue: Pending[] = Array.from({ length: QUEUE_LEAST }, newPending)
@@ -73,7 +72,7 @@ export class RangeState implements RangeFold {
   verdictOffset = 0
   verdictEntry = 0
 
-  /** `expiryMs`: log time after which an idle producer leaves; the same on every replica, since it shapes the fold. */
+  /** `expiryMs` is the producer idle limit in log time. It must match on all replicas. */
   constructor(firstPartition: number, firstOffsets: readonly number[], expiryMs: number) {
     this.firstPartition = firstPartition
     this.endPartition = firstPartition + firstOffsets.length
@@ -104,7 +103,7 @@ export class RangeState implements RangeFold {
     return this.committed[this.at(partition)] as number
   }
 
-  /** Of all partitions in order. */
+  /** The committed offset of each partition, in order. */
   committedOffsets(): readonly number[] {
     return Array.from(this.committed)
   }
@@ -141,7 +140,7 @@ export class RangeState implements RangeFold {
   }
 
   commit(endEntry: number): void {
-    assert(endEntry <= this.commitEntry + this.waiting, 'what is committed was appended')
+    assert(endEntry <= this.commitEntry + this.waiting, 'only appended entries are committed')
     while (this.commitEntry < endEntry) {
       this.settle(this.queue[this.head] as Pending)
       this.head = (this.head + 1) & (this.queue.length - 1)
@@ -191,10 +190,7 @@ export class RangeState implements RangeFold {
     return this.queue[at] as Pending
   }
 
-  /**
-   * Names what is committed, in metadata; a difference between replicas shows. Guards against accidents, not malice: of folds
-   * that differ one in 2^32 would not be noticed.
-   */
+  /** A 32-bit, non-cryptographic hash of the committed state, to detect diverged replicas. */
   digest(): string {
     let hash = mix(mix(mix(0, this.firstPartition), this.next.length), this.greatestExpired)
     hash = mix(mix(hash, this.committedTime), this.producers.hashSum)
@@ -207,14 +203,14 @@ export class RangeState implements RangeFold {
     return HEAD_BYTES + PARTITION_BYTES * next.length + PRODUCER_BYTES_MOST * producers.size
   }
 
-  /** What is committed, as bytes; what is pending is no part of it. */
+  /** Encodes the committed state. Pending entries are excluded. */
   encode(): Uint8Array {
     return atOnce(this.encoding())
   }
 
-  /** The same in steps: worth nothing if the digest has changed by the end. */
+  /** Encodes in steps. Discard the result if the digest changed meanwhile. */
   *encoding(): Steps<Uint8Array> {
-    // Never to grow: that would be a step of its own.
+    // Allocate the maximum size, because growing the buffer would make one step slow.
     const w = new ByteWriter(this.encodedBytesMost)
     w.u16(VERSION).u32(this.firstPartition).u32(this.next.length)
     w.i64(this.greatestExpired).i64(this.committedTime)
@@ -236,7 +232,7 @@ export class RangeState implements RangeFold {
   static *decoding(bytes: Uint8Array, expiryMs: number): Steps<RangeState> {
     const r = new ByteReader(bytes)
     const version = r.u16()
-    if (version !== VERSION) throw new Truncated(`a range state of version ${version}`)
+    if (version !== VERSION) throw new Truncated(`unsupported range state version ${version}`)
     const firstPartition = r.u32()
     const partitions = r.u32()
     const expired = r.i64()
@@ -262,14 +258,14 @@ export class RangeState implements RangeFold {
     this.committedTime = timeMs
   }
 
-  /** Two states that together are this one: partitions below `at`, and from it on. */
+  /** Splits into the states of the partitions below `at` and from `at` on. */
   split(at: number): readonly [RangeState, RangeState] {
     assert(at > this.firstPartition && at < this.endPartition, 'a split is inside the range')
     assert(this.waiting === 0, 'a range is split at its end')
     return [this.part(this.firstPartition, at), this.part(at, this.endPartition)]
   }
 
-  /** The state of two neighbours as one; the opposite of `split`. */
+  /** Merges the states of two adjacent ranges; the inverse of `split`. */
   static join(left: RangeState, right: RangeState): RangeState {
     assert(left.endPartition === right.firstPartition, 'joined ranges are neighbours')
     assert(left.waiting + right.waiting === 0, 'ranges are joined at their ends')
@@ -283,7 +279,7 @@ export class RangeState implements RangeFold {
     for (const { producer, at } of all) copyInto(joined.producers, producer, at)
     const expired = Math.max(left.greatestExpired, right.greatestExpired)
     const time = Math.max(left.committedTime, right.committedTime)
-    // Together they may be too many.
+    // The merged table may exceed the producer limit.
     joined.passed(joined.producers.expire(time - left.expiryMs, expired), time)
     return joined
   }
@@ -332,13 +328,14 @@ function readProducer(r: ByteReader, table: ProducerTable, partitions: number): 
   const batches = r.u8()
   const known = partition >= partitions || table.has(partition, id)
   if (epoch > EPOCH_MAX || batches < 1 || batches > PRODUCER_WINDOW || known) {
-    throw new Truncated(`producer ${id} with epoch ${epoch} and ${batches} batches`)
+    throw new Truncated(`invalid producer ${id} with epoch ${epoch} and ${batches} batches`)
   }
   const window: number[] = []
   for (let i = 0; i < batches; i++) {
     const first = r.u32()
     const last = r.u32()
-    if (first > SEQUENCE_MAX || last > SEQUENCE_MAX) throw new Truncated('a sequence is too great')
+    if (first > SEQUENCE_MAX || last > SEQUENCE_MAX)
+      throw new Truncated('a producer sequence is out of range')
     window.push(first, last, whole(r))
   }
   table.restore(partition, id, epoch, wrapped, lastTimeMs, window)

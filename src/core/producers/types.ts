@@ -1,13 +1,14 @@
-// Range state: what folds out of a range's entries (PROTOCOLS §5), per partition the next offset, the producer table
-// (§8) and the log time. The leader asks it for a verdict before an entry gets its number, tells it of each append, and
-// commits when the high watermark moves: the table moves then and never earlier.
+// Range state: the next offsets, producer table and log time derived from a range's entries
+// (docs/internals/protocols.md §5, §8). The leader checks each batch, appends it, and commits it
+// when the high watermark passes it.
 
 import type { ErrorCode } from '../../base/errors.ts'
 import type { Entry } from '../../model/entry.ts'
 
 /**
- * accept: append it. seen: stored already, at `verdictOffset`. pending: entry `verdictEntry` holds it and is not yet
- * committed, at `verdictOffset`; the retry waits for that entry's outcome. Everything else refuses.
+ * Result of the idempotence check. `accept`: append the batch. `seen`: it is committed at
+ * `verdictOffset`. `pending`: it is in the uncommitted entry `verdictEntry` at `verdictOffset`, so
+ * the retry must wait. Other values are error codes.
  */
 export type Verdict =
   | 'accept'
@@ -18,28 +19,31 @@ export type Verdict =
       'DUPLICATE_SEQUENCE' | 'OUT_OF_ORDER_SEQUENCE' | 'UNKNOWN_PRODUCER_ID' | 'PRODUCER_FENCED'
     >
 
-/** What a range's leader, a follower and recovery need. Partitions are numbered as in the topic. */
+/** Range state as used by leaders, followers and recovery. Partition numbers are the topic's. */
 export interface RangeFold {
   readonly firstPartition: number
   readonly endPartition: number
-  /** The greatest log time of any partition folded or appended: log time never goes back below it. */
+  /** The greatest log time appended so far. Log time never decreases. */
   readonly logTimeMs: number
 
-  /** Judges one batch of a partition; no allocation. Facts of the verdict are in the two fields below until the next call. */
+  /** Checks a batch without allocating. The verdict fields are valid until the next call. */
   check(partition: number, batch: Uint8Array): Verdict
   readonly verdictOffset: number
   readonly verdictEntry: number
 
-  /** The offset that the next batch of the partition gets: entries appended but not committed are counted. */
+  /**
+   * The offset that the next batch of the partition gets: entries appended but not committed are
+   * counted.
+   */
   nextOffset(partition: number): number
-  /** Below it all is committed. */
+  /** The partition's first uncommitted offset. */
   committedOffset(partition: number): number
 
-  /** An entry was numbered: entry numbers are dense, the first after `begin` is its argument. */
+  /** Adds an uncommitted entry. Its number must be `nextEntry`. */
   append(entry: Entry): void
-  /** Entries below `endEntry` are committed: they move the table. */
+  /** Commits the entries below `endEntry`, updating the producer table. */
   commit(endEntry: number): void
-  /** append and commit of one entry at once: recovery and followers. */
+  /** Appends and commits one entry. Used by recovery and followers. */
   fold(entry: Entry): void
   /** Entries appended and not committed. */
   readonly pendingEntries: number

@@ -1,15 +1,15 @@
-// What a member does while it leads: replication, the commit index, rounds, reads, membership and handing over.
+// The Raft leader role: replication, commit, reads, membership changes and leadership transfer.
 //
-// A round is a number that every message of the leader bears and every answer repeats. When a quorum has answered round r,
-// the leader led when r began: that is what reads without a log entry rest on, and what check-quorum asks for. And since
-// whoever answered votes for no other for an election time-out, the leader even knows that it will lead a little longer:
+// Leader messages carry a heartbeat round number, which responses echo. A quorum of responses to
+// round r proves leadership at the start of r; ReadIndex and check-quorum rely on this. Responders
+// also refuse votes for an election time-out, which gives the leader a lease:
 //
 //      r begins                 quorum has answered r
 //   ───┼────────────────────────┼──────────────────────────> its own clock
 //      |<-- lease: LEASE_SHARE of the election time-out -->|    reads are answered at once
 //      |<-- check-quorum: the election time-out ---------------->| then it steps down
 //
-// The share leaves room for clocks that run 5 % apart, either way.
+// LEASE_SHARE allows for 5 % clock drift in either direction.
 
 import { assert } from '../../base/assert.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -26,11 +26,11 @@ import { changed, isMember, isVoter, quorumValue } from './members.ts'
 import { Progress } from './progress.ts'
 import type { MembersChange, RaftOptions, ReadAnswer } from './types.ts'
 
-/** A follower that has answered none of so many rounds may be gone. */
+/** A follower that missed more rounds than this is not chosen for a leadership transfer. */
 const ROUNDS_RECENT = 3
 const LEASE_SHARE = 0.85
 
-/** What leading needs of the member that leads. */
+/** The parts of a Raft member that the leader role uses. */
 export interface LeadingHost {
   readonly options: RaftOptions
   readonly log: RaftLog
@@ -38,13 +38,12 @@ export interface LeadingHost {
   readonly now: number
   readonly term: number
   readonly commit: number
-  /** The end of what is durable here. */
+  /** The last locally durable index. */
   readonly synced: number
   send(message: Message): void
   persist(index: number): void
   commitTo(index: number): void
   answerRead(answer: ReadAnswer): void
-  /** Leads no more; with a successor it was asked to. */
   stepDown(): void
 }
 
@@ -60,7 +59,7 @@ export class Leading {
   /** The index of the empty entry that began this term. */
   private readonly termIndex: number
   private round = 0
-  /** When each round began that a quorum has not answered, and the last that it has: [round, ms], oldest first. */
+  /** [round, start time] of the last round confirmed by a quorum and of all later rounds. */
   private rounds: (readonly [number, number])[]
   private heartbeatDue: number
   private reads: PendingRead[] = []
@@ -77,7 +76,7 @@ export class Leading {
     this.tick()
   }
 
-  /** Members come and go with the log. */
+  /** Matches the progress trackers to the log's current membership. */
   updatePeers(): void {
     const { log, options } = this.host
     const { voters, learners } = log.members
@@ -111,7 +110,7 @@ export class Leading {
 
   change(id: ProposalId, change: MembersChange): number | Refusal {
     const { log, commit } = this.host
-    // Else a leader of an older term could commit by members that this one does not know of.
+    // Commit in this term first, or a change from an older term could form a disjoint quorum.
     if (!this.termBegun) return 'term-not-begun'
     if (log.membersIndex > commit) return 'change-under-way'
     const members = changed(log.members, change)
@@ -120,14 +119,14 @@ export class Leading {
     return this.propose({ kind: 'members', id, members })
   }
 
-  /** Of two voters both are needed: a lone one takes the first with it only when the second can follow at once. */
+  /** Two voters tolerate no failure, so a sole voter waits until two learners have caught up. */
   private mayPromote(node: NodeId): boolean {
     const { voters, learners } = this.host.log.members
     if (!this.caughtUp(node)) return false
     return voters.length > 1 || learners.some((other) => other !== node && this.caughtUp(other))
   }
 
-  /** It has all that is committed, and answers as a quorum does. */
+  /** Whether the peer has all committed entries and answered the last confirmed round. */
   caughtUp(node: NodeId): boolean {
     const progress = this.peers.get(node)
     if (progress === undefined || progress.match < this.host.commit) return false
@@ -168,7 +167,7 @@ export class Leading {
     const { options, term, commit, now } = this.host
     this.rounds.push([++this.round, now])
     for (const [to, progress] of this.peers) {
-      // A follower knows of entries only what it has: its log may end before the commit index, or differ above `match`.
+      // Cap the commit index at `match`, above which the follower's log may be missing or differ.
       const known = Math.min(commit, progress.match)
       const { round } = this
       this.host.send({ kind: 'heartbeat', from: options.id, to, term, commit: known, round })
@@ -185,7 +184,7 @@ export class Leading {
     return this.rounds[0]?.[1] ?? 0
   }
 
-  /** Forgets the rounds before the newest that a quorum has answered; reads of it are answered. */
+  /** Advances to the newest round confirmed by a quorum and completes its reads. */
   private roundAnswered(): void {
     const { log, options } = this.host
     const answered = quorumValue(log.members, (voter) =>
@@ -200,14 +199,14 @@ export class Leading {
 
   // Reads.
 
-  /** Answered when nothing that was answered elsewhere before can be missed. */
+  /** Starts a linearizable read, using the lease if held and ReadIndex otherwise. */
   read(id: string): void {
     const { commit } = this.host
     if (this.termBegun && this.holdsLease(this.host.now)) {
       this.host.answerRead({ id, index: commit })
       return
     }
-    // Only a round that begins from now on tells that nobody else leads now; all reads until then share it.
+    // Only a round started after the read proves leadership. Waiting reads share that round.
     this.reads.push({ id, index: Math.max(commit, this.termIndex), round: this.round + 1 })
     this.roundAnswered()
   }
@@ -216,7 +215,7 @@ export class Leading {
     const { log, options } = this.host
     if (this.transfer !== undefined) return false
     if (this.alone()) return true
-    // Whoever stays may be alone without this member, and a lone voter waits for nobody.
+    // A leader being removed has no lease: a sole remaining voter can elect itself at once.
     if (!isVoter(log.members, options.id)) return false
     const lease = options.electionTimeoutMs * LEASE_SHARE
     return now - this.quorumRoundBegan() < lease
@@ -233,7 +232,7 @@ export class Leading {
     this.reads = left
   }
 
-  /** Whoever waits for a read asks again. */
+  /** Fails pending reads so that their callers retry. */
   end(): void {
     for (const { id } of this.reads) this.host.answerRead({ id, index: undefined })
     this.reads = []
@@ -252,7 +251,7 @@ export class Leading {
     } else if (result.match !== undefined) {
       progress.accepted(result.match)
       this.advance()
-      // Its own answer may come when the others' have made the quorum already.
+      // This response may arrive after other followers have already formed the quorum.
       this.tellCommit(from, progress)
     }
     this.roundAnswered()
@@ -272,13 +271,13 @@ export class Leading {
     this.feed(from, progress)
   }
 
-  /** What is durable here counts as any other member's. */
+  /** Advances the commit index. The leader's own entries count only once durable. */
   advance(): void {
     const { log, options, synced, term } = this.host
     const index = quorumValue(log.members, (voter) =>
       voter === options.id ? synced : (this.peers.get(voter)?.match ?? 0),
     )
-    // Of an older term nothing is committed by counting (the paper, 5.4.2).
+    // Entries of older terms are never committed by counting replicas (Raft paper, 5.4.2).
     if (index <= this.host.commit || log.term(index) !== term) return
     const before = this.host.commit
     for (const entry of log.slice(before + 1, index, Number.POSITIVE_INFINITY)) {
@@ -289,7 +288,7 @@ export class Leading {
     for (const [node, progress] of this.peers) this.tellCommit(node, progress)
   }
 
-  /** Followers hear of the commit index with the next append, or at once when nothing is on its way. */
+  /** Sends the commit index to an idle follower. Others get it with their next append. */
   private tellCommit(to: NodeId, progress: Progress): void {
     if (progress.state !== 'replicate' || progress.match < this.host.log.lastIndex) return
     if (progress.toldCommit >= Math.min(this.host.commit, progress.match)) return
@@ -300,7 +299,7 @@ export class Leading {
     for (const [node, progress] of this.peers) this.feed(node, progress)
   }
 
-  /** Sends what there is, as far as the follower may be sent to. */
+  /** Sends pending entries or snapshot parts, as far as flow control allows. */
   private feed(to: NodeId, progress: Progress): void {
     const { log, options } = this.host
     while (progress.maySend(options.appendsInFlightMax)) {
@@ -322,7 +321,7 @@ export class Leading {
     const { log, options, term, commit } = this.host
     const prevIndex = progress.next - 1
     const prevTerm = log.term(prevIndex)
-    assert(prevTerm !== undefined, 'what is sent follows an entry that is here')
+    assert(prevTerm !== undefined, 'the entry before an append is in the log')
     const entries = log.slice(progress.next, log.lastIndex, options.appendBytesMax)
     const { round } = this
     this.host.send({
@@ -362,11 +361,11 @@ export class Leading {
     progress.sent(0, this.round)
   }
 
-  // Handing over.
+  // Leadership transfer.
 
   /**
-   * The node takes over when it has the whole log; nothing is proposed meanwhile. Given up after an election time-out, which
-   * asking again does not put off.
+   * Transfers leadership once the target has the whole log, refusing proposals meanwhile. Aborts
+   * after an election time-out, which repeated calls do not extend.
    */
   handOver(to: NodeId): Refusal | undefined {
     const { log, options, now } = this.host
@@ -383,11 +382,11 @@ export class Leading {
     if (transfer === undefined) return
     if ((this.peers.get(transfer.to)?.match ?? 0) < log.lastIndex) return
     this.host.send({ kind: 'timeout-now', from: options.id, to: transfer.to, term })
-    // From here on another may lead: nothing more is answered from here.
+    // The target may now win an election, so the lease is no longer valid.
     this.host.stepDown()
   }
 
-  /** The voter that has most of the log, of those that answered the newest rounds. */
+  /** The recently responsive voter with the highest match index. */
   get successor(): NodeId | undefined {
     const { log, options } = this.host
     let best: NodeId | undefined
@@ -402,7 +401,7 @@ export class Leading {
     return best
   }
 
-  /** Its own removal has committed: its work is done. */
+  /** Whether this leader's own removal has committed. */
   get removed(): boolean {
     const { log, options, commit } = this.host
     return log.membersIndex <= commit && !isVoter(log.members, options.id)

@@ -1,4 +1,4 @@
-// A member's log in memory: what follows a base, and the newest snapshot.
+// The in-memory Raft log: the entries after a base index, and the latest snapshot.
 //
 //        snapshot.index
 //   base      |                last
@@ -6,8 +6,8 @@
 //     kept for followers that
 //     are a little behind
 //
-// Members are in force from the entry that names them, committed or not (thesis, 4.1); when such an entry is cut off again,
-// those before it are. So the log keeps who the members are at each point of itself.
+// A membership entry takes effect when appended and is reverted if truncated (Raft thesis, 4.1), so
+// the log keeps a membership history.
 
 import { assert } from '../../base/assert.ts'
 import type { Entry, LogEnd, Members, Snapshot } from '../../model/raft.ts'
@@ -31,7 +31,7 @@ export class RaftLog {
     this.snapshot = snapshot
     this.baseIndex = snapshot?.index ?? 0
     this.baseTerm = snapshot?.term ?? 0
-    // What a snapshot covers is not needed, and may lie before a hole that the snapshot filled.
+    // Drop entries that the snapshot covers. They may not be contiguous with the rest.
     this.entries = entries.filter((entry) => entry.index > this.baseIndex)
     this.history = [{ index: this.baseIndex, members: snapshot?.members ?? members }]
     for (const [i, entry] of this.entries.entries()) {
@@ -53,13 +53,13 @@ export class RaftLog {
     return this.baseIndex + 1
   }
 
-  /** Undefined: compacted, or not there yet. */
+  /** Returns undefined if the entry is compacted or beyond the end of the log. */
   term(index: number): number | undefined {
     if (index === this.baseIndex) return this.baseTerm
     return this.entries[index - this.baseIndex - 1]?.term
   }
 
-  /** Entries from `from` on, at least one if there is one, then as many as stay within `bytesMax`; at most up to `to`. */
+  /** Entries `from` to `to` inclusive, within `bytesMax`. The first may exceed the limit. */
   slice(from: number, to: number, bytesMax: number): readonly Entry[] {
     const taken: Entry[] = []
     let bytes = 0
@@ -73,25 +73,28 @@ export class RaftLog {
     return taken
   }
 
-  /** The furthest that this member has held the log, even if it has deleted it since. */
+  /** The end of the log, or of this member's deleted log if that reached further. */
   get end(): LogEnd {
     const { deletedUpTo, lastIndex, lastTerm } = this
     if (deletedUpTo !== undefined && !this.isWhole) return deletedUpTo
     return { index: lastIndex, term: lastTerm }
   }
 
-  /** False while a member that has deleted its log has less of it again than it had: its members are those of long ago. */
+  /** False until a member that deleted its log has caught up. Its membership is then stale. */
   get isWhole(): boolean {
     const { deletedUpTo, lastIndex, lastTerm } = this
     return deletedUpTo === undefined || reaches({ index: lastIndex, term: lastTerm }, deletedUpTo)
   }
 
-  /** Whether a log that ends so lacks nothing that this member has had (the paper, 5.4.1). */
+  /** The election restriction: whether a candidate's log is up to date (Raft paper, 5.4.1). */
   isUpToDate(end: LogEnd): boolean {
     return reaches(end, this.end)
   }
 
-  /** The greatest index, `index` or below, whose term is `term` or below: where two logs may still agree. */
+  /**
+   * The greatest index, `index` or below, whose term is `term` or below: where two logs may still
+   * agree.
+   */
   agreement(index: number, term: number): number {
     let at = Math.min(index, this.lastIndex)
     while (at > this.baseIndex && (this.term(at) as number) > term) at--
@@ -106,7 +109,7 @@ export class RaftLog {
 
   /** Drops the entries from `index` on. */
   truncate(index: number): void {
-    assert(index > this.baseIndex, 'what a snapshot covers is never cut off')
+    assert(index > this.baseIndex, 'compacted entries are never truncated')
     this.entries.length = Math.min(this.entries.length, index - this.baseIndex - 1)
     this.history = this.history.filter((since) => since.index < index)
   }
@@ -115,7 +118,7 @@ export class RaftLog {
     return (this.history.at(-1) as MembersSince).members
   }
 
-  /** Where the members in force were named. */
+  /** The index at which the current membership took effect. */
   get membersIndex(): number {
     return (this.history.at(-1) as MembersSince).index
   }
@@ -126,7 +129,7 @@ export class RaftLog {
     return since.members
   }
 
-  /** The state machine's data after `index` takes the place of entries, but for the `kept` newest of them. */
+  /** Replaces entries up to `index` with a snapshot, retaining the last `kept` of them. */
   compact(index: number, data: Uint8Array, kept: number): Snapshot {
     const term = this.term(index)
     assert(term !== undefined, 'a snapshot is of an entry in the log')
@@ -136,7 +139,7 @@ export class RaftLog {
     return snapshot
   }
 
-  /** The snapshot takes the place of everything. */
+  /** Replaces the whole log with the snapshot. */
   reset(snapshot: Snapshot): void {
     this.snapshot = snapshot
     this.entries = []
@@ -163,7 +166,7 @@ function reaches(end: LogEnd, other: LogEnd): boolean {
   return end.term === other.term ? end.index >= other.index : end.term > other.term
 }
 
-/** What an entry counts for in a bound. */
+/** The size of an entry as counted against byte limits. */
 export function entryBytes({ payload }: Entry): number {
   const ENTRY_OVERHEAD_BYTES = 64
   return ENTRY_OVERHEAD_BYTES + (payload.kind === 'command' ? payload.data.length : 0)

@@ -1,5 +1,5 @@
-// Who counts, and the steps from one set of members to the next: one node at a time, so that any quorum before a step and
-// any after it have a member in common.
+// Raft quorums and single-server membership changes. Changing one node at a time ensures that the
+// old and new quorums overlap.
 
 import type { NodeId } from '../../model/ids.ts'
 import type { Members } from '../../model/raft.ts'
@@ -27,7 +27,7 @@ export function hasQuorum(members: Members, holds: (voter: NodeId) => boolean): 
   return members.voters.filter(holds).length >= quorum(members)
 }
 
-/** Undefined: the node is not what the change needs it to be, or nobody would be left to vote. */
+/** Applies a change. Undefined if the node has the wrong role or is the last voter. */
 export function changed({ voters, learners }: Members, change: MembersChange): Members | undefined {
   const { kind, node } = change
   const others = (nodes: readonly NodeId[]): NodeId[] => nodes.filter((other) => other !== node)

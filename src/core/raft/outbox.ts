@@ -1,4 +1,4 @@
-// What a member wants done, collected until it is taken.
+// Buffers a Raft member's effects until the driver takes them.
 
 import type { Entry, HardState, Message } from '../../model/raft.ts'
 import type { RaftLog } from './log.ts'
@@ -42,12 +42,12 @@ export class RaftOutbox {
     this.hardStateChanged = true
   }
 
-  /** The log has an entry at `index` that is not on the disk. */
+  /** Marks the entry at `index` as needing to be persisted. */
   append(index: number): void {
     this.unpersistedFrom = Math.min(this.unpersistedFrom ?? index, index)
   }
 
-  /** The log ends before `index` now. */
+  /** Records that the log was truncated from `index` on. */
   cutOff(index: number): void {
     this.truncatedFrom = Math.min(this.truncatedFrom ?? index, index)
     if (this.unpersistedFrom !== undefined && this.unpersistedFrom >= index) {
@@ -59,7 +59,7 @@ export class RaftOutbox {
     this.newSnapshot = true
   }
 
-  /** The log is a snapshot after `index`, and nothing else. */
+  /** Records that a snapshot at `index` replaced the whole log. */
   install(index: number): void {
     this.newSnapshot = true
     this.installed = true
@@ -70,7 +70,7 @@ export class RaftOutbox {
   take(log: RaftLog, hardState: HardState, committed: readonly Entry[]): Effects {
     const { lastIndex, lastTerm } = log
     const from = this.unpersistedFrom
-    // What is said in a new term, or with a new vote, is said when that cannot be forgotten any more.
+    // After a term or vote change, all messages wait until the hard state is durable.
     const [now, later] = this.hardStateChanged
       ? [[], [...this.messages, ...this.messagesAfterSync]]
       : [this.messages, this.messagesAfterSync]

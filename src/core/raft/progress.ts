@@ -1,8 +1,8 @@
-// What a leader knows of one follower's log, and how it sends to it:
+// Replication progress and flow control for one Raft follower:
 //
 //   probe      one append at a time, until it is known where the logs agree
 //   replicate  appends in a pipeline: `next` runs ahead of the answers, within a bound
-//   snapshot   what it needs is compacted: parts of a snapshot, one at a time
+//   snapshot   the needed entries are compacted: snapshot parts, one at a time
 //
 //   probe ──accepted──> replicate ──refused, or silent──> probe        either ──compacted──> snapshot ──whole──> probe
 
@@ -12,20 +12,20 @@ const ROUNDS_UNTIL_LOST = 3
 
 export class Progress {
   state: 'probe' | 'replicate' | 'snapshot' = 'probe'
-  /** Agreed and durable there. */
+  /** The highest index known to be durably replicated on the follower. */
   match = 0
   next: number
-  /** The last indexes of appends without an answer. */
+  /** The last index of each unacknowledged append. */
   private readonly inFlight: number[] = []
   /** A probe, or a part of a snapshot, waits for its answer. */
   waiting = false
   snapshot: Snapshot | undefined
   snapshotOffset = 0
-  /** The newest round that it has answered. */
+  /** The newest heartbeat round that the follower has answered. */
   round = 0
-  /** The commit index that it was last told, as far as it had the entries then; a beat may be the first to arrive. */
+  /** The commit index last sent in an append, capped at that append's last entry. */
   toldCommit = 0
-  /** The round in which something was last sent that wants an answer of its own. */
+  /** The round in which the last append or snapshot part was sent. */
   private sentInRound = 0
 
   constructor(next: number) {
@@ -37,7 +37,7 @@ export class Progress {
     return !this.waiting
   }
 
-  /** An append with entries up to `last` leaves; `last` is below `next` when it is empty. */
+  /** Records a sent append ending at `last`. For an empty append, `last` is below `next`. */
   sent(last: number, round: number): void {
     this.sentInRound = round
     if (this.state === 'replicate') {
@@ -53,23 +53,23 @@ export class Progress {
     this.waiting = false
     if (this.state === 'probe') {
       this.state = 'replicate'
-      // What the probe was to follow may be further than what is known by now.
+      // The probe's position may be ahead of the confirmed match index.
       this.next = this.match + 1
     }
     if (this.state === 'snapshot' && this.match >= (this.snapshot?.index ?? 0)) this.probe()
   }
 
-  /** The logs do not agree at `prevIndex`; they may at `agreement`. An answer to what was not asked last is old. */
+  /** Handles a rejection at `prevIndex` by backing up to `agreement`. Ignores stale ones. */
   refused(prevIndex: number, agreement: number): void {
     if (this.state === 'snapshot' || prevIndex < this.match) return
     if (this.state === 'probe' && prevIndex !== this.next - 1) return
-    // It had this much: it was removed, has deleted its log and is back, and what it said before its removal came late.
+    // `match` can be too high if the follower was removed, deleted its log and was added again.
     if (prevIndex === this.match) this.match = Math.min(this.match, agreement)
     this.probe()
     this.next = Math.max(this.match + 1, Math.min(prevIndex, agreement + 1))
   }
 
-  /** What was sent may be lost: begin again behind what is known. */
+  /** Treats in-flight messages as lost and resumes after `match`. */
   probe(): void {
     this.state = 'probe'
     this.next = this.match + 1
@@ -86,8 +86,8 @@ export class Progress {
   }
 
   /**
-   * It has answered a round, which it does at once, and not what was sent some rounds before, for which it has to go to its
-   * disk: that was lost, or its disk is slow, and then sending once more costs little.
+   * Records a response to a round. An append still unacknowledged several rounds later is resent:
+   * either it was lost, or the follower's disk is slow and a duplicate is cheap.
    */
   answered(round: number): void {
     if (round <= this.round) return

@@ -9,10 +9,10 @@
 //      ^                                                  |                              |                         |
 //      └───────────────── another leads, a higher term, no quorum ────────────────────────┴─────────────────────────┘
 //
-// What leading is stands in leading.ts. Here: terms, votes, and what a follower does with what it is sent.
+// This file handles terms, elections and the follower role. The leader role is in leading.ts.
 //
-// A member answers for its disk only after a sync: its vote and its acknowledgements wait in `messagesAfterSync`. A member
-// that has just started gives no vote for an election time-out, for it may have promised its leader not to.
+// Votes and acknowledgements wait in `messagesAfterSync` until they are durable. After a restart a
+// member refuses votes for one election time-out, because a leader's lease may depend on it.
 
 import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
@@ -46,8 +46,8 @@ import type {
 } from './types.ts'
 
 /**
- * Time-outs are drawn from one to one and a half: wide enough for an exchange of votes, many times over, before another member
- * is due, and no wider, since whoever waits for a leader waits for all of it.
+ * Election time-outs are randomised between 1 and 1.5 times the base: enough to avoid split votes
+ * without delaying fail-over.
  */
 const ELECTION_SPREAD = 0.5
 
@@ -71,7 +71,7 @@ export class Raft implements LeadingHost {
   private leading: Leading | undefined
   private applied: number
   private electionDue = 0
-  /** When a leader was last heard, or this member started: until an election time-out later it votes for no other. */
+  /** Time of the last leader contact or of start-up. Votes are refused for a time-out after it. */
   private heardAt: number
   private votes = new Map<NodeId, boolean>()
   private incoming: PartialSnapshot | undefined
@@ -88,7 +88,7 @@ export class Raft implements LeadingHost {
     this.now = now
     this.heardAt = now
     this.waitForLeader()
-    // Nobody else could be led: a lone voter need not wait.
+    // A sole voter can elect itself immediately.
     if (this.isLone()) this.electionDue = now
   }
 
@@ -96,22 +96,22 @@ export class Raft implements LeadingHost {
     return this.options.id
   }
 
-  /** How far the state machine was given entries. */
+  /** The last index handed to the state machine. */
   get appliedIndex(): number {
     return this.applied
   }
 
-  /** Who could take over soonest, as far as a leader knows. */
+  /** The best target for a leadership transfer; undefined on a follower. */
   get successor(): NodeId | undefined {
     return this.leading?.successor
   }
 
-  /** Whether the node could take over at once, as far as a leader knows. */
+  /** Whether the node is responsive and has all committed entries; false on a follower. */
   hasCaughtUp(node: NodeId): boolean {
     return this.leading?.caughtUp(node) ?? false
   }
 
-  /** It leads, and nobody else can at this moment. */
+  /** Whether this member leads and no other can be elected at `now`. */
   holdsLease(now: number): boolean {
     return this.leading?.holdsLease(now) ?? false
   }
@@ -120,7 +120,7 @@ export class Raft implements LeadingHost {
     return this.log.members
   }
 
-  /** When `tick` has something to do, at the latest. */
+  /** The deadline for the next `tick`. */
   get nextTick(): number {
     return this.leading?.nextTick ?? this.electionDue
   }
@@ -133,7 +133,7 @@ export class Raft implements LeadingHost {
     else if (now >= this.electionDue) {
       if (this.mayLead()) this.campaign('pre-candidate', false)
       else {
-        // It may have been removed, which nobody tells it: whoever asks must not be sent to a leader of long ago.
+        // This member may have been removed without notice, so drop its stale leader hint.
         this.leader = undefined
         this.waitForLeader()
       }
@@ -179,7 +179,7 @@ export class Raft implements LeadingHost {
     return this.leading?.change(id, change) ?? 'not-leader'
   }
 
-  /** `take` brings the answer; at once when this member does not lead. */
+  /** Starts a linearizable read. The result arrives through `take`. */
   read(id: string, now: number): void {
     this.now = now
     if (this.leading === undefined) this.outbox.answerRead({ id, index: undefined })
@@ -192,9 +192,9 @@ export class Raft implements LeadingHost {
     return this.leading.handOver(to)
   }
 
-  /** The state machine's data after `index`, which was applied: entries before it may go. */
+  /** Compacts the log, given the state machine's snapshot at the applied `index`. */
   compact(index: number, data: Uint8Array): void {
-    assert(index <= this.applied, 'a snapshot holds what was applied')
+    assert(index <= this.applied, 'a snapshot covers only applied entries')
     if (index <= (this.log.snapshot?.index ?? 0)) return
     this.log.compact(index, data, this.options.entriesKept)
     this.outbox.compact()
@@ -202,7 +202,7 @@ export class Raft implements LeadingHost {
 
   /** All effects up to those with this mark are durable. */
   persisted(mark: SyncMark): void {
-    // Entries that others have taken the place of since are not what is there now.
+    // Ignore a sync of entries that have since been overwritten.
     if (this.log.term(mark.index) !== mark.term) return
     this.synced = Math.max(this.synced, mark.index)
     this.leading?.advance()
@@ -210,7 +210,7 @@ export class Raft implements LeadingHost {
 
   // Effects.
 
-  /** Whether `take` has anything to give: whoever has many groups asks first. */
+  /** Whether `take` would return any effect. Does not allocate. */
   get hasWork(): boolean {
     return !this.outbox.isEmpty || Math.min(this.commit, this.synced) > this.applied
   }
@@ -225,7 +225,7 @@ export class Raft implements LeadingHost {
     return deletedUpTo === undefined ? { term, vote } : { term, vote, deletedUpTo }
   }
 
-  /** What has to stay when this member was removed and all else of the group is deleted here. */
+  /** The hard state that must be kept when a removed member deletes its log. */
   get remains(): HardState {
     const { term, vote } = this
     return { term, vote, deletedUpTo: this.log.end }
@@ -239,7 +239,7 @@ export class Raft implements LeadingHost {
     return entries
   }
 
-  // For leading.
+  // Called by the leader role.
 
   send(message: Message): void {
     this.outbox.send(message)
@@ -252,7 +252,7 @@ export class Raft implements LeadingHost {
   commitTo(index: number): void {
     if (index <= this.commit) return
     this.commit = index
-    // Whoever has committed its own removal has done its work.
+    // A leader steps down once its own removal commits.
     if (this.leading?.removed === true) this.stepDown()
   }
 
@@ -298,8 +298,8 @@ export class Raft implements LeadingHost {
   }
 
   /**
-   * A voter, or one whose removal may not have committed: perhaps only it has the entry, and no vote for a log without it
-   * (thesis, 4.2.2).
+   * Voters may campaign. So may a voter whose removal is uncommitted, since it may be the only
+   * member with the latest entry (Raft thesis, 4.2.2).
    */
   private mayLead(): boolean {
     const { log, id } = this
@@ -323,7 +323,7 @@ export class Raft implements LeadingHost {
     for (const to of this.members.voters) {
       if (to === this.id) continue
       const { lastIndex, lastTerm } = this.log
-      // The vote for itself is one, and must not be forgotten either.
+      // The candidate's own vote must be durable before it requests others.
       this.outbox.sendAfterSync({
         kind: 'vote',
         from: this.id,
@@ -337,7 +337,7 @@ export class Raft implements LeadingHost {
     }
   }
 
-  /** With a quorum of the votes it goes on to the next role. */
+  /** Advances to the next role and returns true if a quorum has granted its vote. */
   private won(): boolean {
     if (!hasQuorum(this.members, (voter) => this.votes.get(voter) === true)) return false
     if (this.role === 'pre-candidate') this.campaign('candidate', false)
@@ -349,7 +349,7 @@ export class Raft implements LeadingHost {
     return true
   }
 
-  /** Nobody but the leader's own successor gets a vote while the leader may count on this member. */
+  /** Leader stickiness: whether to refuse votes because a leader's lease may be valid. */
   private holdsTo(): boolean {
     if (this.leading !== undefined) return true
     return this.now - this.heardAt < this.options.electionTimeoutMs && !this.isLone()
@@ -361,7 +361,7 @@ export class Raft implements LeadingHost {
     if (!pre && term > this.term) this.follow(term, undefined)
     const upToDate = this.log.isUpToDate({ index: lastIndex, term: lastTerm })
     const free = pre ? term > this.term : this.vote === undefined || this.vote === from
-    // It may have come to this term without a vote, and still be bound to the leader of an older one.
+    // Even without a vote in this term, an older leader's lease may still bind this member.
     const bound = this.leader !== undefined || (!transfer && this.holdsTo())
     const granted = term >= this.term && free && upToDate && (pre || !bound)
     if (granted && !pre) {
@@ -382,7 +382,7 @@ export class Raft implements LeadingHost {
   private onVoteAnswer({ from, pre, term, granted }: VoteAnswer): void {
     if (!granted && term > this.term) return this.follow(term, undefined)
     const asked = pre ? this.role === 'pre-candidate' : this.role === 'candidate'
-    // A vote of an earlier election is none in this one.
+    // Ignore votes from earlier elections.
     if (!asked || (granted && term !== (pre ? this.term + 1 : this.term))) return
     this.votes.set(from, granted)
     if (this.won()) return
@@ -396,7 +396,8 @@ export class Raft implements LeadingHost {
     const { lastIndex } = this.log
     this.commitTo(Math.min(commit, lastIndex))
     if (commit <= lastIndex) return this.answer(from, round, { ok: true })
-    // It says no more than this member has told it to have: its disk has come back as an older copy, and nothing else may tell.
+    // The leader caps `commit` at the acknowledged index, so this disk was restored from an older
+    // copy. Reject the heartbeat to make the leader resend.
     const hintTerm = this.log.term(lastIndex) ?? 0
     this.answer(from, round, { ok: false, prevIndex: commit, hintIndex: lastIndex, hintTerm })
   }
@@ -405,7 +406,7 @@ export class Raft implements LeadingHost {
     const { from, round, prevIndex, prevTerm, entries, commit } = message
     const { log } = this
     if (prevIndex < this.commit) {
-      // Old news: all up to the commit index agrees anyway.
+      // A stale append: the logs already match up to the commit index.
       return this.answerAfterSync(from, round, { ok: true, match: this.commit })
     }
     if (log.term(prevIndex) !== prevTerm) {
@@ -427,7 +428,7 @@ export class Raft implements LeadingHost {
   }
 
   private cutOff(index: number): void {
-    assert(index > this.commit, 'what is committed is never replaced')
+    assert(index > this.commit, 'committed entries are never replaced')
     this.log.truncate(index)
     this.outbox.cutOff(index)
     this.synced = Math.min(this.synced, index - 1)
@@ -435,7 +436,7 @@ export class Raft implements LeadingHost {
 
   private onSnapshotPart(part: SnapshotPart): void {
     const { from, index, snapshotTerm, totalBytes, offset, bytes, round } = part
-    // Entries that follow it here were acknowledged, perhaps: they stay.
+    // If the log matches the snapshot, keep it: later entries may have been acknowledged.
     if (this.log.term(index) === snapshotTerm) this.commitTo(index)
     if (index <= this.commit) {
       const match = this.commit
@@ -489,7 +490,7 @@ export class Raft implements LeadingHost {
     return { kind: 'append-answer', from: this.id, to, term: this.term, round, result }
   }
 
-  /** A leader of an older term learns that it leads no more. */
+  /** Sends the current term to a stale leader so that it steps down. */
   private tellTerm({ from }: Message): void {
     this.answer(from, 0, { ok: true })
   }

@@ -1,4 +1,4 @@
-// What a member of a Raft group is told and what it wants done. The words themselves are in model/raft.ts.
+// Options and effects of a Raft member. The messages are in model/raft.ts.
 
 import type { NodeId } from '../../model/ids.ts'
 import type { Entry, HardState, Members, Message, Snapshot } from '../../model/raft.ts'
@@ -15,52 +15,52 @@ export interface RaftOptions {
   /** A follower waits at least this long, and less than twice, for a leader. */
   readonly electionTimeoutMs: number
   readonly heartbeatMs: number
-  /** Of one append message. */
+  /** Size limit of one append message. */
   readonly appendBytesMax: number
-  /** Append messages to one peer without an answer. */
+  /** Limit on unacknowledged append messages per peer. */
   readonly appendsInFlightMax: number
   readonly snapshotPartBytes: number
-  /** Of entries that are not committed: more are refused. */
+  /** Proposals are refused when uncommitted entries would exceed this size. */
   readonly uncommittedBytesMax: number
-  /** Entries before a snapshot's index that stay, for followers that are a little behind. */
+  /** Number of entries retained after compaction for lagging followers. */
   readonly entriesKept: number
-  /** Whether the state machine can read what a leader sent as a snapshot: else it is as if it had not come. Default: it can. */
+  /** Validates a received snapshot. An invalid one is ignored. Default: accept all. */
   readonly isState?: (data: Uint8Array) => boolean
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly chance: () => number
 }
 
-/** What a member has on its disk. */
+/** A member's persisted state. */
 export interface Restored {
   readonly hardState: HardState
   readonly snapshot: Snapshot | undefined
-  /** Without a hole; may begin before the snapshot's index, not after the one that follows it. */
+  /** Contiguous entries. They may overlap the snapshot but leave no gap after it. */
   readonly entries: readonly Entry[]
-  /** Of a group that has neither snapshot nor entries yet. */
+  /** The initial membership, used until a snapshot or entry replaces it. */
   readonly members: Members
 }
 
 export interface ReadAnswer {
   readonly id: string
-  /** The state after this entry holds all that was answered before the read was asked; undefined: ask the leader again. */
+  /** The index to apply before serving the read; undefined if the read must be retried. */
   readonly index: number | undefined
 }
 
 /**
- * What is to be done, in this order: `messages` may leave at once; `hardState`, `snapshot` and `entries` go to disk in one
- * synced write; then `persisted(mark)` is called and `messagesAfterSync` leave. `committed` may be applied at once. The next
- * effects are taken when those before are durable.
+ * Work for the driver. Send `messages` and apply `committed` at any time. Write `hardState`,
+ * `snapshot` and `entries` with one sync, then call `persisted(mark)` and send `messagesAfterSync`.
+ * Take the next effects only after these are durable.
  */
 export interface Effects {
   readonly messages: readonly Message[]
   readonly hardState: HardState | undefined
-  /** Entries up to its index are not needed any more. */
+  /** A snapshot to persist. It replaces the entries up to its index. */
   readonly snapshot: Snapshot | undefined
-  /** The state machine must take the snapshot's place: it came from the leader. */
+  /** The snapshot came from the leader, so the state machine must load it. */
   readonly installed: boolean
-  /** What was written of the log from this index on does not count any more. */
+  /** Persisted entries from this index on must be discarded. */
   readonly truncatedFrom: number | undefined
-  /** Follow one another from `truncatedFrom`, or from the end of what was written. */
+  /** Entries to append at `truncatedFrom`, or else at the end of the persisted log. */
   readonly entries: readonly Entry[]
   readonly messagesAfterSync: readonly Message[]
   readonly committed: readonly Entry[]

@@ -1,9 +1,9 @@
-// Brokers that failed at something lately, and are left out of it for a while: for longer each time, up to ten seconds. Who has
-// not failed for a minute is forgotten.
+// Exponential back-off that excludes recently failed brokers from placement for up to ten seconds.
+// A broker's failure count resets after a minute without failures.
 
 import type { NodeId } from '../../model/ids.ts'
 
-/** Longer than SWIM takes to find that it is dead. */
+/** Longer than SWIM takes to declare a broker dead. */
 const LEAST_MS = 7000
 const MOST_MS = 10_000
 const FORGET_MS = 60_000
@@ -17,7 +17,7 @@ export class BrokerBackoff {
     this.failures.set(node, { times, untilMs: nowMs + pauseMs(times, LEAST_MS) })
   }
 
-  /** It did not fail. */
+  /** Clears the broker's failure history. */
   forgive(node: NodeId): void {
     this.failures.delete(node)
   }
@@ -26,7 +26,7 @@ export class BrokerBackoff {
     return (this.failures.get(node)?.untilMs ?? nowMs) > nowMs
   }
 
-  /** Who failed last comes last. */
+  /** Returns the excluded brokers, oldest failure first. */
   at(nowMs: number): Set<NodeId> {
     const now = new Set<NodeId>()
     for (const [node, { untilMs }] of this.failures) {
@@ -37,7 +37,7 @@ export class BrokerBackoff {
   }
 }
 
-/** Doubles with every failure, up to ten seconds. */
+/** Back-off delay that doubles with every failure, up to ten seconds. */
 export function pauseMs(failures: number, leastMs: number): number {
   return Math.min(MOST_MS, leastMs * 2 ** Math.min(failures - 1, 20))
 }

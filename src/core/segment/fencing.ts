@@ -1,13 +1,14 @@
-// The end of a segment whose leader failed (PROTOCOLS §5): what fenced replicas answer, and which end follows from it.
+// Fencing: determines the end of a segment whose leader failed (docs/internals/protocols.md §5).
 //
-//   fence ──> every replica, until it has answered          the end: the greatest SURE answer
-//   answer    end, high watermark seen, sure or not         the holder: who gave exactly that
+// The coordinator sends a fence to each replica until it responds with its end and high watermark.
+// A response is "sure" unless local damage may have removed entries. The segment ends at the
+// greatest sure response, and the replicas that gave it are the holders.
 //
-// No acknowledgement lies above any sure answer, so any one of them is enough, and a lower end is as safe as a greater one; the
-// greatest loses least. An unsure answer sets no end, and is no source. A high watermark above the end, whoever saw it, means
-// that something readable is missing: then there is no end.
+// Every sure response covers all acknowledged entries, so one is enough; the greatest discards the
+// least. If any replica saw a high watermark above that end, readable entries are missing and no
+// end is chosen.
 //
-// An answer counts for the start of its sender that gave it, and while its sender is alive.
+// A response is valid only while its sender is alive and has not restarted.
 
 import type { NodeId } from '../../model/ids.ts'
 import type { FenceAnswer, Forceable, SegmentTiming } from './types.ts'
@@ -19,7 +20,7 @@ interface Answered {
 
 export interface FencedEnd {
   readonly end: number
-  /** Who gave exactly this end, surely, in the order of the replica set. */
+  /** Replicas with a sure response of exactly this end, in replica set order. */
   readonly holders: readonly NodeId[]
 }
 
@@ -34,11 +35,11 @@ export class Fencing {
     this.sinceMs = nowMs
   }
 
-  /** False: it counts for nothing, since its sender is no replica. */
+  /** Records a response. Returns false if the sender is not a replica. */
   answered(from: NodeId, answer: FenceAnswer, nowMs: number): boolean {
     if (!this.replicas.includes(from)) return false
     const earlier = this.answers.get(from)
-    // Asked again, a replica may have more by now; an answer that was overtaken on the way has less.
+    // A replica's end only grows within a boot, so a lower one is a reordered response.
     if (earlier?.answer.boot === answer.boot && earlier.answer.end > answer.end) return true
     this.answers.set(from, { answer, firstMs: earlier?.firstMs ?? nowMs })
     return true
@@ -48,7 +49,7 @@ export class Fencing {
     return this.answers.has(node)
   }
 
-  /** Drops what an earlier start than this one gave. */
+  /** Discards a response from an earlier boot of the broker. */
   bootIs(node: NodeId, boot: number): void {
     const held = this.answers.get(node)
     if (held === undefined || held.answer.boot >= boot) return
@@ -56,7 +57,7 @@ export class Fencing {
     this.sent.delete(node)
   }
 
-  /** Who is to be asked (again). Whoever does not answer is asked less often, never given up. */
+  /** Returns the replicas to send a fence to now. Retries back off but never stop. */
   due(nowMs: number, timing: SegmentTiming): readonly NodeId[] {
     const due: NodeId[] = []
     for (const node of this.replicas) {
@@ -70,7 +71,7 @@ export class Fencing {
     return due
   }
 
-  /** Every replica of which an answer is expected has answered, or there was time enough for it since the first sure answer. */
+  /** Whether all expected replicas responded, or the wait since the first sure one is over. */
   waited(expected: (node: NodeId) => boolean, nowMs: number, timing: SegmentTiming): boolean {
     if (this.replicas.every((node) => this.answers.has(node) || !expected(node))) return true
     const sure = [...this.answers.values()].filter((one) => one.answer.unsure === undefined)
@@ -78,7 +79,7 @@ export class Fencing {
     return nowMs - first >= timing.fenceWaitMs
   }
 
-  /** Of those answerers of whom `counts` holds. Undefined: there is no sure answer among them. */
+  /** The greatest sure end among replicas accepted by `counts`; undefined if there is none. */
   end(counts: (node: NodeId) => boolean): FencedEnd | undefined {
     let end = -1
     for (const [node, { answer }] of this.answers) {
@@ -92,7 +93,7 @@ export class Fencing {
     return { end, holders }
   }
 
-  /** What those have who have answered, sure or not. */
+  /** The reported ends, including unsure ones. */
   held(counts: (node: NodeId) => boolean): Forceable['answers'] {
     return [...this.answers].flatMap(([node, { answer }]) => {
       const { end, unsure } = answer
@@ -100,7 +101,7 @@ export class Fencing {
     })
   }
 
-  /** For people: who said what. */
+  /** Describes each replica's response for the log. */
   told(): Readonly<Record<string, string>> {
     const told: Record<string, string> = {}
     for (const node of this.replicas) {

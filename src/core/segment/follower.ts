@@ -1,4 +1,4 @@
-// One open segment, on a follower, which takes what comes in order and promises little:
+// Follower state machine for one open segment. It accepts entries strictly in order:
 //
 //            0            hw        durable      next
 //   entries  ├─────────────┼───────────┼──────────┤<── the leader's next one, and no other
@@ -8,26 +8,26 @@
 //   taking ── fence() ──> fencing ── fenceDurable() ──> fenced ── seal ──> sealed
 //                         nothing is taken from now on, for ever
 //
-// The fence is a record in the WAL. The answer is the number of entries before it, and is given when the record is durable: so
-// those before it are too, and the leader is never told of more. What a coordinator decides from that answer stays right,
-// whatever the old leader believes.
+// The fence is a WAL record. Once it is durable, the follower responds with the number of entries
+// before it and never acknowledges more. The coordinator can therefore rely on that response even
+// if the old leader is still running.
 //
-// A broker that restarts has its open segments fenced for ever, its own as well: one that it led is held by this machine too,
-// with itself as the leader, from whom nothing comes any more.
+// A restart permanently fences all of a broker's open segments. Those that it led are also
+// represented by this class, with the broker itself as the leader.
 
 import { assert } from '../../base/assert.ts'
 import type { NodeId } from '../../model/ids.ts'
 
 export interface SegmentFollowerOptions {
   readonly leader: NodeId
-  /** Entries that are here and durable: none, or those that recovery found and made durable. */
+  /** Number of durable local entries: 0, or the number that recovery found. */
   readonly next: number
   readonly fencedByRestart: boolean
-  /** The greatest that envelopes say after a restart. */
+  /** After a restart, the greatest high watermark in the stored envelopes. */
   readonly highWatermark?: number
 }
 
-/** What the coordinator is told; the broker adds who it is and whether it is sure. */
+/** The fence response. The broker adds its boot count and whether the end is sure. */
 interface Answer {
   readonly end: number
   readonly highWatermark: number
@@ -56,12 +56,12 @@ export class SegmentFollower {
     }
   }
 
-  /** Consumers read below it: never what is not durable here. */
+  /** The limit for consumer reads. It never exceeds the locally durable end. */
   get highWatermark(): number {
     return Math.min(this.heardHighWatermark, this.durableEnd)
   }
 
-  /** What the leader may be told. */
+  /** The end that may be acknowledged to the leader. */
   get ackable(): number {
     return Math.min(this.durableEnd, this.fencedAt ?? this.durableEnd)
   }
@@ -70,45 +70,48 @@ export class SegmentFollower {
     return this.fencedAt !== undefined
   }
 
-  /** Exactly the next one, from the leader, and nothing behind a fence. A refusal is final: nothing is numbered anew. */
+  /** Accepts only the leader's next entry, and none after a fence. A refusal is final. */
   check(from: NodeId, entryNumber: number): Check {
     const { leader, next, fencedAt, sealedAt } = this
     if (from !== leader) return { refuse: `${from} does not lead the segment, ${leader} does` }
     if (sealedAt !== undefined) return { refuse: `the segment is sealed at entry ${sealedAt}` }
     if (fencedAt !== undefined) return { refuse: `the segment is fenced here at entry ${fencedAt}` }
     if (entryNumber !== next) {
-      return { refuse: `entry ${entryNumber} came, entry ${next} would be next` }
+      return { refuse: `received entry ${entryNumber}, expected entry ${next}` }
     }
     return 'take'
   }
 
-  /** An entry that was checked is in the WAL's queue. */
+  /** Records that a checked entry was queued in the WAL. */
   took(): void {
-    assert(!this.fenced && this.sealedAt === undefined, 'nothing is taken behind a fence or a seal')
+    assert(
+      !this.fenced && this.sealedAt === undefined,
+      'no entry is accepted after a fence or a seal',
+    )
     this.next++
   }
 
   durable(end: number): void {
-    // A sync that was under way may end after the seal, with entries that the seal has cut off.
+    // An in-flight sync may complete after the seal and cover entries that the seal truncated.
     const kept = Math.min(end, this.sealedAt ?? end)
     assert(kept <= this.next, `${kept} entries are durable of ${this.next} taken`)
     this.durableEnd = Math.max(this.durableEnd, kept)
   }
 
-  /** The leader's high watermark. */
+  /** Records the leader's high watermark. */
   heard(highWatermark: number): void {
     if (this.fenced) return
     this.heardHighWatermark = Math.max(this.heardHighWatermark, highWatermark)
   }
 
-  /** The fence is in the WAL's queue, behind everything taken so far. */
+  /** Records that the fence was queued in the WAL, after all accepted entries. */
   fence(): void {
     this.fencedAt ??= this.next
   }
 
-  /** It is synced, and so is everything before it. */
+  /** Records that the fence and all entries before it are synced. */
   fenceDurable(): void {
-    assert(this.fencedAt !== undefined, 'what is durable was queued')
+    assert(this.fencedAt !== undefined, 'a fence is queued before it becomes durable')
     this.durable(this.fencedAt)
     this.fenceIsDurable = true
   }
@@ -116,11 +119,14 @@ export class SegmentFollower {
   /** Undefined before the fence is durable. */
   get answer(): Answer | undefined {
     if (!this.fenceIsDurable) return undefined
-    // Not cut to what is durable: more than that heard of is damage, and the coordinator must come to know.
+    // Not clamped: a high watermark above the durable end tells the coordinator of data loss.
     return { end: this.durableEnd, highWatermark: this.heardHighWatermark }
   }
 
-  /** As the shard's log says. What is here above the end was never acknowledged; what is missing below it is for repair. */
+  /**
+   * Applies the committed end. Entries above it were never acknowledged; repair copies any that are
+   * missing below it.
+   */
   seal(end: number): void {
     this.sealedAt = end
     this.next = Math.min(this.next, end)

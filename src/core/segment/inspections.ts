@@ -1,15 +1,15 @@
-// What the replicas of a sealed segment say that they hold, each for its present start, and whom to ask when. A replica that
-// copies is asked less and less often; one that is whole is asked again only when a decision needs its proof, for it has to read
-// the whole segment to answer.
+// Tracks and schedules inspect requests to the replicas of a sealed segment. A replica that is
+// copying is polled with back-off. A complete one is asked again only when a decision needs its
+// proof (a recent digest), because it must read the whole segment to respond.
 //
-// Brokers make few digests at a time, so the proofs for one decision may come minutes apart. They do not age while another of the
-// replicas is still reading: otherwise they might never be fresh together. So the last of them is always new.
+// Brokers compute few digests at a time, so proofs may arrive minutes apart. Proofs do not age
+// while another replica is still reading; otherwise they might never all be fresh together.
 
 import type { NodeId } from '../../model/ids.ts'
 import { pauseMs } from './broker-backoff.ts'
 import type { InspectAnswer, SegmentTiming } from './types.ts'
 
-/** A proof counts for so long. */
+/** How long a reported digest remains valid as proof. */
 const PROOF_MS = 20_000
 const ASK_AGAIN_MS = 10_000
 
@@ -17,12 +17,12 @@ interface Inspection {
   boot: number | undefined
   answer: InspectAnswer | undefined
   answeredMs: number
-  /** When it last said something new, or was first asked. */
+  /** When the replica last reported progress, or was first asked. */
   movedMs: number | undefined
-  /** Its broker's counts of work done, as last told while this segment waited. */
+  /** The broker's total copy and digest counters, last reported while this segment waited. */
   ahead: number
   digested: number
-  /** Since it last said something of another kind, or that it is whole. */
+  /** Requests sent since the replica last changed state or reported a complete copy. */
   asked: number
   nextMs: number
 }
@@ -30,9 +30,9 @@ interface Inspection {
 export class Inspections {
   private readonly timing: SegmentTiming
   private readonly byNode = new Map<NodeId, Inspection>()
-  /** When a copy, a digest, or what they wait for last moved on. */
+  /** When a copy, a digest or the work queued before them last made progress. */
   progressMs = 0
-  /** Whose proofs are needed, and as of when their age is counted. */
+  /** Replicas whose proofs are needed. Proof age is measured at `asOfMs`. */
   private needed: readonly NodeId[] = []
   private asOfMs = 0
   private readingUntilMs = 0
@@ -49,7 +49,7 @@ export class Inspections {
     this.byNode.delete(node)
   }
 
-  /** What an earlier start said does not count. */
+  /** Discards responses from a previous boot of the broker. */
   bootIs(node: NodeId, boot: number | undefined): void {
     if (boot === undefined) return
     const held = this.of(node)
@@ -60,7 +60,7 @@ export class Inspections {
     } else held.boot = boot
   }
 
-  /** True: it is in another state than before. */
+  /** Records a response. Returns whether the replica's state changed. */
   answered(node: NodeId, answer: InspectAnswer, nowMs: number): boolean {
     const held = this.of(node)
     if (movesOn(held, answer)) {
@@ -82,7 +82,7 @@ export class Inspections {
     return news
   }
 
-  /** The replicas on whose proofs the next decision rests; none while none is due. */
+  /** Sets the replicas whose proofs the next decision needs. */
   need(nodes: readonly NodeId[], nowMs: number): void {
     if (nodes.join() !== this.needed.join()) this.readingUntilMs = 0
     this.needed = nodes
@@ -93,7 +93,7 @@ export class Inspections {
     if (nowMs >= this.readingUntilMs) this.asOfMs = nowMs
   }
 
-  /** Who is to be asked (again). `doubted`: also though it is whole, and its proof is not needed. */
+  /** Returns the replicas to inspect now. Those in `doubted` are polled even if complete. */
   due(nodes: readonly NodeId[], doubted: readonly NodeId[], nowMs: number): readonly NodeId[] {
     this.age(nowMs)
     return nodes.filter((node) => {
@@ -111,7 +111,7 @@ export class Inspections {
     })
   }
 
-  /** Digests of those that are whole, with who has them. */
+  /** Groups the complete replicas by digest. */
   digests(nodes: readonly NodeId[]): Map<string, NodeId[]> {
     const found = new Map<string, NodeId[]>()
     for (const node of nodes) {
@@ -124,7 +124,7 @@ export class Inspections {
     return found
   }
 
-  /** Of the copies with this digest, if one has told it. */
+  /** The size of the copies with this digest, if a replica reported it. */
   size(digest: string): { readonly bytes?: number } {
     for (const { answer } of this.byNode.values()) {
       if (answer?.kind !== 'whole' || answer.digest !== digest) continue
@@ -133,13 +133,13 @@ export class Inspections {
     return {}
   }
 
-  /** By its last word, however old. */
+  /** Whether the replica's last response, of any age, had this digest. */
   holds(node: NodeId, digest: string): boolean {
     const answer = this.byNode.get(node)?.answer
     return answer?.kind === 'whole' && answer.digest === digest
   }
 
-  /** All whose proofs are needed have answered not long ago. Time stands still only for those that owe no answer. */
+  /** Whether all needed proofs are recent. A proof always ages while a request is unanswered. */
   fresh(nowMs: number): boolean {
     return this.needed.every((node) => {
       const held = this.of(node)
@@ -147,14 +147,14 @@ export class Inspections {
     })
   }
 
-  /** It is not whole, or owes a proof, and has not come nearer to it for so long. */
+  /** Whether an incomplete or unresponsive replica has made no progress for `forMs`. */
   stalled(node: NodeId, nowMs: number, forMs: number): boolean {
     const held = this.byNode.get(node)
     if (held?.movedMs === undefined || rests(held)) return false
     return nowMs - held.movedMs >= forMs
   }
 
-  /** Progress shows in answers only: so they are asked for before a replica counts as stalled. */
+  /** The polling interval, short enough to see progress before a replica counts as stalled. */
   private pause({ asked }: Inspection): number {
     const { retryMs, repairDelayMs } = this.timing
     return Math.min(pauseMs(asked + 1, retryMs), Math.max(retryMs, repairDelayMs / 2))
@@ -179,7 +179,7 @@ export class Inspections {
   }
 }
 
-/** It is whole, and was not asked since it said so. */
+/** Whether the replica is complete and has no request outstanding. */
 function rests({ answer, asked }: Inspection): boolean {
   return answer?.kind === 'whole' && asked === 0
 }

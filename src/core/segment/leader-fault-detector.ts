@@ -1,14 +1,15 @@
-// Whether the leader that names others as failed is itself what fails: it is the common element (PROTOCOLS §5). Then another replica
-// leads the successor.
+// Fault attribution: detects that a leader reporting failed followers is itself at fault, so that
+// another replica leads the successor (docs/internals/protocols.md §5). This is assumed when
+// either:
 //
-//   it names half of the set, or more, and not all of those are dead
-//   two successors in a row failed under it, each soon after it had opened
+//   - it reports at least half of the replica set, and not all of those are dead
+//   - two consecutive segments failed under it, the second soon after opening
 
 import type { NodeId } from '../../model/ids.ts'
 import type { OpenSegment } from './open-segment.ts'
 import type { Candidates } from './reconciler-types.ts'
 
-/** A successor that fails so soon was no better than what it came after. */
+/** A segment that fails within this time of opening counts as a repeated failure. */
 const SHORT_LIVED_MS = 10_000
 const FAILED_SUCCESSORS = 2
 
@@ -16,7 +17,6 @@ export class LeaderFaultDetector {
   private leader: NodeId | undefined
   private count = 0
 
-  /** A segment has ended. */
   ended({ leader, given, openedMs }: OpenSegment, nowMs: number): void {
     if (given === undefined || given.end.failed.length === 0) {
       this.leader = undefined

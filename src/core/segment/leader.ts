@@ -1,5 +1,5 @@
-// One open segment, on its leader. It counts: how much it has appended, how much of that is durable here and at each follower,
-// and below which entry everything is durable everywhere: the high watermark. Entries themselves it never sees.
+// Leader state machine for one open segment. It tracks the appended end, each replica's durable end
+// and the high watermark. It never handles entry data.
 //
 //   open ──── roll: what is in flight commits ───────> closing ─┐
 //    │ ^                                 │ a follower fails     │ end = high watermark
@@ -11,12 +11,12 @@
 //
 //   from each of them: a fence ──> fenced, for ever                                 a seal ──> ended
 //
-// An end that is given is everything appended: nothing is ever cut. While it is given, nothing is appended and the high watermark
-// stands still, because the end may commit at any time, and what is acknowledged above it would be lost. Only the log of the
-// shard ends that, never a clock: the segment is sealed, or its attempt is greater than the one given.
+// The end reported to the coordinator covers every appended entry. It may commit at any time, so a
+// frozen leader neither appends nor advances the high watermark. Only the metadata log unfreezes
+// it, by a seal or a higher attempt; a time-out never does.
 //
-// A follower that failed stays failed: it may have restarted, and holds what it acknowledged before, but nobody asks it. Its
-// acknowledgements no longer count, and the high watermark waits at the last that did. The segment can only be ended.
+// A failed follower never rejoins the segment. The high watermark stops at its last
+// acknowledgement, so the segment must be rolled.
 
 import { assert } from '../../base/assert.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -24,7 +24,7 @@ import type { EndReason, FailedReplica, LeadersEnd, SegmentTiming } from './type
 
 export type LeaderMode = 'open' | 'closing' | 'holding' | 'frozen' | 'fenced' | 'ended'
 
-/** What a linearizable read, or an applied entry of the shard's log, says of the segment. */
+/** The segment's committed state, from a linearizable read or an applied metadata entry. */
 export type SegmentNews =
   | { readonly state: 'open'; readonly attempt: number }
   | { readonly state: 'sealed'; readonly endEntry: number }
@@ -32,14 +32,14 @@ export type SegmentNews =
 interface Following {
   readonly node: NodeId
   acked: number
-  /** It has had something to acknowledge, and acknowledged nothing, since. */
+  /** Start of the current wait for this follower's next acknowledgement. */
   behindSinceMs: number
   failure: FailedReplica | undefined
 }
 
 export interface SegmentLeaderOptions {
   readonly followers: readonly NodeId[]
-  /** The segment's own, from the metadata. */
+  /** The segment's current roll attempt, from the metadata. */
   readonly attempt: number
   readonly timing: SegmentTiming
 }
@@ -50,11 +50,11 @@ export class SegmentLeader {
   /** Everything below is durable on every replica, or sealed. */
   highWatermark = 0
   mode: LeaderMode = 'open'
-  /** To be told to the coordinator again and again, while frozen. */
+  /** The end to keep resending to the coordinator while frozen. */
   given: LeadersEnd | undefined
-  /** Nothing became of the end for too long: CancelEnd is to be asked for, again and again. */
+  /** The roll timed out, so the broker should keep requesting CancelEnd. */
   wantsCancel = false
-  /** An end that was given may still commit. */
+  /** A reported end may still commit. */
   private endIsOut = false
   private attempt: number
   private why: EndReason = 'policy'
@@ -70,29 +70,28 @@ export class SegmentLeader {
     this.timing = timing
   }
 
-  /** The lease is for the caller to see to. */
+  /** Does not check the lease; the caller must. */
   get mayAppend(): boolean {
     return this.mode === 'open'
   }
 
-  /** It may be sealed already, and others know more of it: this leader learns of that from the log only. */
+  /** Whether a seal may have committed, even if this broker has not applied it yet. */
   get mayBeSealed(): boolean {
     return this.endIsOut || this.mode === 'fenced' || this.mode === 'ended'
   }
 
-  /** What of a follower counts. */
+  /** The follower's last accepted acknowledgement. */
   ackedEnd(node: NodeId): number {
     return this.followerOf(node).acked
   }
 
-  /** Those that the segment goes on without, until it has ended. */
   get failedReplicas(): readonly FailedReplica[] {
     return this.following.flatMap(({ failure }) => (failure === undefined ? [] : [failure]))
   }
 
-  // What happens to entries.
+  // Appends and acknowledgements.
 
-  /** One entry more: numbered, in the WAL's queue, on its way to the followers. */
+  /** Records that one entry was queued for the WAL and the followers. */
   appended(nowMs: number): void {
     assert(this.mayAppend, `a leader appends only to a segment that is open, not ${this.mode}`)
     for (const follower of this.following) {
@@ -112,7 +111,7 @@ export class SegmentLeader {
     const follower = this.followerOf(node)
     if (follower.failure !== undefined || end <= follower.acked) return
     if (end > this.end) {
-      const why = `it acknowledges entries up to ${end}, there are ${this.end}`
+      const why = `it acknowledged ${end} entries, but only ${this.end} exist`
       return this.failed(node, why)
     }
     follower.acked = end
@@ -120,9 +119,9 @@ export class SegmentLeader {
     this.moved()
   }
 
-  // What ends the segment.
+  // Ending the segment.
 
-  /** The follower refuses, is another start of its broker, or cannot go on where it was. */
+  /** Marks a follower as failed: it refused an entry, restarted or timed out. */
   failed(node: NodeId, why: string): void {
     const follower = this.followerOf(node)
     follower.failure ??= { node, why }
@@ -133,7 +132,7 @@ export class SegmentLeader {
     this.moved()
   }
 
-  /** Planned: what is in flight commits first. Nothing happens when an end is on its way already. */
+  /** Starts a planned roll once in-flight entries commit. Does nothing unless open. */
   roll(why: EndReason): void {
     if (this.mode !== 'open') return
     this.mode = 'closing'
@@ -141,7 +140,7 @@ export class SegmentLeader {
     this.moved()
   }
 
-  /** Answers how many entries are before the fence in the WAL: the high watermark never goes beyond. */
+  /** Returns the number of entries before the fence, which bounds the high watermark. */
   fence(): number {
     if (this.mode === 'ended') return this.highWatermark
     this.mode = 'fenced'
@@ -150,7 +149,7 @@ export class SegmentLeader {
     return this.end
   }
 
-  /** Only from what is committed: an answer of a coordinator that may be deposed is no news. */
+  /** Pass only committed metadata: a coordinator's response may come from a deposed one. */
   learned(news: SegmentNews): void {
     if (this.mode === 'ended') return
     if (news.state === 'sealed') return this.sealed(news.endEntry)
@@ -160,14 +159,14 @@ export class SegmentLeader {
   }
 
   /**
-   * Every few tens of milliseconds while something is in flight or asked for. `stalledMs`: before now, in which the leader's broker
-   * itself did nothing: acknowledgements may have come, and were not read.
+   * Checks time-outs. Call every few tens of milliseconds while work is in flight. `stalledMs` is
+   * how long this process was paused, which does not count against followers.
    */
   tick(nowMs: number, stalledMs: number = 0): void {
     const { mode, timing } = this
     if (mode === 'frozen') {
       this.frozenSinceMs ??= nowMs
-      // Without a follower it cannot go on, and would give the same end again: what was done for this one would be done for nothing.
+      // With a failed follower, cancelling would only discard the staging and repeat the same end.
       if (this.failedReplicas.length > 0) this.wantsCancel = false
       else this.wantsCancel = nowMs - this.frozenSinceMs >= timing.frozenTimeoutMs
       return
@@ -183,12 +182,12 @@ export class SegmentLeader {
     }
   }
 
-  /** What comes behind the end that was given is being handed on: until then, that goes for news of it. */
+  /** Restarts the roll time-out at `untilMs` because the snapshot is still being sent. */
   handsOn(untilMs: number): void {
     this.frozenSinceMs = untilMs
   }
 
-  // Leaf functions.
+  // Helpers.
 
   private followerOf(node: NodeId): Following {
     const follower = this.following.find((one) => one.node === node)
@@ -196,10 +195,10 @@ export class SegmentLeader {
     return follower
   }
 
-  /** Something is durable that was not, or is not waited for any more. */
+  /** Advances the high watermark, and freezes the leader if a pending roll is ready. */
   private moved(): void {
     const { mode } = this
-    // An end that was given may commit as it is, also behind a fence.
+    // A reported end may still commit unchanged, even after a fence.
     if (this.endIsOut || mode === 'ended') return
     let everywhere = this.durableEnd
     for (const { acked } of this.following) everywhere = Math.min(everywhere, acked)
@@ -221,7 +220,7 @@ export class SegmentLeader {
     this.frozenSinceMs = undefined
   }
 
-  /** The end that was given can never commit any more. */
+  /** Unfreezes the leader after its end was cancelled. */
   private goOn(): void {
     this.given = undefined
     this.endIsOut = false

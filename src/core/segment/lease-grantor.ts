@@ -1,9 +1,10 @@
-// When a coordinator confirmed whose leases of the segments that they lead (PROTOCOLS §4). The broker's side is lease-table.ts.
+// The coordinator's side of leader leases (docs/internals/protocols.md §4). The broker's side is
+// lease-table.ts.
 //
 //   broker       asks at s ─────────────── answered ────────── s + lease_ttl_ms: its lease ends
 //   coordinator            confirms at c ────────────────────────────── c + lease_grace_ms: it counts it as ended
 //
-// A new coordinator knows no c: it counts from its election, as if it had confirmed everyone then.
+// A new coordinator does not know c, so it assumes that all leases were confirmed at its election.
 
 import type { NodeId } from '../../model/ids.ts'
 import type { SegmentTiming } from './types.ts'
@@ -16,13 +17,13 @@ export interface LeaseAsk {
 }
 
 export interface LeaseVerdict {
-  /** Of those that were asked for. */
+  /** The requested shards for which the lease is granted. */
   readonly shards: readonly number[]
-  /** Its disk has not finished a sync for so long that it counts as failed. */
+  /** A sync on the requester's disk has timed out, so the broker counts as failed. */
   readonly stuck: boolean
 }
 
-/** When a coordinator confirmed whose leases, in the shards that it leads. The caller makes sure that its Raft lease holds. */
+/** Grants leases for the shards that this broker leads. The caller must hold the Raft lease. */
 export class LeaseGrantor {
   private readonly timing: SegmentTiming
   private readonly shards = new Map<number, { electedAtMs: number; last: Map<NodeId, number> }>()
@@ -32,7 +33,7 @@ export class LeaseGrantor {
     this.timing = timing
   }
 
-  /** From now on, or again: whatever was confirmed is counted as if it had been then. */
+  /** Starts granting for a shard, treating all leases as confirmed at the election. */
   leads(shard: number, electedAtMs: number): void {
     this.shards.set(shard, { electedAtMs, last: new Map() })
   }
@@ -52,7 +53,7 @@ export class LeaseGrantor {
     return { shards: confirmed, stuck }
   }
 
-  /** A lease of that shard may be held since then: by its last confirmation, or by what a coordinator before this one confirmed. */
+  /** The latest time at which any coordinator can have confirmed the broker's lease. */
   lastConfirmedMs(shard: number, node: NodeId): number {
     const led = this.shards.get(shard)
     if (led === undefined) return Number.POSITIVE_INFINITY

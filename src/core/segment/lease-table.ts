@@ -1,13 +1,15 @@
-// A broker's leases of the segments that it leads (PROTOCOLS §4). It asks each coordinator for all of a shard at once:
+// The leader leases that a broker holds (docs/internals/protocols.md §4). One request renews all
+// segments of a shard:
 //
 //   broker        asks, seq n ──────────────────────────────> counts `ttl` from here
 //   coordinator          └──> confirms the shard, as of an index of its log; not the segments that it has fenced
 //   broker                        └──> may accept, once it has applied up to that index
 //
-// The broker counts from when it asked, the coordinator for longer from when it answered: so the coordinator never takes a lease
-// for over that the broker still counts. Below the index the broker may lead less than it thinks.
+// The broker times the lease from its request, and the coordinator times a longer period from its
+// response, so the lease always expires on the broker first. Until the broker has applied the
+// index, it may not know that it has lost a segment.
 //
-// Every answer counts while its time lasts: its index may be applied already when those of newer ones are not.
+// Older responses are kept until they expire, because a newer one's index may not be applied yet.
 
 import { keyText, type SegmentKey } from '../../model/segment-key.ts'
 
@@ -19,7 +21,7 @@ interface Lease {
 
 interface ShardLease {
   seq: number
-  /** Oldest first: no more than are asked for within `ttl`, and one while the shard is idle. */
+  /** Unexpired grants, oldest first. An idle shard has only one. */
   readonly answers: Lease[]
 }
 
@@ -32,7 +34,7 @@ const NONE: ReadonlySet<string> = new Set()
 
 export class LeaseTable {
   private readonly ttlMs: number
-  /** When each request was sent that may still be answered in time, oldest first. */
+  /** Send times of unexpired requests by sequence number, oldest first. */
   private readonly sent = new Map<number, number>()
   private readonly leases = new Map<number, ShardLease>()
 
@@ -40,7 +42,7 @@ export class LeaseTable {
     this.ttlMs = ttlMs
   }
 
-  /** Numbers grow, and no earlier start of this broker has used them. */
+  /** Records a request. `seq` must increase, including across restarts. */
   requested(seq: number, nowMs: number): void {
     this.sent.set(seq, nowMs)
     for (const [old, sentMs] of this.sent) {
@@ -68,18 +70,18 @@ export class LeaseTable {
     }
   }
 
-  /** Whether anything was confirmed of the shard that still counts. */
+  /** Whether the shard has an unexpired grant. */
   has(shard: number, nowMs: number): boolean {
     return nowMs < (this.leases.get(shard)?.answers.at(-1)?.untilMs ?? nowMs)
   }
 
-  /** Whether the leader of the segment may accept anything now. `appliedIndex`: of the shard, here. */
+  /** Whether the segment's leader may accept writes, given the shard's local applied index. */
   leased(shard: number, key: SegmentKey, appliedIndex: number, nowMs: number): boolean {
     const lease = this.leases.get(shard)
     if (lease === undefined) return false
     for (let i = lease.answers.length - 1; i >= 0; i--) {
       const { untilMs, index, withheld } = lease.answers[i] as Lease
-      // What an answer withholds no answer before it gives.
+      // A response that withholds the lease overrides all earlier grants.
       if (withheld.size > 0 && withheld.has(keyText(key))) return false
       if (appliedIndex >= index) return nowMs < untilMs
     }

@@ -1,16 +1,16 @@
-// What a coordinator knows of an open segment beyond the log: what its replicas said, in which start, and what the leader may still
-// do. A new one is made for each segment.
+// The coordinator's in-memory state for one open segment: replica reports, boot counts and the
+// leader's lease.
 
 import type { NodeId } from '../../model/ids.ts'
 import { type FencedEnd, Fencing } from './fencing.ts'
 import type { Candidates, ReconcilerView } from './reconciler-types.ts'
 import type { EndReason, FenceAnswer, Forceable, LeadersEnd, SegmentTiming } from './types.ts'
 
-/** A frozen leader repeats the end that it gave: silent for longer, it is not relied on. */
+/** A frozen leader keeps resending its end. A report older than this is not used. */
 const GIVEN_FRESH_MS = 1000
-/** Of a holder with whom staging failed so often, another one is taken if there is one. */
+/** After this many failed stagings, another holder is preferred. */
 const HOLDER_FAILURES = 2
-/** Full disks that did not take what was staged are left alone for so long. */
+/** Back-off after a failed staging on brokers with full disks. */
 const CRAMP_AGAIN_MS = 10_000
 
 interface Given {
@@ -20,14 +20,14 @@ interface Given {
 
 export interface FoundEnd {
   readonly end: number
-  /** Who has exactly that: at least one. */
+  /** Replicas that have all entries up to `end`. Never empty. */
   readonly holders: readonly NodeId[]
   readonly why: EndReason
-  /** By the leader itself. */
+  /** Whether the leader itself reported this end. */
   readonly given: boolean
 }
 
-/** Why a leader is fenced: as the reason of the end, and for people. */
+/** Why a leader is fenced: the end reason and a description for the log. */
 export interface Gone {
   readonly why: EndReason
   readonly cause: string
@@ -40,26 +40,26 @@ export function leaderFailed(cause: string): Gone {
 export class OpenSegment {
   readonly leader: NodeId
   readonly replicas: readonly NodeId[]
-  /** When its opening was applied here; undefined: before it was looked at. */
+  /** When the segment opened; undefined if that was before the reconciler was created. */
   readonly openedMs: number | undefined
-  /** Replicas that cannot go on, by their own word. */
+  /** Replicas that reported that they cannot continue the segment. */
   readonly unfits: Map<NodeId, EndReason> = new Map()
-  /** Under the attempt that is current. */
+  /** The end that the leader reported under the current attempt. */
   given: Given | undefined
   fencing: Fencing | undefined
-  /** An operator's, for as long as there is no other end. */
+  /** The end forced by an operator. Used only while no safe end exists. */
   forcedEnd: number | undefined
-  /** The greatest high watermark that any replica told of: entries below were readable. */
+  /** The greatest high watermark reported by any replica. */
   highWatermark = 0
   private fencedWhy: EndReason = 'leader-failed'
   private attempt: number
   private readonly boots: Map<NodeId, number>
   private confirmedMs: number
-  /** The start in which it leads, once that was heard from itself. */
+  /** The boot count under which the leader leads, once it has reported one. */
   private leaderBoot: number | undefined
-  /** It has fenced the segment itself, or a later start of it was seen, which is the same. */
+  /** The leader has fenced the segment or restarted, so it accepts no more writes. */
   private leaderStopped = false
-  /** There was time enough for answers, and no end follows from them. */
+  /** The wait for fence responses is over and they yield no safe end. */
   stuck = false
   private readonly holderFailures = new Map<NodeId, number>()
   private crampAfterMs = 0
@@ -78,9 +78,9 @@ export class OpenSegment {
     this.openedMs = openedMs
   }
 
-  // ---- what is heard
+  // ---- Events
 
-  /** Notes a start of a broker. False: it is an earlier one than is known of, and nothing that it said counts. */
+  /** Records a broker's boot count. Returns false if it is stale. */
   see(node: NodeId, boot: number | undefined): boolean {
     if (boot === undefined) return true
     const known = this.boots.get(node)
@@ -89,14 +89,14 @@ export class OpenSegment {
     this.fencing?.bootIs(node, boot)
     const restarted = this.leaderBoot !== undefined && boot > this.leaderBoot
     if (node === this.leader && restarted) {
-      // What it gave in an earlier start is not relied on: who knows what it has now.
+      // The leader may have lost entries in the restart, so discard the end that it reported.
       this.given = undefined
       this.leaderStopped = true
     }
     return true
   }
 
-  /** True: this is news. */
+  /** Records the leader's end. Returns true for the first valid report of this attempt. */
   gave(boot: number, end: LeadersEnd, nowMs: number): boolean {
     if (!this.see(this.leader, boot)) return false
     this.leaderBoot ??= boot
@@ -111,7 +111,7 @@ export class OpenSegment {
   unfit(from: NodeId, boot: number, why: EndReason): void {
     if (!this.replicas.includes(from) || !this.see(from, boot)) return
     this.unfits.set(from, why)
-    // Either way it holds the segment fenced. One whose disk is stuck or damaged may still lead.
+    // Both reasons imply a local fence. A leader with a stuck or damaged disk may still lead.
     if (from === this.leader && (why === 'restarted' || why === 'fenced')) this.leaderStopped = true
   }
 
@@ -142,24 +142,24 @@ export class OpenSegment {
     this.holderFailures.set(node, (this.holderFailures.get(node) ?? 0) + 1)
   }
 
-  /** A staging on brokers without room failed, which is held against nobody. */
+  /** Backs off after a failed staging on full disks, without blaming any broker. */
   crampFailed(nowMs: number): void {
     this.crampAfterMs = nowMs + CRAMP_AGAIN_MS
   }
 
-  // ---- what follows
+  // ---- Queries
 
   mayCramp(nowMs: number): boolean {
     return nowMs >= this.crampAfterMs
   }
 
-  /** The leader's end, while it repeats it. */
+  /** The leader's end, if it was reported recently. */
   private freshlyGiven(nowMs: number): LeadersEnd | undefined {
     if (this.given === undefined || nowMs - this.given.heardMs >= GIVEN_FRESH_MS) return undefined
     return this.given.end
   }
 
-  /** It failed as a holder so often that another one is better, if there is one. */
+  /** Whether the broker has failed as holder often enough to prefer another. */
   setAside(node: NodeId): boolean {
     return (this.holderFailures.get(node) ?? 0) >= HOLDER_FAILURES
   }
@@ -168,7 +168,7 @@ export class OpenSegment {
     return this.fencing?.end((node) => candidates.alive(node))
   }
 
-  /** Undefined: there is an end without that, or may be soon. */
+  /** The replica state for a force-end; undefined if a safe end exists or may be found soon. */
   forceable(candidates: Candidates): Forceable | undefined {
     const { fencing, highWatermark } = this
     const waited = this.stuck || this.forcedEnd !== undefined
@@ -180,12 +180,12 @@ export class OpenSegment {
     return { answers, silent, highWatermark }
   }
 
-  /** Nothing that was readable is missing. */
+  /** Whether the end covers every entry that was readable. */
   private suffices(found: FencedEnd | undefined): found is FencedEnd {
     return found !== undefined && found.end >= this.highWatermark
   }
 
-  /** Undefined: not yet. */
+  /** Returns undefined while still waiting for responses. */
   findEnd(
     candidates: Candidates,
     nowMs: number,
@@ -198,7 +198,7 @@ export class OpenSegment {
     const { fencing } = this
     if (fencing === undefined) return undefined
     const alive = (node: NodeId): boolean => candidates.alive(node)
-    // A holder that can hand on nothing to anyone is as good as lost, if another has enough.
+    // Ignore a holder that keeps failing to stage if another replica has enough entries.
     const useful = fencing.end((node) => alive(node) && !this.setAside(node))
     const found = this.suffices(useful) ? useful : this.sureEnd(candidates)
     const forced = this.suffices(found) ? undefined : this.forced(fencing, alive)
@@ -207,7 +207,7 @@ export class OpenSegment {
       this.stuck = nowMs - fencing.sinceMs >= timing.fenceWaitMs
       return this.stuck ? 'unavailable' : undefined
     }
-    // A leader that has been silent for as long as a lease lasts has been waited for.
+    // Do not wait for a leader that has already been silent for a whole lease period.
     const silent = nowMs - this.confirmedMs >= timing.leaseGraceMs
     const expected = (node: NodeId): boolean => alive(node) && !(silent && node === this.leader)
     if (!fencing.waited(expected, nowMs, timing)) return undefined
@@ -222,29 +222,29 @@ export class OpenSegment {
     return { end, holders: holders.map(({ node }) => node), why: 'forced', given: false }
   }
 
-  /** The leader accepts nothing more under any lease: a successor may open. */
+  /** Whether the leader can no longer accept writes, so that a successor may open. */
   cleared(nowMs: number, { leaseGraceMs }: SegmentTiming): boolean {
     if (this.given !== undefined) return true
     return this.leaderStopped || nowMs - this.confirmedMs >= leaseGraceMs
   }
 
-  /** Why the leader is taken to have failed. */
+  /** Returns why the leader is considered failed, or undefined. */
   leaderGone(candidates: Candidates, nowMs: number, timing: SegmentTiming): Gone | undefined {
     const unfit = this.unfits.get(this.leader)
     if (unfit !== undefined) return { why: unfit, cause: unfit }
     if (this.leaderStopped) return { why: 'restarted', cause: 'restarted' }
     if (this.given !== undefined) {
       if (nowMs - this.given.heardMs >= timing.frozenTimeoutMs) {
-        return leaderFailed('it gave an end and fell silent')
+        return leaderFailed('it stopped responding during a roll')
       }
       if (this.setAside(this.leader)) return leaderFailed('it cannot stage a successor')
     }
     if (this.freshlyGiven(nowMs) !== undefined) return undefined
     const silentMs = nowMs - this.confirmedMs
-    if (silentMs >= timing.leaseGraceMs) return leaderFailed('its lease has run out')
+    if (silentMs >= timing.leaseGraceMs) return leaderFailed('its lease expired')
     const dead = !candidates.alive(this.leader)
     return dead && silentMs >= timing.replicaAckTimeoutMs
-      ? leaderFailed('it is found dead')
+      ? leaderFailed('it was declared dead')
       : undefined
   }
 }

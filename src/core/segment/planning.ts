@@ -1,4 +1,4 @@
-// From what is known of an open segment to its end and its successor: or to what there is still to wait for, which is said.
+// Roll planning: chooses an open segment's end and successor, or reports what blocks the roll.
 
 import type { NodeId } from '../../model/ids.ts'
 import type { BrokerBackoff } from './broker-backoff.ts'
@@ -19,7 +19,7 @@ interface Known {
   readonly timing: SegmentTiming
 }
 
-/** Undefined: not yet. */
+/** Returns undefined while no safe end is known. */
 export function planEnd(known: Known, nowMs: number): Plan | undefined {
   const { view, open, candidates, blame, report } = known
   const found = open.findEnd(candidates, nowMs, known.timing)
@@ -44,7 +44,7 @@ export function planEnd(known: Known, nowMs: number): Plan | undefined {
   })
 }
 
-/** Who failed lately, and who has not answered the fence: it would not store what is staged either. */
+/** Brokers to exclude: those that failed recently or have not answered the fence. */
 function unreliable({ avoided, open }: Known, given: boolean, nowMs: number): ReadonlySet<NodeId> {
   const without = avoided.at(nowMs)
   const { fencing, replicas } = open

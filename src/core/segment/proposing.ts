@@ -1,10 +1,10 @@
-// A proposal of the coordinator, until the log shows what became of it. Its outcome may stay unknown; the same proposal may then
-// be made again, since it compares and sets on the open segment and its attempt. Another one under that attempt may not.
+// Retry timer for a coordinator's pending proposal. Repeating the proposal is safe because it is a
+// compare-and-set on segment and attempt. A different roll under the same attempt is not safe.
 
 import { pauseMs } from './broker-backoff.ts'
 import type { CancelEffect, ProposalOutcome, RollEffect } from './reconciler-types.ts'
 
-/** An outcome, or the log entry of a proposal that was applied, comes sooner than this. */
+/** Time-out for a proposal's outcome or its applied log entry. */
 const SILENT_MS = 5000
 const AGAIN_MS = 200
 
@@ -24,7 +24,7 @@ export class Proposal {
     this.dueMs = nowMs + (unknown ? pauseMs(this.times, AGAIN_MS) : SILENT_MS)
   }
 
-  /** It is time to make it again. */
+  /** Whether to repeat the proposal now. */
   due(nowMs: number): boolean {
     if (nowMs < this.dueMs) return false
     this.dueMs = nowMs + SILENT_MS

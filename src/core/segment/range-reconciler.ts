@@ -1,20 +1,23 @@
-// The coordinator's care of one active range: it brings the open segment to its end when its replicas cannot go on, or should
-// not, and its successor into being (PROTOCOLS §5).
+// Reconciler for one active range, run by the coordinator. It seals the open segment and opens a
+// successor after a failure or for a planned roll (docs/internals/protocols.md §5).
 //
 //   watching ──ask-end──> the leader gives an end ─────────────┐
 //      │                                                       ├──> staging ──all stored──> RollSegment ──applied──> watching
 //      └──fence──> a sure answer, and time for the others ─────┘        │                       │
 //                                                                       └── fails: other brokers, another token
 //
-// What it knows beyond the log (answers, tokens, leases) it knows for itself alone: another coordinator asks again. So nothing here
-// is kept on disk, and nothing that it does needs to be right but these:
+// Its state (responses, tokens, leases) is not persisted: a new coordinator asks again. Safety
+// depends on four rules:
 //
-//   an end is the leader's own, or the greatest sure answer    never below a high watermark that anyone reported
-//   RollSegment names the attempt under which the end was found, and is proposed when every broker of the successor has stored state and tail
-//   the successor of a failed leader waits until that one can accept nothing more (`cleared`)
-//   once a fence was sent, the lease is withheld: the leader cannot go on
+//   - The end is the leader's own or the greatest sure fence response, and is never below a
+//     reported high watermark.
+//   - RollSegment names the attempt under which the end was found. It is proposed only after
+//     every replica of the successor has stored the range state and the tail.
+//   - A failed leader's successor opens only when that leader can no longer accept writes.
+//   - Once a fence has been sent, the leader's lease is not renewed.
 //
-// Events only note what they say; `tick` decides. It is made when something happens to a range, and may be dropped when `idle`.
+// Event handlers record their input and `tick` makes the decisions. An idle reconciler may be
+// discarded.
 
 import type { NodeId } from '../../model/ids.ts'
 import { BrokerBackoff, pauseMs } from './broker-backoff.ts'
@@ -49,14 +52,14 @@ const REFUSE_AGAIN_MS = 500
 export interface RangeCareOptions {
   readonly view: ReconcilerView
   readonly timing: SegmentTiming
-  /** Since when the leader may hold a lease, as the desk counts it. */
+  /** When the leader's lease was last confirmed, according to the LeaseGrantor. */
   readonly confirmedMs: number
   readonly token: () => string
-  /** Whether another leader that can go on may be asked for an end now: from then on its producers wait. Default: any. */
+  /** Limits concurrent roll requests, each of which blocks producers. Default: no limit. */
   readonly mayAsk?: (soon: boolean) => boolean
-  /** Whether a staging may begin now; otherwise it is asked for again, and nothing is lost. Default: any. */
+  /** Limits concurrent stagings. A denied staging is retried later. Default: no limit. */
   readonly mayStage?: () => boolean
-  /** One was done, or given up, after so long. */
+  /** Reports the duration of a completed or timed-out staging. */
   readonly stagingTook?: (ms: number) => void
 }
 
@@ -69,17 +72,17 @@ export class RangeReconciler {
   private readonly avoided = new BrokerBackoff()
   private readonly report: Report
 
-  // Of the open segment; all of it begins anew with the next one.
+  // Per-segment state, reset when the next segment opens.
   private open: OpenSegment
   private staging: Staging | undefined
   private proposal: Proposal | undefined
   private refusedMs: number | undefined
   private asking = new RollRequester()
   private failures = 0
-  /** Stagings of this segment that stood still. */
+  /** Number of stagings of this segment that timed out. */
   private silences = 0
   private nextTryMs = 0
-  /** There is an end to be found, but no successor before brokers return. */
+  /** The roll is blocked until more brokers are available. */
   private stuck = false
 
   private readonly blame = new LeaderFaultDetector()
@@ -93,37 +96,40 @@ export class RangeReconciler {
     this.open = new OpenSegment(options.view, this.boots, options.confirmedMs)
   }
 
-  /** A fence was sent: no lease of this segment is confirmed any more. */
+  /** Whether the segment's lease is withheld because a fence was sent. */
   get withholds(): boolean {
     return this.open.fencing !== undefined
   }
 
-  /** There is nothing to do, and nothing to remember. */
+  /** Whether this reconciler has no work and can be discarded. */
   get idle(): boolean {
     return this.quiet
   }
 
-  /** Its segment is being brought to its end, which others may have to wait for. */
+  /** Whether a roll is in progress and counts against the concurrency limit. */
   get ends(): boolean {
     if (this.staging !== undefined || this.proposal !== undefined || this.asking.asks) return true
     return (this.withholds || this.open.given !== undefined) && !this.stuck
   }
 
-  /** Something is being staged. What has moved for long already is much: others need not wait until all of it has. */
+  /**
+   * Whether a staging counts against the concurrency limit. A long transfer that is still
+   * progressing does not, so that it cannot block other ranges.
+   */
   get stages(): boolean {
     const { staging, timing } = this
     if (staging === undefined || staging.staged !== undefined) return false
     return staging.movedMs - staging.sinceMs < timing.stageTimeoutMs
   }
 
-  /** Unavailable, under-replicated, damaged: for people. */
+  /** Description of the range's current fault, for operators. */
   get trouble(): string | undefined {
     return this.report.trouble
   }
 
-  // ---- what is heard
+  // ---- Events
 
-  /** The shard's log, as far as it is applied here. */
+  /** Updates the range from the locally applied metadata. */
   applied(view: ReconcilerView, nowMs: number): void {
     this.quiet = false
     const before = this.view
@@ -139,7 +145,7 @@ export class RangeReconciler {
     for (const node of this.staging?.members() ?? []) this.open.see(node, candidates.boot(node))
   }
 
-  /** From a frozen leader. */
+  /** Records the segment end reported by a frozen leader. */
   gave(from: NodeId, boot: number, end: LeadersEnd, nowMs: number): void {
     this.quiet = false
     const { open } = this
@@ -147,20 +153,20 @@ export class RangeReconciler {
     this.asking.done()
     for (const { node } of end.failed) {
       const unfit = open.unfits.get(node)
-      // Such a one is well, and may be given the next segment.
+      // A restarted or fenced follower is healthy and may hold the next segment.
       if (unfit !== 'restarted' && unfit !== 'fenced') this.avoided.failed(node, nowMs)
     }
-    const text = `the leader of a segment ends it: ${end.why}`
+    const text = `segment leader requested a roll: ${end.why}`
     this.report.say('info', text, { end: end.end, failed: end.failed })
   }
 
-  /** A replica that cannot go on with the open segment says so itself. */
+  /** Records a replica's own report that it cannot continue the open segment. */
   unfit(from: NodeId, boot: number, why: EndReason): void {
     this.quiet = false
     this.open.unfit(from, boot, why)
   }
 
-  /** The leader's lease is confirmed now, to this start of it. */
+  /** Records that the lease was confirmed to this boot of the leader. */
   confirmed(leader: NodeId, nowMs: number, boot?: number): void {
     if (leader === this.open.leader && !this.withholds) this.open.confirmed(boot, nowMs)
   }
@@ -181,7 +187,7 @@ export class RangeReconciler {
     }
   }
 
-  /** What became of `effect`: that of an earlier proposal is no news any more. */
+  /** Records the outcome of proposing `effect`. Outcomes of older proposals are ignored. */
   proposed(outcome: ProposalOutcome, nowMs: number, effect?: RollEffect | CancelEffect): void {
     if (this.proposal === undefined) return
     if (effect !== undefined && effect !== this.proposal.effect) return
@@ -194,23 +200,23 @@ export class RangeReconciler {
     this.failed(nowMs)
   }
 
-  /** What an operator who forces an end has to know. Undefined: no end has to be forced. */
+  /** The replica state shown before a force-end; undefined if none is needed. */
   get forceable(): Forceable | undefined {
     return this.candidates === undefined ? undefined : this.open.forceable(this.candidates)
   }
 
-  /** An operator gives up what lies at or above `end`. Answers why not, if it is not to be. */
+  /** Forces the end, discarding entries from `end` on. Returns the reason if refused. */
   force(end: number): string | undefined {
     const known = this.forceable
-    if (known === undefined) return 'its end can be found without that'
+    if (known === undefined) return 'the segment can be sealed without forcing'
     const held = known.answers.some((one) => one.end >= end)
-    if (!held) return `no replica that is there has ${end} entries`
+    if (!held) return `no reachable replica has ${end} entries`
     this.open.forcedEnd = end
     tellForced(this.report, this.open, end)
     return undefined
   }
 
-  // ---- what is done
+  // ---- Decisions
 
   tick(nowMs: number): readonly ReconcilerEffect[] {
     const out: ReconcilerEffect[] = [...this.report.take()]
@@ -233,18 +239,19 @@ export class RangeReconciler {
   private fence({ why, cause }: Gone, nowMs: number): void {
     const { leader, replicas } = this.open
     if (this.open.setAside(leader)) {
-      // Who cannot hand on what it has to anyone said of others what is true of itself. Those that are ill do not answer the fence.
+      // A leader that cannot stage to any broker is itself at fault, so clear the back-off of its
+      // followers. Those that really failed will not answer the fence.
       for (const node of replicas) this.avoided.forgive(node)
       this.avoided.failed(leader, nowMs)
     }
     this.open.fence(why, nowMs)
     this.asking.done()
-    const text = `fences a segment, whose leader cannot go on: ${cause}`
-    // After a restart that is how every range goes on.
+    const text = `fencing a segment because its leader failed: ${cause}`
+    // Every range is fenced after its leader restarts, so that case is not a warning.
     this.report.say(why === 'restarted' ? 'info' : 'warn', text, { leader, replicas })
   }
 
-  /** Nothing is wrong, or an end is asked for. */
+  /** Asks the leader for a roll if the segment needs one. */
   private watch(candidates: Candidates, nowMs: number, out: ReconcilerEffect[]): void {
     const { view, avoided, timing } = this
     const { unfits } = this.open
@@ -262,12 +269,12 @@ export class RangeReconciler {
   }
 
   private unanswered(reason: AskReason | undefined, nowMs: number): void {
-    const text = 'a leader has given no end, though it was asked for one'
+    const text = 'roll request to the segment leader timed out'
     this.report.say('warn', text, { leader: this.open.leader, why: reason?.why })
-    if (reason?.urgent === true) this.fence(leaderFailed('it gives no end'), nowMs)
+    if (reason?.urgent === true) this.fence(leaderFailed('the roll request timed out'), nowMs)
   }
 
-  /** An end is given, or being found by the fence: who gets the successor? */
+  /** Plans the successor once the leader has reported an end or fencing has begun. */
   private end(candidates: Candidates, nowMs: number, out: ReconcilerEffect[]): void {
     if (nowMs < this.nextTryMs) return
     const { view, open, avoided, blame, report, timing } = this
@@ -284,15 +291,15 @@ export class RangeReconciler {
     nowMs: number,
     out: ReconcilerEffect[],
   ): void {
-    const { minInsyncReplicas: least } = this.view.policy
+    const { minInsyncReplicas: min } = this.view.policy
     const stopped = this.open.replicas.filter((node) => candidates.stopping?.(node) === true).length
-    const few = `too few brokers: ${healthy} can hold a segment that needs ${least}`
-    // Whoever stops brokers in order means that: nothing has failed.
-    const meant = healthy + stopped >= least
-    const text = meant ? `${few}, while ${stopped} of its brokers stop or are stopped` : few
+    const few = `too few brokers: ${healthy} can hold a segment that needs ${min}`
+    // A shortage caused by graceful shutdowns is intended, so it is only a warning.
+    const meant = healthy + stopped >= min
+    const text = meant ? `${few}, while ${stopped} of its brokers are stopping or stopped` : few
     this.report.shortage(meant ? 'warn' : 'error', text)
     if (!this.withholds && this.open.given?.end.failed.length === 0) {
-      // All of its replicas are well: it goes on as before.
+      // All replicas are healthy, so the current segment can stay open.
       this.propose({ kind: 'cancel', attempt: this.open.given.end.attempt }, nowMs, out)
       return
     }
@@ -316,7 +323,7 @@ export class RangeReconciler {
       if (boot !== undefined) this.staging.bootOf(node, boot)
     }
     const { holder, end, replicas, why } = plan
-    this.report.say('info', 'stages the successor of a segment', { why, end, holder, replicas })
+    this.report.say('info', 'staging the next segment', { why, end, holder, replicas })
     this.carryOn(this.staging, candidates, nowMs, out)
   }
 
@@ -329,7 +336,7 @@ export class RangeReconciler {
     const { plan, token } = staging
     const broken = this.broken(staging, candidates)
     if (broken !== undefined) {
-      this.report.say('warn', `gives up a staging: ${broken}`, { token })
+      this.report.say('warn', `abandoned staging the next segment: ${broken}`, { token })
       this.staging = undefined
       this.failed(nowMs)
       return
@@ -338,7 +345,7 @@ export class RangeReconciler {
       if (this.open.cleared(nowMs, this.timing)) this.roll(staging, nowMs, out)
       return
     }
-    // What a holder needs before anything moves may take longer than that: then twice, and twice again.
+    // The holder may need longer to prepare, so the time-out doubles after repeated expiries.
     const patience = 2 ** Math.min(3, Math.max(0, this.silences - 1))
     if (staging.stands(nowMs, this.timing.stageTimeoutMs * patience)) {
       this.silences++
@@ -350,16 +357,16 @@ export class RangeReconciler {
     out.push({ kind: 'stage', to: holder, token, end, tailFrom, replicas })
   }
 
-  /** Why a staging leads to nothing any more. */
+  /** Returns why the staging must be abandoned, or undefined. */
   private broken(staging: Staging, candidates: Candidates): string | undefined {
     const needless = staging.plan.why === 'forced' && this.open.forceable(candidates) === undefined
-    if (needless) return 'a replica is back that surely has all, and no end has to be forced'
+    if (needless) return 'a complete replica is back, so the forced end is not needed'
     return staging.broken(candidates, (node) => this.boots.get(node))
   }
 
   private roll(staging: Staging, nowMs: number, out: ReconcilerEffect[]): void {
     const { plan, token, staged } = staging
-    // A replica may have reported more since the end was found.
+    // A replica may have reported a greater high watermark since the end was chosen.
     if (isDamaged(this.report, this.open, plan)) {
       this.staging = undefined
       return
@@ -385,47 +392,53 @@ export class RangeReconciler {
     if (!proposal.due(nowMs)) return
     const { effect } = proposal
     const broken = this.staging === undefined ? undefined : this.broken(this.staging, candidates)
-    // It may have come to nothing, and is not worth repeating; but as long as it may yet be applied, nothing else is proposed.
+    // An obsolete roll may still commit, so it must be cancelled before another is proposed.
     if (
       effect.kind === 'roll' &&
       (broken !== undefined || isDamaged(this.report, this.open, effect))
     ) {
-      const why = broken ?? 'it would hide what was readable'
-      this.report.say('warn', `cancels a roll of unknown outcome: ${why}`)
+      const why = broken ?? 'it would drop readable entries'
+      this.report.say('warn', `cancelling a roll of unknown outcome: ${why}`)
       this.propose({ kind: 'cancel', attempt: effect.attempt }, nowMs, out)
     } else out.push(effect)
   }
 
-  // ---- what goes wrong
+  // ---- Failures
 
   private stagingFailed(failed: readonly { node: NodeId; why: string }[], nowMs: number): void {
     const { staging } = this
     if (staging === undefined) return
     const { holder, replicas } = staging.plan
     const tookMs = nowMs - staging.sinceMs
-    // What fails at once says nothing of how long others take.
+    // A fast failure is no measure of staging latency.
     if (tookMs >= this.timing.stageTimeoutMs) this.options.stagingTook?.(tookMs)
     this.staging = undefined
     const others = replicas.filter((node) => node !== holder)
-    const text = failed.length === 0 ? 'nothing of it moves any more' : 'not all have it'
-    this.report.say('warn', `a staging failed: ${text}`, { holder, replicas, failed })
+    const text =
+      failed.length === 0 ? 'the transfer timed out' : 'some replicas did not store the snapshot'
+    this.report.say('warn', `staging the next segment failed: ${text}`, {
+      holder,
+      replicas,
+      failed,
+    })
     if (staging.plan.cramped === true) return this.open.crampFailed(nowMs)
     if (failed.length === 0 || failed.length >= others.length) this.open.holderFailed(holder)
     for (const { node } of failed) this.avoided.failed(node, nowMs)
     this.failed(nowMs)
   }
 
-  /** The first failure costs no time. */
+  /** Schedules a retry: immediately after the first failure, then with back-off. */
   private failed(nowMs: number): void {
     this.failures++
     this.nextTryMs = this.failures === 1 ? nowMs : nowMs + pauseMs(this.failures, RETRY_LEAST_MS)
   }
 
-  /** CancelEnd was applied: what was found under the attempt before can never commit. */
+  /** Handles an applied CancelEnd: the previous attempt's end can never commit. */
   private cancelled(nowMs: number): void {
     const { staging, open } = this
     open.attemptIs(this.view.segment.attempt)
-    // The holder may be the leader itself, which waited for its own staging: were that not counted, it would do so for ever.
+    // Count a stalled staging against its holder. Otherwise a leader that is also the holder could
+    // cancel and retry forever.
     const longMs = Math.min(this.timing.stageTimeoutMs, this.timing.frozenTimeoutMs) / 2
     if (
       staging !== undefined &&

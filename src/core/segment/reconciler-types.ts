@@ -1,11 +1,11 @@
-// What the coordinator's machines of a segment are told and what they want done. Metadata, placement and messages come in as
-// these shapes: the machines know no other room.
+// Inputs and effects of the reconcilers. These types keep them independent of the metadata,
+// placement and transport modules.
 
 import type { ErrorCode } from '../../base/errors.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import type { EndReason } from './types.ts'
 
-/** An active range, with its open segment: as the shard's log says, as far as it is applied. */
+/** An active range and its open segment, from the locally applied metadata. */
 export interface ReconcilerView {
   readonly topicId: TopicId
   readonly range: number
@@ -23,11 +23,11 @@ export interface ReplicaPolicy {
   readonly minInsyncReplicas: number
 }
 
-/** Brokers, as this one knows them now. */
+/** This broker's current view of the brokers available for placement. */
 export interface Candidates {
   /**
-   * Healthy brokers that may be given a segment of this range, at most `n`, the leader first. Those of `keep` that may be given it
-   * are taken before others, those of `without` not at all; `first` leads when it is among them. See core/placement.
+   * Picks up to `n` healthy brokers, leader first. Prefers `keep`, excludes `without`, and makes
+   * `first` the leader if it is eligible. See core/placement.
    */
   pick(
     n: number,
@@ -35,23 +35,23 @@ export interface Candidates {
     first?: NodeId,
     without?: ReadonlySet<NodeId>,
   ): readonly NodeId[]
-  /** SWIM does not hold it dead or left. */
+  /** Whether SWIM considers the broker alive or suspect. */
   alive(node: NodeId): boolean
-  /** Since when, of one that is not alive, if that is known. */
+  /** When the broker died or left, if known. */
   deadSince?(node: NodeId): number | undefined
-  /** It is being drained, or was removed: it is given nothing, and what it has goes to others. */
+  /** Whether the broker is draining or removed, so that its replicas must move. */
   leaving(node: NodeId): boolean
-  /** How many brokers belong to the cluster and are to stay in it: who is dead, stopped or full may be well again. */
+  /** Number of permanent cluster members, including dead, stopped and full ones. */
   members(): number
-  /** It is being stopped in order, or was, and is not back yet. */
+  /** Whether the broker is shutting down gracefully, or did so and has not returned. */
   stopping?(node: NodeId): boolean
-  /** It has no room: it is given nothing, and what it has of open segments goes to others, if these can take it. */
+  /** Whether the broker's disk is full. Its open segments then move if possible. */
   diskFull?(node: NodeId): boolean
-  /** Of its present start, as far as known. */
+  /** The broker's current boot count, if known. */
   boot(node: NodeId): number | undefined
 }
 
-/** Who gets a new segment, and what was staged with them. */
+/** The replicas of a new segment and the snapshot staged on them. */
 interface StagedPlacement {
   readonly replicas: readonly NodeId[]
   readonly token: string
@@ -81,7 +81,7 @@ export interface LogEffect {
   readonly level: 'info' | 'warn' | 'error'
   readonly text: string
   readonly detail: Readonly<Record<string, unknown>>
-  /** Many ranges may say the same at a time, for one reason. */
+  /** Many ranges may log this line at once for the same cause. */
   readonly shared?: boolean
 }
 
@@ -95,7 +95,7 @@ export type ReconcilerEffect =
   | { readonly kind: 'fence'; readonly to: readonly NodeId[] }
   | {
       readonly kind: 'stage'
-      /** The holder. */
+      /** The holder: the replica that sends the snapshot. */
       readonly to: NodeId
       readonly token: string
       readonly end: number
@@ -112,5 +112,5 @@ export type ReconcilerEffect =
   | CancelEffect
   | LogEffect
 
-/** What became of a proposal. Unknown: it may yet be applied. */
+/** `unknown` means that the proposal may still be applied. */
 export type ProposalOutcome = 'applied' | 'refused' | 'unknown'

@@ -1,4 +1,4 @@
-// What the care of a segment has to tell people: log lines, and the trouble that there is now, which is logged once.
+// A reconciler's log buffer and current fault. Each fault is logged once.
 
 import type { OpenSegment } from './open-segment.ts'
 import type { LogEffect } from './reconciler-types.ts'
@@ -7,12 +7,12 @@ import type { EndReason } from './types.ts'
 type Detail = Readonly<Record<string, unknown>>
 
 export class Report {
-  /** What is wrong now. */
+  /** The current fault, if any. */
   trouble: string | undefined
   private readonly lines: LogEffect[] = []
   private readonly about: () => Detail
 
-  /** `about`: which segment, as it is when something is said. */
+  /** `about` returns the log fields that identify the segment. */
   constructor(about: () => Detail) {
     this.about = about
   }
@@ -21,14 +21,14 @@ export class Report {
     this.lines.push({ kind: 'log', level, text, detail: { ...this.about(), ...detail } })
   }
 
-  /** Says it once, as long as it is so. */
+  /** Sets the current fault and logs it if it changed. */
   wrong(text: string, detail: Detail = {}): void {
     if (this.trouble === text) return
     this.trouble = text
     this.say('error', text, detail)
   }
 
-  /** Once, too, what may be wrong with many segments for one reason. */
+  /** Reports a fault that many segments may share, such as too few brokers. */
   shortage(level: LogEffect['level'], text: string): void {
     if (this.trouble === text) return
     this.trouble = text
@@ -41,18 +41,19 @@ export class Report {
 }
 
 export function tellUnavailable(report: Report, { fencing }: OpenSegment): void {
-  const text = 'unavailable: no replica of the open segment is there that surely has all of it'
+  const text = 'unavailable: no reachable replica of the open segment is known to be complete'
   report.wrong(text, { answers: fencing?.told() })
 }
 
-/** Something was readable that is not below the end: then there is none, but by an operator's word. */
+/** Reports an end that would drop readable entries. Only a forced end may do that. */
 export function isDamaged(
   report: Report,
   { highWatermark, fencing }: OpenSegment,
   { end, why }: { readonly end: number; readonly why: EndReason },
 ): boolean {
   if (end >= highWatermark || why === 'forced') return false
-  const text = 'damaged: entries of the open segment were readable that no replica has now'
+  const text =
+    'damaged: committed entries of the open segment are missing from all reachable replicas'
   report.wrong(text, { end, highWatermark, answers: fencing?.told() })
   return true
 }
@@ -60,6 +61,6 @@ export function isDamaged(
 export function tellForced(report: Report, open: OpenSegment, end: number): void {
   const { highWatermark, fencing } = open
   const lost = Math.max(0, highWatermark - end)
-  const text = `an operator ends a segment at ${end}: at least ${lost} entries that were readable are lost`
+  const text = `an operator forced a segment to end at ${end}: at least ${lost} entries that were readable are lost`
   report.say('error', text, { highWatermark, answers: fencing?.told() })
 }

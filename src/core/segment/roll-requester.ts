@@ -1,23 +1,23 @@
-// When the coordinator asks a leader, which can go on, for an end: since another replica cannot, or since others would be better.
+// Roll requests: decides when the coordinator asks a healthy leader to end its segment.
 //
-//   urgent    a follower is lost or cannot go on: were something produced, it would come to the same
-//   planned   more brokers are there than hold the segment, one of them is drained
+//   urgent    a follower is dead or unfit, or a replica's disk is full
+//   planned   an under-replicated segment can gain replicas, or a replica is draining
 //
-// Nothing is asked for that could not be followed by a successor: the leader would freeze for nothing.
+// No roll is requested unless a successor can open, because the request freezes the leader.
 
 import type { NodeId } from '../../model/ids.ts'
 import { pauseMs } from './broker-backoff.ts'
 import type { Candidates, ReconcilerView } from './reconciler-types.ts'
 import type { EndReason, SegmentTiming } from './types.ts'
 
-/** Brokers that come and go do not roll a segment each time. */
+/** Delay before using a newly available broker, so that flapping does not cause rolls. */
 const MORE_BROKERS_FOR_MS = 2000
 const ASK_AGAIN_LEAST_MS = 1000
 
 export interface AskReason {
   readonly why: EndReason
   readonly urgent: boolean
-  /** A broker waits for it before it stops. */
+  /** A broker's graceful shutdown is waiting for this roll. */
   readonly awaited?: boolean
 }
 
@@ -25,7 +25,7 @@ interface Facts {
   readonly view: ReconcilerView
   readonly candidates: Candidates
   readonly unfits: ReadonlyMap<NodeId, EndReason>
-  /** Failed lately. */
+  /** Brokers excluded because they failed recently. */
   readonly without: ReadonlySet<NodeId>
 }
 
@@ -33,7 +33,7 @@ export interface FoundReason {
   readonly reason: AskReason | undefined
   /** A successor could open. */
   readonly possible: boolean
-  /** Nothing is wrong with the segment, and nothing will be by itself. */
+  /** The segment is healthy and no back-off is pending. */
   readonly calm: boolean
   readonly trouble: string | undefined
 }
@@ -58,7 +58,7 @@ export function reasonToAsk(facts: Facts): FoundReason {
     trouble: few
       ? `under-replicated: on ${replicas.length} of ${replicationFactor} brokers`
       : reason !== undefined && !possible
-        ? `too few brokers to go on: ${reason.why}`
+        ? `too few brokers to roll the segment: ${reason.why}`
         : undefined,
   }
 }
@@ -82,7 +82,7 @@ function whatWouldBeBetter(
     const awaited = replicas.some((node) => candidates.stopping?.(node) === true)
     return { why: 'drained', urgent: false, awaited }
   }
-  // Where nobody has room it stays, and goes on by itself when there is some.
+  // If no other broker has space, the segment stays open and resumes when space is freed.
   if (possible && replicas.some((node) => candidates.diskFull?.(node) === true)) {
     return { why: 'disk-full', urgent: true }
   }
@@ -90,7 +90,7 @@ function whatWouldBeBetter(
   return undefined
 }
 
-/** Asks until an end is given; when none comes, it says so, and pauses for longer each time. */
+/** Repeats a roll request until the leader responds. Backs off after each time-out. */
 export class RollRequester {
   private sinceMs: number | undefined
   private betterSinceMs: number | undefined
@@ -102,13 +102,13 @@ export class RollRequester {
     return this.sinceMs !== undefined
   }
 
-  /** An end was given, or is not asked for any more. */
+  /** Ends the current request, because it was answered or is no longer needed. */
   done(): void {
     this.sinceMs = undefined
     this.sentMs = undefined
   }
 
-  /** The reason to ask with now. `mayBegin`: others may come first. */
+  /** Returns the reason to send if a request is due. `mayBegin` is the concurrency limit. */
   next(
     found: FoundReason,
     nowMs: number,

@@ -1,15 +1,14 @@
-// The coordinator's care of one sealed segment: it is settled once, and returns to its replication factor when brokers are lost or
-// drained (PROTOCOLS §5).
+// Reconciler for one sealed segment. It verifies digests and restores the replication factor
+// (docs/internals/protocols.md §5).
 //
-//   unsettled ──every replica is whole, all with one digest──> SettleSegment ──> settled: a replica proves itself by the digest
-//               (who is gone is not waited for)
+//   all remaining replicas report one digest ──> SettleSegment records that digest
+//   a replica is drained, or dead for repair_delay_ms
+//     ──> ReassignSegment add ──> the new replica copies and is proven ──> ReassignSegment drop
 //
-//   a replica is lost for repair_delay_ms, or drained ──> ReassignSegment add ──> it copies, and proves the digest ──> ReassignSegment drop
-//
-// A replica is proven when it is alive and has said, in its present start, that it is whole with the digest that
-// holds: the settled one, else the one on which all agree who are whole. Digests that differ are not put to a vote. Nothing is ever
-// dropped before as many others are proven as there should be: so the last good copy cannot be. Before a settling or a drop, the
-// proofs that it rests on are renewed if they are old.
+// A replica is "proven" if it is alive and, in its current boot, has reported a complete copy with
+// the settled digest (before settling, the unanimous one). Conflicting digests are never resolved
+// by majority. A replica is dropped only when enough others are proven, and old proofs are renewed
+// before settling or dropping.
 
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { pauseMs } from './broker-backoff.ts'
@@ -18,12 +17,12 @@ import type { Candidates, LogEffect, ProposalOutcome, ReplicaPolicy } from './re
 import { Report } from './report.ts'
 import type { InspectAnswer, SegmentTiming } from './types.ts'
 
-/** Brokers that come and go do not change who holds a segment each time. */
+/** Delay before using a newly available broker, so that flapping does not move replicas. */
 const MORE_BROKERS_FOR_MS = 2000
-/** An outcome, or the log entry of a proposal that was applied, comes sooner than this. */
+/** Time-out for a proposal's outcome or its applied log entry. */
 const SILENT_MS = 5000
 const AGAIN_MS = 500
-const NOBODY = 'unavailable: no replica of a sealed segment is there'
+const NOBODY = 'unavailable: no replica of a sealed segment is reachable'
 
 export interface SealedView {
   readonly topicId: TopicId
@@ -31,7 +30,7 @@ export interface SealedView {
   readonly segment: {
     readonly segment: number
     readonly replicas: readonly NodeId[]
-    /** Empty: unsettled. */
+    /** Empty until the segment is settled. */
     readonly digest: string
   }
   readonly policy: ReplicaPolicy
@@ -47,7 +46,7 @@ interface ReassignEffect {
   readonly kind: 'reassign'
   readonly change: 'add' | 'drop'
   readonly replica: NodeId
-  /** For these replicas it is right: another proposal, whose outcome is not known, may have changed them by then. */
+  /** The expected replica set. An earlier proposal may still change the actual one. */
   readonly seen: readonly NodeId[]
 }
 
@@ -77,7 +76,7 @@ export class SealedSegmentReconciler {
     this.report = new Report(() => this.about())
   }
 
-  /** Settled, and on as many brokers as it can be. */
+  /** Whether the segment is settled and as fully replicated as possible. */
   get idle(): boolean {
     return this.quiet
   }
@@ -86,12 +85,12 @@ export class SealedSegmentReconciler {
     return this.report.trouble
   }
 
-  /** When a replica last came nearer to its proof. */
+  /** When a replica last made progress copying or digesting. */
   get progressMs(): number {
     return this.inspections.progressMs
   }
 
-  // ---- what is heard
+  // ---- Events
 
   applied(view: SealedView): void {
     const before = this.view.segment
@@ -116,7 +115,7 @@ export class SealedSegmentReconciler {
     }
   }
 
-  /** Said in the start `boot`: an earlier one than is known of does not count. */
+  /** Records an inspect response, unless it comes from an earlier boot. */
   inspected(from: NodeId, answer: InspectAnswer, nowMs: number, boot: number): void {
     if (!this.view.segment.replicas.includes(from)) return
     if (this.candidates?.alive(from) === false) return
@@ -124,14 +123,10 @@ export class SealedSegmentReconciler {
     if (known !== undefined && boot < known) return
     const news = this.inspections.answered(from, answer, nowMs)
     if (answer.kind !== 'damaged' || !news) return
-    this.report.say(
-      'warn',
-      'a replica of a sealed segment is damaged, and mends itself from another',
-      {
-        replica: from,
-        why: answer.why,
-      },
-    )
+    this.report.say('warn', 'a replica of a sealed segment is damaged and is being repaired', {
+      replica: from,
+      why: answer.why,
+    })
   }
 
   proposed(outcome: ProposalOutcome, nowMs: number): void {
@@ -150,7 +145,7 @@ export class SealedSegmentReconciler {
     }
   }
 
-  // ---- what is done
+  // ---- Decisions
 
   tick(nowMs: number): readonly SealedEffect[] {
     const { candidates } = this
@@ -171,7 +166,7 @@ export class SealedSegmentReconciler {
     return [...this.report.take(), ...out]
   }
 
-  /** The replicas on whose proofs a change rests. */
+  /** The replicas that must be proven before the change is proposed. */
   private witnesses(
     change: SettleEffect | ReassignEffect | undefined,
     candidates: Candidates,
@@ -184,7 +179,7 @@ export class SealedSegmentReconciler {
     )
   }
 
-  /** Those that are not known to have the digest that holds. */
+  /** Replicas not known to have the expected digest. */
   private doubted(): readonly NodeId[] {
     return this.view.segment.replicas.filter((node) => !this.whole(node))
   }
@@ -214,13 +209,13 @@ export class SealedSegmentReconciler {
     return change
   }
 
-  /** What was wrong is not so any more, also when it is not over: another replica may be missing still. */
+  /** Whether the reported fault has cleared. Other replicas may still be missing. */
   private isRight(living: readonly NodeId[], nowMs: number): boolean {
     if (this.report.trouble === NOBODY) return true
     return this.view.segment.digest !== '' && living.every((node) => this.proven(node, nowMs))
   }
 
-  /** The digest of all that are left, if they are whole and as many as an open segment needs. */
+  /** The common digest, if all remaining replicas are complete and meet the in-sync minimum. */
   private agreed(
     found: ReadonlyMap<string, readonly NodeId[]>,
     candidates: Candidates,
@@ -259,13 +254,14 @@ export class SealedSegmentReconciler {
     nowMs: number,
   ): ReassignEffect | undefined {
     const { replicas, digest } = this.view.segment
-    // Before it is settled the one that goes may have what the others lack.
+    // Until the segment is settled, any replica may hold entries that the others lack.
     if (digest === '') return undefined
     const { replicationFactor, minInsyncReplicas } = this.view.policy
     const proven = staying.filter((node) => candidates.alive(node) && this.proven(node, nowMs))
     const gone = replicas.filter((node) => !staying.includes(node))
-    // Who is only dead may come back, and is at home then: it goes when there are enough without it. Who leaves goes also when there
-    // is nobody to take its place; but while others are away, or full, its copy may be the one that is missed.
+    // A dead replica may return, so it is dropped only once fully replaced. A draining one is also
+    // dropped if the cluster is too small to replace it, but not if other brokers are just down or
+    // full.
     const leaving = gone.find((node) => candidates.leaving(node))
     const enough = Math.max(1, minInsyncReplicas, Math.min(replicationFactor, candidates.members()))
     if (leaving !== undefined && proven.length >= enough) return dropOf(leaving, replicas)
@@ -291,20 +287,20 @@ export class SealedSegmentReconciler {
     return found.size === 1 && one !== undefined && this.inspections.holds(node, one)
   }
 
-  /** It is to hold nothing; or it will not come back, or not become whole, as far as this can be known. */
+  /** Whether to replace the replica: it is draining, or has been dead or stalled too long. */
   private gone(node: NodeId, candidates: Candidates, nowMs: number): boolean {
     if (candidates.leaving(node)) return true
     const { repairDelayMs } = this.timing
     const since = this.deadSinceMs.get(node)
     if (since !== undefined) return nowMs - since >= repairDelayMs
     if (!this.inspections.stalled(node, nowMs, repairDelayMs)) return false
-    // Without a whole one there is nothing that anyone could copy.
+    // Replacing a stalled replica helps only if there is a complete copy to repair from.
     const { replicas } = this.view.segment
     const others = replicas.length < 2 * this.view.policy.replicationFactor
     return others && replicas.some((one) => this.proven(one, nowMs))
   }
 
-  /** Only brokers that come or are lost can change anything: then it is looked at again. */
+  /** Whether there is nothing to do until cluster membership changes. */
   private atRest(living: readonly NodeId[], candidates: Candidates, nowMs: number): boolean {
     const { replicas } = this.view.segment
     if (living.length === 0 || this.fewSinceMs !== undefined) return false
@@ -348,11 +344,11 @@ export class SealedSegmentReconciler {
     const count = `it is on ${seen.length} of ${this.view.policy.replicationFactor} brokers`
     const why = causes.length > 0 ? causes.join(', ') : count
     return change === 'add'
-      ? `gives a sealed segment to another broker: ${why}`
-      : `takes a sealed segment from a broker: ${why}`
+      ? `adding a replica to a sealed segment: ${why}`
+      : `removing a replica from a sealed segment: ${why}`
   }
 
-  /** It compares and sets: to make it again is safe. But what was to be dropped may be needed by now. */
+  /** Repeats a settle. A reassignment is planned again, since the replica may now be needed. */
   private repeat(
     proposal: { effect: SettleEffect | ReassignEffect; dueMs: number },
     nowMs: number,
@@ -366,8 +362,7 @@ export class SealedSegmentReconciler {
   }
 
   private differ(found: ReadonlyMap<string, readonly NodeId[]>): void {
-    const text =
-      'replicas of a sealed segment are whole and differ: what one serves another has not'
+    const text = 'complete replicas of a sealed segment have different digests'
     this.report.wrong(text, {
       settled: this.view.segment.digest,
       digests: Object.fromEntries(found),

@@ -1,13 +1,13 @@
-// How many stagings a coordinator has under way at a time: as many as brokers are done with soon. When a broker fails all ranges are
-// rolled in which it had a part; were all of these staged at once, each would take too long, be given up and begun anew, and none
-// would end. Those that are quick make room for more, those that are slow for fewer.
+// Adaptive concurrency limit for a coordinator's stagings. A broker failure rolls all of its
+// ranges, and staging them all at once would make each time out. Fast stagings raise the limit and
+// slow ones lower it.
 
 import type { SegmentTiming } from './types.ts'
 
 const FIRST = 16
 const LEAST = 4
 const MOST = 64
-/** Of the time after which a staging is given up. */
+/** QUICK and SLOW are fractions of the staging time-out. */
 const QUICK = 0.1
 const SLOW = 0.3
 const STEP = 0.5
@@ -20,12 +20,12 @@ export class StagingLimiter {
     this.timing = timing
   }
 
-  /** At a time. */
+  /** The current number of concurrent stagings allowed. */
   get count(): number {
     return Math.floor(this.now)
   }
 
-  /** A staging was done, or given up, after so long. */
+  /** Adjusts the limit by the duration of a completed or timed-out staging. */
   took(ms: number): void {
     const { stageTimeoutMs } = this.timing
     if (ms >= stageTimeoutMs) this.now /= 2

@@ -1,15 +1,15 @@
-// One attempt at handing range state and tail to the brokers of a successor, under one token (PROTOCOLS §5). It lasts as long
-// as every broker in it lives on in the start that it had when the staging began: what an earlier start stored does count, but
-// a member that restarts fences what it staged, and the successor would have to end at once.
+// Staging: one attempt, identified by a token, to copy the range state and tail to a successor's
+// replicas (docs/internals/protocols.md §5). It is abandoned if a participant dies or restarts,
+// because a restart fences the staged segment.
 
 import type { NodeId } from '../../model/ids.ts'
 import type { Candidates } from './reconciler-types.ts'
 import type { EndReason } from './types.ts'
 
-/** What is slower than that is taken to stand still. */
+/** A transfer slower than this is considered stalled. */
 const UNSEEN_BYTES_PER_MS_LEAST = 4 * 1024
 
-/** How much longer than otherwise to wait for so many bytes: in buffers of a link, and while a disk takes them, nobody sees them move. */
+/** Extra time-out for bytes in socket buffers or disk writes, which show no progress. */
 export function unseenMs(bytes: number): number {
   return Math.ceil(bytes / UNSEEN_BYTES_PER_MS_LEAST)
 }
@@ -19,11 +19,11 @@ export interface StagePlan {
   readonly end: number
   readonly why: EndReason
   readonly tailFrom: number
-  /** The first leads. */
+  /** The successor's replicas, leader first. */
   readonly replicas: readonly NodeId[]
-  /** Some of them have no room. */
+  /** Some of the replicas have full disks. */
   readonly cramped?: boolean
-  /** As of which the end is meant. */
+  /** The attempt under which the end was found. */
   readonly attempt: number
 }
 
@@ -37,7 +37,7 @@ export class Staging {
   readonly token: string
   readonly sinceMs: number
   staged: Staged | undefined
-  /** Since when the holder has said of nothing more that it moved. */
+  /** When the holder last reported progress. */
   movedMs: number
   private moved = 0
   private sentMs: number | undefined
@@ -50,19 +50,19 @@ export class Staging {
     this.movedMs = nowMs
   }
 
-  /** The holder is at it, and has moved so many bytes by now. */
+  /** Records the total bytes that the holder has transferred. */
   movesOn(moved: number, nowMs: number): void {
     if (moved <= this.moved) return
     this.moved = moved
     this.movedMs = nowMs
   }
 
-  /** Nothing of it has moved for longer than anything that is well may need. */
+  /** Whether the transfer has made no progress within the time-out. */
   stands(nowMs: number, patienceMs: number): boolean {
     return nowMs - this.movedMs >= patienceMs + unseenMs(this.moved)
   }
 
-  /** What is known of a member's start: the first that is heard of holds. */
+  /** Records the first known boot count of a participant, to detect a restart. */
   bootOf(node: NodeId, boot: number): void {
     if (!this.boots.has(node)) this.boots.set(node, boot)
   }
@@ -72,7 +72,7 @@ export class Staging {
     return replicas.includes(holder) ? replicas : [holder, ...replicas]
   }
 
-  /** Why it leads to nothing any more. */
+  /** Returns why the staging must be abandoned, or undefined. */
   broken(candidates: Candidates, bootOf: (node: NodeId) => number | undefined): string | undefined {
     for (const node of this.members()) {
       if (!candidates.alive(node)) return `${node} is lost`
@@ -83,7 +83,7 @@ export class Staging {
     return undefined
   }
 
-  /** It is time to order it (again). */
+  /** Whether to send or resend the stage request now. */
   due(nowMs: number, retryMs: number): boolean {
     if (this.staged !== undefined) return false
     if (this.sentMs !== undefined && nowMs - this.sentMs < retryMs) return false

@@ -1,9 +1,10 @@
-// Which brokers get the successor of a segment, and who hands them its state and tail.
+// Successor placement: chooses the next segment's replicas, and the holder that sends them the
+// range state and tail.
 //
-//   holder   has exactly the end                            leads the successor, unless it is distrusted, or leaves
-//   kept     replicas that are well: only empty seats are filled
-//   without  who failed lately; before too few are left taken all the same, who failed longest ago first
-//   full     replicas without room stay where the others are too few: retention frees only what is sealed
+//   - The holder leads the successor unless it is distrusted or draining.
+//   - Healthy replicas are kept; only vacancies are filled.
+//   - Recently failed brokers are used only to reach the minimum, oldest failure first.
+//   - Full replicas are the last resort, because retention frees only sealed segments.
 
 import type { NodeId } from '../../model/ids.ts'
 import type { Candidates, ReconcilerView } from './reconciler-types.ts'
@@ -13,15 +14,15 @@ interface Facts {
   readonly view: ReconcilerView
   readonly candidates: Candidates
   readonly end: number
-  /** At least one. */
+  /** Replicas that have all entries up to `end`. Never empty. */
   readonly holders: readonly NodeId[]
   readonly tailFrom: number
   readonly why: EndReason
-  /** Who failed last comes last. */
+  /** Recently failed brokers, oldest failure first. */
   readonly without: ReadonlySet<NodeId>
-  /** The leader that gave the end is what failed. */
+  /** The leader that reported the end is considered to be at fault. */
   readonly distrusted: boolean
-  /** Replicas without room may be tried. */
+  /** Whether replicas with full disks may be used. */
   readonly mayCramp: boolean
   failedHolder(node: NodeId): boolean
 }
@@ -33,7 +34,7 @@ export type Plan =
       readonly why: EndReason
       readonly tailFrom: number
       readonly replicas: readonly NodeId[]
-      /** Some of them have no room. */
+      /** Some of the replicas have full disks. */
       readonly cramped?: boolean
     }
   | { readonly tooFew: number }
@@ -46,7 +47,7 @@ export function planSuccessor(facts: Facts): Plan {
   const { without, distrusted } = facts
   const alive = view.segment.replicas.filter((node) => candidates.alive(node))
   const first = distrusted ? anotherLeader(facts, alive) : holder
-  const least = Math.max(1, minInsyncReplicas)
+  const min = Math.max(1, minInsyncReplicas)
   const out = new Set(without)
   const pick = (): readonly NodeId[] =>
     candidates.pick(
@@ -57,13 +58,13 @@ export function planSuccessor(facts: Facts): Plan {
     )
   let replicas = pick()
   for (const node of without) {
-    if (replicas.length >= least) break
+    if (replicas.length >= min) break
     out.delete(node)
     replicas = pick()
   }
-  if (replicas.length < least) {
+  if (replicas.length < min) {
     const all = [...fullReplicas(facts, alive), ...replicas].slice(0, replicationFactor)
-    if (all.length < least) return { tooFew: replicas.length }
+    if (all.length < min) return { tooFew: replicas.length }
     return { holder, end, why, tailFrom, replicas: all, cramped: true }
   }
   if (distrusted && replicas[0] === leader)
@@ -72,8 +73,9 @@ export function planSuccessor(facts: Facts): Plan {
 }
 
 /**
- * The first is to lead: who failed last, if any did. It refuses produce, so the successor stays empty. Under a leader with room every
- * produce would fail a follower and end another segment, whose tail takes of the reserve.
+ * Returns the full replicas, most recent failure first. The first leads and rejects produce
+ * requests, so the successor stays empty. Under a leader with free space, every produce would fail
+ * a follower and cause another roll, whose tail would use up the disk reserve.
  */
 function fullReplicas(facts: Facts, alive: readonly NodeId[]): readonly NodeId[] {
   const { candidates, end, mayCramp } = facts
@@ -84,7 +86,7 @@ function fullReplicas(facts: Facts, alive: readonly NodeId[]): readonly NodeId[]
     .toSorted((a, b) => failed.indexOf(b) - failed.indexOf(a))
 }
 
-/** The old leader last when it failed, since whatever ails it may not be over; who only restarted leads on. */
+/** Picks the holder. A failed leader ranks lower, but one that only restarted does not. */
 function chooseHolder(facts: Facts): NodeId {
   const { holders, view, candidates, why, without } = facts
   const [leader] = view.segment.replicas

@@ -1,5 +1,5 @@
-// Words that the machines of a segment share. Time comes in as an argument, in milliseconds of the broker's own monotonic
-// clock; only durations are compared between brokers.
+// Shared types and time-outs of the segment state machines. Times are milliseconds on the local
+// monotonic clock; only durations are compared between brokers.
 
 export type {
   EndReason,
@@ -13,19 +13,19 @@ export type {
 } from '../../model/segment-ends.ts'
 
 export interface SegmentTiming {
-  /** A follower that has something to acknowledge and does not for so long has failed; so has a leader whose disk is stuck for so long. */
+  /** Time-out for a follower's acknowledgement and for a leader's disk sync. */
   readonly replicaAckTimeoutMs: number
-  /** A leader counts its lease from when it asked for it. */
+  /** Lease duration on the leader, measured from its request. */
   readonly leaseTtlMs: number
-  /** The coordinator counts so long from its last confirmation, or from its election. More than `leaseTtlMs`, for clocks run apart. */
+  /** Lease duration on the coordinator. Exceeds `leaseTtlMs` to allow for clock drift. */
   readonly leaseGraceMs: number
-  /** For answers of replicas that are alive, once one sure answer is there. */
+  /** How long to wait for other live replicas after the first sure fence response. */
   readonly fenceWaitMs: number
-  /** A staging of which nothing has moved for so long is given up and begun anew. */
+  /** A staging that makes no progress for this long is restarted. */
   readonly stageTimeoutMs: number
-  /** A leader that gave an end, and for so long learns nothing and hands nothing on, asks for CancelEnd. */
+  /** A frozen leader requests CancelEnd after this long without progress. */
   readonly frozenTimeoutMs: number
-  /** What is asked of another broker is asked again after so long. */
+  /** Interval for resending an unanswered request to another broker. */
   readonly retryMs: number
   /** A replica that has been gone for longer is replaced. */
   readonly repairDelayMs: number

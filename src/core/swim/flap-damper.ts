@@ -1,15 +1,14 @@
-// A member that comes and goes is worse than one that is gone: each time, everything is moved. So each return from the dead
-// counts, and each suspicion that it had to refute counts a little; time forgives. Whoever has more than one return to answer
-// for is held back, longer each time: it is alive, it is probed, and it is not counted on (PROTOCOLS §10).
+// Flap damping (docs/internals/protocols.md §10). A flapping member causes repeated data movement,
+// so each return and each refuted suspicion adds to a score that decays over time. A member with a
+// high score is "held": it is still probed but is not used for placement.
 //
 //   returns, not yet forgiven     1       2            3            4        ...
 //   held back                     -    about holdMs   twice      4 times    up to holdMaxMs: left out, with an alert
 
 import type { SwimSettings } from './types.ts'
 
-/** Of a refuted suspicion, beside a return. */
+/** Score of a refuted suspicion. A return scores 1. */
 const SUSPICION_SHARE = 0.1
-/** More is as bad. */
 const SCORE_MAX = 10
 
 export class FlapDamper {
@@ -35,7 +34,7 @@ export class FlapDamper {
     this.at = now
   }
 
-  /** For how long it is to be held back from now on; 0: not at all. */
+  /** How long to hold the member; 0 for no hold. */
   holdMs({ holdMs, holdMaxMs }: SwimSettings): number {
     if (this.score <= 1.5) return 0
     return Math.min(holdMaxMs, holdMs * 2 ** (this.score - 2))

@@ -1,5 +1,5 @@
-// What is told along with every packet: of each subject the newest word, so many times as it takes to reach everyone with
-// high probability (a multiple of the logarithm of the members), the least told first, as much as the packet has room for.
+// Gossip dissemination: piggybacks the latest update per subject on outgoing packets, least-sent
+// first. Each is sent O(log members) times, which reaches all members with high probability.
 
 import type { NodeId } from '../../model/ids.ts'
 import type { PacketBody, ShardHint, Update } from '../../model/swim.ts'
@@ -12,7 +12,7 @@ interface Rumour<V> {
   told: number
 }
 
-/** One kind of news, by subject. */
+/** A retransmission queue with one update per subject. */
 class Rumours<K, V> {
   private readonly bySubject = new Map<K, Rumour<V>>()
   private order = 0
@@ -39,7 +39,7 @@ class Rumours<K, V> {
     }
   }
 
-  /** The least told first, of these the newest; `fits` says for each whether it still goes in. */
+  /** Selects the updates that fit: least-sent first, then newest. */
   take(times: number, fits: (subject: K, bytes: number) => boolean): readonly V[] {
     const chosen: V[] = []
     const byNeed = [...this.bySubject].sort(([, a], [, b]) => a.told - b.told || b.order - a.order)
@@ -58,7 +58,7 @@ export interface Load {
   readonly hints: readonly ShardHint[]
 }
 
-/** Of updates in one packet: their number is one byte. */
+/** A packet stores its update count in one byte. */
 const UPDATES_MAX = 255
 
 export class Gossip {
@@ -72,7 +72,7 @@ export class Gossip {
     this.sizes = sizes
   }
 
-  /** Whether there is anything to tell. */
+  /** Whether any update or hint is queued. */
   get waiting(): boolean {
     return this.updates.size > 0 || this.hints.size > 0
   }
@@ -97,7 +97,7 @@ export class Gossip {
     this.updates.removeIf(({ member }) => member.state === 'dead')
   }
 
-  /** What goes along with this body; `first` does in any case. */
+  /** Selects the gossip to piggyback on `body`. `first` is always included. */
   load(body: PacketBody, members: number, first: Update | undefined): Load {
     const { sizes, settings } = this
     const times = settings.retransmits * Math.ceil(Math.log10(members + 1))

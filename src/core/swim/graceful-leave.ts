@@ -1,15 +1,15 @@
-// A member that leaves pings all others, again and again, until each has answered: what it has left stands in the ping. One that
-// does not answer is waited for as long as `leaveMs`.
+// Graceful leave: pings every member with this member's `left` state until all have acknowledged it
+// or `leaveMs` has passed.
 
 import type { NodeId } from '../../model/ids.ts'
 import { type SwimHost, shuffled } from './host.ts'
 import type { Known } from './table.ts'
 
-/** Pinged at a time; of a large cluster many hear it from others first. */
+/** Pings per round. In a large cluster, gossip reaches many members first. */
 const PINGS_MAX = 32
 
 export class GracefulLeave {
-  /** When nobody is waited for any longer. */
+  /** The deadline for acknowledgements. */
   readonly ends: number
   private readonly host: SwimHost
   private readonly sequence: number

@@ -1,5 +1,5 @@
-// How well this member does itself (Lifeguard's local health multiplier). Whoever misses acks and nacks, or has to refute
-// that it is dead, is slow or cut off itself: it then waits longer before it thinks ill of others.
+// Lifeguard's local health multiplier. A member that misses responses or has to refute suspicions
+// may itself be slow or isolated, so it waits longer before suspecting others.
 //
 //   0 = well ──missed ack or nack, refutation: +1──> ... 8        every answered probe: -1
 
@@ -8,7 +8,7 @@ const WORST = 8
 export class Health {
   private score = 0
 
-  /** What time-outs and periods are multiplied by. */
+  /** The multiplier for probe time-outs and periods. */
   get factor(): number {
     return 1 + this.score
   }

@@ -1,4 +1,4 @@
-// What the parts of a member share: its clock, who it knows, what it tells, and the way out.
+// State and outputs shared by the components of a SWIM member.
 
 import type { Address } from '../../base/address.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -10,7 +10,7 @@ import type { Counters, SwimEvent, SwimOptions } from './types.ts'
 
 export interface SwimHost {
   readonly options: SwimOptions
-  /** As this member names it to others. */
+  /** The cluster identity sent to other members. */
   readonly namedCluster: NamedCluster | undefined
   /** In ms, on this member's clock. */
   readonly now: number
@@ -20,15 +20,14 @@ export interface SwimHost {
   readonly health: Health
   readonly hints: ReadonlyMap<number, ShardHint>
   readonly counters: Counters
-  /** `node`: whose packet it is, if known; one that is held for suspect or dead is told so along with it. */
+  /** `node` is the recipient, if known. A suspect or dead one is also sent its own state. */
   send(to: Address, node: NodeId | undefined, body: PacketBody): void
   sync(to: Address, request: SyncRequest): void
   emit(event: SwimEvent): void
-  /** A whole number in [0, below). */
+  /** Returns a random integer in [0, below). */
   below(below: number): number
 }
 
-/** In an order by chance. */
 export function shuffled<T>(host: SwimHost, values: readonly T[]): T[] {
   const list = [...values]
   for (let i = list.length - 1; i > 0; i--) {

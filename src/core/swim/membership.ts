@@ -1,21 +1,21 @@
-// What becomes of news: who is believed, what is told on, when suspicion becomes certainty.
+// SWIM membership state transitions: merges updates and times out suspicions.
 //
-//              probe failed                    nobody heard from it in time
+//              probe failed                    suspicion timed out
 //     alive ──────────────────> suspect ─────────────────────────────────────> dead ──long ago──> forgotten
 //       ^ ^                        |                                            |
 //       | └──refutes: incarnation──┘                                            |
-//       └────refutes, or a new life──────────────────────────────────────────────┘
+//       └────refutes, or restarts───────────────────────────────────────────────┘
 //       any ──says so itself──> left ──long ago──> forgotten
 //
-// A suspicion lasts long when one node alone has it, for that one may be at fault itself, and shrinks as others who found out
-// by themselves confirm it (Lifeguard):
+// The suspicion time-out starts long, since a single accuser may itself be faulty, and shrinks with
+// independent confirmations (Lifeguard):
 //
 //     max - (max - min) * log(confirmations + 1) / log(expected + 1)
 //
-// Before it ends the suspect is asked for a last word: its refutation may have passed by whoever is not told everything, and
-// when two parts of a cluster meet there is much to tell.
+// The suspect gets a final ping before the time-out, because its refutation may have been crowded
+// out of gossip, for example after a partition heals.
 //
-// What is forgotten is not learned again as dead or left, or two members would remind each other of it for ever.
+// Dead and left updates for unknown members are ignored, or they would circulate forever.
 
 import { assert } from '../../base/assert.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -24,21 +24,20 @@ import type { SwimHost } from './host.ts'
 import { compareLives, compareNews, isLive } from './order.ts'
 import { type Known, movesView } from './table.ts'
 
-/** An unconfirmed suspicion lasts so many times as long as a confirmed one. */
+/** Ratio of the unconfirmed suspicion time-out to the fully confirmed one. */
 const SUSPICION_SPREAD = 6
 
-/** Of the members. */
+/** The largest fraction of members that may be held for flapping. */
 const HELD_SHARE_MAX = 0.2
 
-/** What the rest of a member does when somebody comes and goes. */
 export interface MembershipListener {
-  /** One that was not live is; `back`: it was thought dead. */
+  /** A member became live. `back` is true if it had been declared dead. */
   arrived(known: Known, back: boolean): void
-  /** Others say that it does not answer. */
+  /** Another member suspects this one. */
   suspected(known: Known): void
-  /** It will be dead soon, unless it answers. */
+  /** The suspicion of a member is about to time out. */
   doubtful(known: Known): void
-  /** A later life of this node than this one is about. */
+  /** A later boot of the local node exists. */
   superseded(by: Member): void
 }
 
@@ -51,9 +50,9 @@ export class Membership {
     this.listener = listener
   }
 
-  // News.
+  // Updates.
 
-  /** `reporter`: who has believed it for long, perhaps; undefined for news. */
+  /** Merges an update. `reporter` is its sender if the update may be stale. */
   learn(update: Update, reporter: NodeId | undefined): void {
     const { table, now, counters } = this.host
     const { member } = update
@@ -69,7 +68,7 @@ export class Membership {
     const order = compareNews(member, known.member)
     if (order < 0) return
     if (order === 0) return this.confirm(known, update.suspectedBy)
-    // What somebody has believed for long may come from the other side of a partition: it may be contradicted first.
+    // A stale death may date from a partition. Treat it as a suspicion, which can be refuted.
     if (member.state === 'dead' && reporter !== undefined && isLive(known.member.state)) {
       const suspect: Update = { member: { ...member, state: 'suspect' }, suspectedBy: [reporter] }
       return this.learn(suspect, undefined)
@@ -77,7 +76,7 @@ export class Membership {
     this.take(known, member, update.suspectedBy)
   }
 
-  /** This member's own probe of it failed. */
+  /** Suspects a member after a local probe failed. */
   suspect(node: NodeId): void {
     const known = this.host.table.get(node)
     if (known === undefined) return
@@ -146,7 +145,7 @@ export class Membership {
     const { self } = host.table
     const lives = compareLives(member, self)
     if (lives > 0) return this.listener.superseded(member)
-    // Whoever says this is behind, and hears better.
+    // The update is stale, so gossip this member's current state.
     if (lives < 0 || member.incarnation < self.incarnation) {
       if (!host.gossip.tells(self.node)) this.tellSelf()
       return
@@ -158,7 +157,7 @@ export class Membership {
     this.raise(member.incarnation, {})
   }
 
-  /** Says something new of itself: `least` is the incarnation that it must be above. */
+  /** Gossips a change to this member under an incarnation greater than `least`. */
   raise(least: number, change: Partial<Pick<Member, 'state' | 'profile'>>): void {
     const { table } = this.host
     const incarnation = Math.max(least, table.self.incarnation) + 1
@@ -201,7 +200,7 @@ export class Membership {
     return next
   }
 
-  /** This member slept: nobody could have answered it. */
+  /** Extends suspicion deadlines by the length of a process pause. */
   shift(ms: number): void {
     for (const known of this.host.table.suspects()) {
       known.since += ms
@@ -227,7 +226,7 @@ export class Membership {
     const { periodMs, suspicionPeriods } = options.settings
     const members = table.liveCount
     const min = suspicionPeriods * periodMs * Math.max(1, Math.log10(members))
-    // The suspect and who suspected it first are no confirmation.
+    // Neither the suspect nor its first accuser can confirm the suspicion.
     const expected = Math.min(SUSPECTERS_MAX - 1, members - 2)
     if (expected < 1) return since + min
     const max = SUSPICION_SPREAD * min
@@ -236,7 +235,7 @@ export class Membership {
     return since + Math.max(min, max - (max - min) * share)
   }
 
-  // Those who come and go.
+  // Flap damping.
 
   private judgeSteadiness(known: Known, before: Member, restarted: boolean): void {
     const { host } = this
@@ -249,7 +248,7 @@ export class Membership {
       flaps.refuted(now, settings)
     } else return
     const holdMs = flaps.holdMs(settings)
-    // If many seem to come and go, it is the network, or this member: then nobody is held back for it.
+    // Widespread flapping points to the network or to this member, so holds are capped.
     const held = table.live().filter((one) => one.held && one !== known).length
     if (holdMs === 0 || held >= Math.max(1, HELD_SHARE_MAX * table.liveCount)) return
     flaps.heldUntil = Math.max(flaps.heldUntil, now + holdMs)
@@ -259,7 +258,7 @@ export class Membership {
     host.emit({ kind: 'held', node: member.node, holdMs, leftOut })
   }
 
-  // The dead.
+  // Dead members.
 
   private bury(known: Known): void {
     const { now, options } = this.host

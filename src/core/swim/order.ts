@@ -1,8 +1,8 @@
-// Which of two pieces of news about a node counts. Everyone must decide alike, in whatever order they arrive.
+// Precedence of SWIM updates, independent of arrival order. The greater value wins:
 //
-//   the later life (boot count; between two that claim one boot count, the nonce)
-//     then the greater incarnation, which only the member itself raises: so it can contradict what is said of it
-//       then alive < suspect < dead < left: of one incarnation, the worst that was said
+//   1. boot count, then nonce
+//   2. incarnation, which only the member itself raises
+//   3. state: alive < suspect < dead < left
 
 import type { Life, Member, MemberState } from '../../model/swim.ts'
 
@@ -12,12 +12,12 @@ export function compareLives(a: Life, b: Life): number {
   return a.boot - b.boot || a.nonce - b.nonce
 }
 
-/** Above zero: `a` replaces `b`. */
+/** Positive if `a` supersedes `b`. */
 export function compareNews(a: Member, b: Member): number {
   return compareLives(a, b) || a.incarnation - b.incarnation || RANK[a.state] - RANK[b.state]
 }
 
-/** Whether it is to be reckoned with: suspicion alone takes nobody out. */
+/** A suspect member still counts as live. */
 export function isLive(state: MemberState): boolean {
   return state === 'alive' || state === 'suspect'
 }

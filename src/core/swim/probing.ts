@@ -1,13 +1,13 @@
-// Finding out who does not answer. Each period one member is probed, in turn over a list in an order by chance, so that each
-// is probed within a bounded time:
+// The SWIM failure detector. It probes one member per period in shuffled round-robin order, which
+// bounds the time between probes of each member:
 //
 //     0        pingTimeout                                                    period (both times the health factor)
 //     ├─ ping ──────┼─ ping-request to helpers ── each pings it too ──────────────┤ no ack: suspect
 //     │             │                             ack, or nack at 80 % of theirs  │
 //
-// Of whom others suspect, it is the turn next: the suspect hears of it at once, and if it does not answer here either, the
-// suspicion need not last long. A helper's nack says: I heard you, it is the other. Where nacks are missing, this member is probably at fault itself.
-// The dead are pinged as well, ever more rarely: so that the two sides of a partition find each other when it heals.
+// A member that others suspect is probed next, so that the suspicion is quickly refuted or
+// confirmed. A helper's nack shows that only the target is unreachable; missing nacks suggest a
+// local fault. Dead members are pinged with back-off so that a healed partition is noticed.
 
 import type { Address } from '../../base/address.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -16,9 +16,9 @@ import { type SwimHost, shuffled } from './host.ts'
 import { compareLives, isLive } from './order.ts'
 import type { Known } from './table.ts'
 
-/** Of the ping time-out: so that the nack arrives before who asked gives up. */
+/** Fraction of the ping time-out after which a nack is sent, so that it arrives in time. */
 const NACK_SHARE = 0.8
-/** Pings for others under way: more are not taken. */
+/** Limit on concurrent indirect pings for other members. */
 const RELAYS_MAX = 256
 
 interface Probe {
@@ -57,7 +57,7 @@ export class Probing {
     this.host = host
     this.suspect = suspect
     this.sequence = host.below(0x1_0000_0000)
-    // Members that start at one time do not probe at one time.
+    // Jitter keeps members that start together from probing together.
     this.nextPeriod = host.now + host.below(host.options.settings.periodMs)
   }
 
@@ -90,7 +90,7 @@ export class Probing {
     return next
   }
 
-  /** This member slept: the answers wait to be read, and count. */
+  /** Extends deadlines after a process pause, so that queued responses still count. */
   shift(ms: number): void {
     this.nextPeriod += ms
     const { probe } = this
@@ -99,7 +99,7 @@ export class Probing {
     }
   }
 
-  // The own probe.
+  // This member's probes.
 
   private begin(): void {
     const { host } = this
@@ -128,7 +128,7 @@ export class Probing {
 
   private nextTarget(): Known | undefined {
     const { table } = this.host
-    // Twice: what is left of this turn may be gone all of it.
+    // Two passes, because all members remaining in the current round may be gone.
     for (let turn = 0; turn < 2; turn++) {
       for (let node = this.order.pop(); node !== undefined; node = this.order.pop()) {
         const known = table.get(node)
@@ -142,19 +142,19 @@ export class Probing {
     return undefined
   }
 
-  /** It takes its turn somewhere in this round already. */
+  /** Inserts a new member at a random position in the current round. */
   arrived(node: NodeId): void {
     if (this.order.includes(node)) return
     this.order.splice(this.host.below(this.order.length + 1), 0, node)
   }
 
-  /** Its turn comes now: whether it answers here as well is what everybody waits for. */
+  /** Makes the member the next probe target. */
   next(node: NodeId): void {
     this.order = this.order.filter((other) => other !== node)
     this.order.push(node)
   }
 
-  /** What it has to say comes along with the answer. */
+  /** Sends one ping, whose ack can carry a refutation. */
   askOnce(known: Known): void {
     this.ping(known, this.nextSequence())
   }
@@ -188,7 +188,7 @@ export class Probing {
       return
     }
     const known = host.table.get(probe.target)
-    // It has gone, left, or begun a new life meanwhile.
+    // Ignore the failure if the target died, left or restarted during the probe.
     if (known === undefined || !isLive(known.member.state)) return
     if (compareLives(known.member, probe.life) !== 0) return
     host.counters.probesFailed++
@@ -197,7 +197,7 @@ export class Probing {
     this.suspect(probe.target)
   }
 
-  // The dead.
+  // Dead members.
 
   private probeDead(): void {
     const { host } = this
@@ -239,7 +239,7 @@ export class Probing {
     if (probe?.sequence === sequence && probe.helpers.has(from)) probe.nacks.add(from)
   }
 
-  // For others.
+  // Indirect probes for other members.
 
   onPingRequest(
     asker: NodeId,

@@ -1,18 +1,17 @@
-// One member: packets, syncs and time in; packets, syncs and events out; no IO.
+// The sans-IO state machine of one SWIM member.
 //
 //   tick(now)   receive(packet)   answerSync / syncAnswered / syncFailed   setProfile / lead / leave
 //        └─────────────┴──────────────────────┴─────────────────────────────────┘
 //                                     v
-//                               take() ──> Effects: send, ask, tell            view(): who is there, and is that still moving?
+//                               take() ──> Effects: packets, syncs, events
 //
-//   new ──join, found──> joined ──leave──> leaving ──told everyone──> departed
-//                          └──── peers remember a later life, or this boot count ────> refused: takes no part any more
+//   new ──join, found──> joined ──leave──> leaving ──acknowledged──> departed
+//                          └── peers know a later or conflicting boot ──> refused
 //
-// Who is believed stands in membership.ts, who is asked in probing.ts, what is told along in gossip.ts, whole states in
-// syncing.ts. Here: the door. Packets of other clusters and of earlier lives do not get past it.
+// This file drops packets from other clusters and earlier boots, and dispatches the rest to
+// membership.ts, probing.ts and syncing.ts.
 //
-// A member that slept (a stopped process, a stalled machine) could hear nobody: it adds that time to everything that it
-// waits for, or it would accuse all the others of its own absence.
+// After a process pause all deadlines are extended, so that healthy members are not suspected.
 
 import { type Address, sameAddress } from '../../base/address.ts'
 import { assert } from '../../base/assert.ts'
@@ -43,9 +42,9 @@ import { Syncing } from './syncing.ts'
 import { movesView, Table } from './table.ts'
 import type { Counters, Effects, SwimEvent, SwimOptions, View } from './types.ts'
 
-/** A tick that comes later than this, in periods, finds a member that slept. */
+/** A tick this many periods late means that the process was paused. */
 const SLEEP_PERIODS = 0.5
-/** Clusters that are told of when their packets arrive. */
+/** Limit on the number of foreign clusters reported. */
 const FOREIGN_MAX = 16
 
 export class Swim implements SwimHost {
@@ -72,18 +71,18 @@ export class Swim implements SwimHost {
   private readonly membership: Membership
   private readonly probing: Probing
   private readonly syncing: Syncing
-  /** Whether this cluster yields to them. */
+  /** Foreign cluster ids, and whether this cluster yields to each. */
   private readonly foreign = new Map<string, boolean>()
-  /** Takes no part: not yet (nothing was joined or founded), or not any more. */
+  /** True before joining, and after departing or being refused. */
   private silent = true
-  /** The next tick, when it is known already. */
+  /** Cached value of `nextTick`. */
   private due: number | undefined
   private gossipAt: number
   private farewell: GracefulLeave | undefined
   private nextForgetting: number
   private wantedProfile: Profile | undefined
   private profileAt = Number.NEGATIVE_INFINITY
-  // What `take` will give.
+  // Effects buffered for `take`.
   private packets: { to: Address; packet: Packet }[] = []
   private syncs: { to: Address; request: SyncRequest }[] = []
   private events: SwimEvent[] = []
@@ -101,7 +100,7 @@ export class Swim implements SwimHost {
       arrived: ({ member }, back) => {
         this.probing.arrived(member.node)
         if (!back) return
-        // As wrong, perhaps, as this death was are others: a sync tells of them, as something to be contradicted.
+        // Other deaths may be false too. Stop gossiping them; a sync spreads them as suspicions.
         this.gossip.forgetDeaths()
         this.syncing.returned(member.profile.cluster)
       },
@@ -114,9 +113,9 @@ export class Swim implements SwimHost {
     this.membership.tellSelf()
   }
 
-  // Coming and going.
+  // Joining and leaving.
 
-  /** The first broker of a cluster, which has nobody to ask. */
+  /** Founds a new cluster with this broker as its only member. */
   found(cluster: ClusterIdentity, now: number): void {
     assert(
       this.cluster === undefined,
@@ -126,7 +125,7 @@ export class Swim implements SwimHost {
     this.join([], now)
   }
 
-  /** Seeds at this broker's own address are dropped; without any, and without peers, a broker that belongs to a cluster waits to be found. */
+  /** Joins through seeds and remembered peers. With neither, a member waits to be contacted. */
   join(seeds: readonly Address[], now: number): void {
     this.now = now
     this.due = undefined
@@ -150,7 +149,7 @@ export class Swim implements SwimHost {
     this.emit({ kind: 'joined' })
   }
 
-  /** For good: those who hear of it do not count on this broker until its next start. */
+  /** Leaves the cluster until this broker's next boot. */
   leave(now: number): void {
     this.arrive(now)
     if (this.silent || this.table.self.state === 'left') return
@@ -164,11 +163,11 @@ export class Swim implements SwimHost {
     if (this.silent) return
     this.silent = true
     this.emit({ kind: 'refused', boot })
-    // Whoever waits for a farewell: nobody hears it any more.
+    // Complete a pending leave, since peers now ignore this member.
     if (this.farewell !== undefined) this.emit({ kind: 'departed' })
   }
 
-  // What this broker says of itself and of shards.
+  // Profile and shard leader hints.
 
   setProfile(profile: Profile, now: number): void {
     this.arrive(now)
@@ -187,7 +186,7 @@ export class Swim implements SwimHost {
     this.membership.raise(0, { profile })
   }
 
-  /** This broker's Raft says who leads; the newest term wins. */
+  /** Gossips a shard leader known from local Raft state. The highest term wins. */
   lead(hint: ShardHint, now: number): void {
     this.arrive(now)
     this.learnHint(hint)
@@ -197,7 +196,7 @@ export class Swim implements SwimHost {
     return this.hints.get(shard)
   }
 
-  /** In whatever state; this broker itself, too. */
+  /** Looks up a member in any state, including this broker. */
   memberOf(node: NodeId): Member | undefined {
     const { self } = this.table
     return node === self.node ? self : this.table.get(node)?.member
@@ -230,7 +229,7 @@ export class Swim implements SwimHost {
     }
   }
 
-  /** When `tick` has something to do, at the latest. */
+  /** The deadline for the next `tick`. */
   get nextTick(): number {
     this.due ??= this.nextDue()
     return this.due
@@ -249,7 +248,7 @@ export class Swim implements SwimHost {
         ? [farewell.isOver ? this.now : farewell.ends]
         : [probing.nextTick, membership.nextTick, syncing.nextTick, profileDue]
     const due = Math.min(...parts, this.gossipDue, this.nextForgetting)
-    // What an event has made due is due since then, or this member would seem to have slept.
+    // A deadline in the past would be mistaken for a process pause.
     return Math.max(this.now, due)
   }
 
@@ -264,7 +263,7 @@ export class Swim implements SwimHost {
     this.gossipAt = this.now + gossipMs
     if (this.farewell !== undefined) return this.farewell.say()
     for (const { member } of shuffled(this, this.table.live()).slice(0, gossipTargets)) {
-      // The first of them may have been told the last of it.
+      // Earlier targets may have drained the gossip queue.
       if (!this.gossip.waiting) break
       this.send(member.profile.cluster, member.node, { kind: 'gossip' })
     }
@@ -289,7 +288,7 @@ export class Swim implements SwimHost {
     if (packet.cluster.id !== this.cluster.id) return this.meetForeign(packet.cluster, from)
     if (this.isOwn(packet)) return
     if (!this.admits(packet)) {
-      // Two that refuse each other would never end.
+      // Never answer a refusal with a refusal, which could loop forever.
       if (packet.body.kind === 'refused') return
       const { boot, nonce } = packet
       const remembered = this.memberOf(packet.from)?.boot ?? boot
@@ -328,25 +327,25 @@ export class Swim implements SwimHost {
     }
   }
 
-  /** Then its sender is from the other side of a partition, perhaps, and what it thinks of others is as wrong. */
+  /** Whether the sender reports this member as not alive, a sign that its view is stale. */
   private thinksIllOfThis({ updates }: Packet): boolean {
     const { self } = this.table
     return updates.some(({ member }) => member.node === self.node && member.state !== 'alive')
   }
 
-  /** At the address of a dead member there may live this one. */
+  /** A member can receive its own packets if it reuses a dead member's address. */
   private isOwn(sender: Life & { readonly from: NodeId }): boolean {
     const { self } = this.table
     return sender.from === self.node && compareLives(sender, self) === 0
   }
 
-  /** False: it comes from an earlier life than the one that is known, or claims this broker's own. */
+  /** Rejects senders from an earlier boot and senders that claim this broker's node id. */
   private admits({ from, boot, nonce }: Life & { readonly from: NodeId }): boolean {
     const { self } = this.table
     const known = this.memberOf(from)
     if (known === undefined) return true
     const order = compareLives({ boot, nonce }, known)
-    // Of two that claim one boot count, the one that is known stays.
+    // If two processes claim the same boot count, the one already known wins.
     const claims = boot === known.boot && nonce !== known.nonce
     if (order >= 0 && !claims) {
       if (from === self.node && order > 0) this.refuse(boot)
@@ -356,7 +355,7 @@ export class Swim implements SwimHost {
     return false
   }
 
-  /** Whoever named the cluster knows only now whether others are in it: the verdict may change. */
+  /** Reports a foreign cluster, and again whenever the decision to yield changes. */
   private meetForeign(cluster: NamedCluster, from: Address | undefined): void {
     this.counters.foreign++
     const yields = this.yieldsTo(cluster)
@@ -366,7 +365,10 @@ export class Swim implements SwimHost {
     this.emit({ kind: 'foreign-cluster', cluster, from, yields })
   }
 
-  /** A cluster of one yields to one that others have joined, and of two such the younger. Clocks alone are no judges: a founder's may be wrong. */
+  /**
+   * A single-broker cluster yields to a larger one, or to an older single-broker one. Size comes
+   * first because a founder's clock may be wrong.
+   */
   private yieldsTo(other: NamedCluster): boolean {
     const own = this.namedCluster
     if (own === undefined || !own.lone) return false
@@ -393,7 +395,7 @@ export class Swim implements SwimHost {
 
   // Syncs.
 
-  /** Another broker asks, over a stream: the answer goes back on it. */
+  /** Handles another broker's sync request and returns the response. */
   answerSync(request: SyncRequest, now: number): SyncAnswer {
     this.arrive(now)
     const { namedCluster: cluster } = this
@@ -449,7 +451,7 @@ export class Swim implements SwimHost {
     this.hasJoined()
   }
 
-  // For the parts.
+  // SwimHost implementation.
 
   send(to: Address, node: NodeId | undefined, body: PacketBody): void {
     const { namedCluster: cluster, table, gossip } = this
@@ -461,7 +463,7 @@ export class Swim implements SwimHost {
     this.packets.push({ to, packet })
   }
 
-  /** Whoever is thought ill of must hear it, to contradict; and of a farewell everyone. */
+  /** The update that a packet must carry: this member's leave, or a state to be refuted. */
   private firstNews(node: NodeId | undefined): Update | undefined {
     const { self } = this.table
     if (self.state === 'left') return { member: self, suspectedBy: [] }

@@ -1,9 +1,9 @@
-// All that one knows for all that the other knows, over a stream: to join, and now and then to find what gossip has missed.
+// Push-pull state sync over TCP, used for joining and as anti-entropy for gossip.
 //
-//   joining   several seeds, and peers of an earlier start, at a time, each with a time-out, again and again until one has answered
-//   joined    every syncEveryMs with some member; with one that came back from the dead, and with a stranger, soon;
-//             and now and then with a seed or peer of an earlier start at whose address no member is known to live: there may
-//             be the rest of the cluster, or somebody who has lost its disk and founded another one
+// While joining, a member retries its seeds and remembered peers, several at a time, until one
+// responds. Afterwards it syncs with a random member every syncEveryMs, and soon after contact with
+// a revived or unknown member. It also retries addresses that have no live member, to find the rest
+// of the cluster or a broker that lost its disk and founded another.
 //
 // Seeds that turn out to be this broker itself are dropped.
 
@@ -21,9 +21,9 @@ import { type SwimHost, shuffled } from './host.ts'
 import { isLive } from './order.ts'
 
 const AT_ONCE_MAX = 3
-/** Addresses that a sync is wanted with. */
+/** Limit on queued syncs. */
 const WANTED_MAX = 16
-/** A stranger's own news is probably on its way. */
+/** Delay before syncing with an unknown sender, since gossip may introduce it first. */
 const STRANGER_WAIT_MS = 1000
 const RETURNS_APART_MS = 2000
 const JOIN_RETRY_MIN_MS = 500
@@ -33,11 +33,11 @@ const BOOTSTRAP_RETRY_MS = 250
 interface Wanted {
   readonly to: Address
   readonly at: number
-  /** Not when it is known by then, in this life or a later one. */
+  /** Skip the sync if this boot of the node, or a later one, is known by then. */
   readonly unlessKnown: { readonly node: NodeId; readonly boot: number } | undefined
 }
 
-interface UnderWay {
+interface InFlightSync {
   readonly to: Address
   ends: number
 }
@@ -46,7 +46,7 @@ export class Syncing {
   private readonly host: SwimHost
   private seeds: Address[] = []
   private peers: readonly Address[] = []
-  private underWay: UnderWay[] = []
+  private inFlight: InFlightSync[] = []
   private wanted: Wanted[] = []
   /** Seeds that have not been tried in this round of joining. */
   private round: Address[] = []
@@ -75,14 +75,14 @@ export class Syncing {
   tick(): void {
     const { host } = this
     const { now } = host
-    for (const { to, ends } of this.underWay) if (now >= ends) this.failed(to)
+    for (const { to, ends } of this.inFlight) if (now >= ends) this.failed(to)
     if (!host.joined) this.tickJoin()
     else {
       this.tickPeriodic()
       this.wanted = this.wanted.filter(({ to, at, unlessKnown }) => {
         if (now < at) return true
         if (this.knows(unlessKnown)) return false
-        if (this.underWay.length >= AT_ONCE_MAX) return true
+        if (this.inFlight.length >= AT_ONCE_MAX) return true
         this.begin(to)
         return false
       })
@@ -91,26 +91,26 @@ export class Syncing {
 
   get nextTick(): number {
     let next = Number.POSITIVE_INFINITY
-    for (const { ends } of this.underWay) next = Math.min(next, ends)
-    if (!this.host.joined) return this.underWay.length > 0 ? next : this.nextRound
-    if (this.underWay.length < AT_ONCE_MAX) {
+    for (const { ends } of this.inFlight) next = Math.min(next, ends)
+    if (!this.host.joined) return this.inFlight.length > 0 ? next : this.nextRound
+    if (this.inFlight.length < AT_ONCE_MAX) {
       for (const { at } of this.wanted) next = Math.min(next, at)
     }
     return Math.min(next, this.nextSync, this.nextSeed)
   }
 
   shift(ms: number): void {
-    for (const one of this.underWay) one.ends += ms
+    for (const one of this.inFlight) one.ends += ms
   }
 
   private tickJoin(): void {
     const { now } = this.host
-    if (this.round.length === 0 && this.underWay.length === 0 && now >= this.nextRound) {
+    if (this.round.length === 0 && this.inFlight.length === 0 && now >= this.nextRound) {
       this.round = shuffled(this.host, this.candidates())
       this.nextRound = now + this.roundWaitMs
       this.roundWaitMs = Math.min(JOIN_RETRY_MAX_MS, 2 * this.roundWaitMs)
     }
-    while (this.round.length > 0 && this.underWay.length < AT_ONCE_MAX) {
+    while (this.round.length > 0 && this.inFlight.length < AT_ONCE_MAX) {
       this.begin(this.round.pop() as Address)
     }
   }
@@ -135,12 +135,12 @@ export class Syncing {
     }
   }
 
-  // What asks for one.
+  // Sync triggers.
 
-  /** It is back: the two sides know different things. */
+  /** Schedules a sync with a member that had been declared dead. */
   returned(to: Address): void {
     const { now } = this.host
-    // Behind the first there are often others: one sync tells of all of them.
+    // Members often return together, and one sync covers them all.
     if (now - this.lastReturn < RETURNS_APART_MS) return
     this.lastReturn = now
     this.want({ to, at: now, unlessKnown: undefined })
@@ -171,21 +171,21 @@ export class Syncing {
 
   private begin(to: Address): void {
     const { host } = this
-    if (this.underWay.some((one) => sameAddress(one.to, to))) return
-    if (this.underWay.length >= AT_ONCE_MAX) return
+    if (this.inFlight.some((one) => sameAddress(one.to, to))) return
+    if (this.inFlight.length >= AT_ONCE_MAX) return
     host.counters.syncs++
-    this.underWay.push({ to, ends: host.now + host.options.settings.syncTimeoutMs })
+    this.inFlight.push({ to, ends: host.now + host.options.settings.syncTimeoutMs })
     const request: SyncRequest = { kind: 'sync', cluster: host.namedCluster, ...this.state() }
     host.sync(to, request)
   }
 
   // Outcomes.
 
-  /** False: nobody waits for it any more. */
+  /** Marks a sync as finished. Returns false if it was no longer in flight. */
   ended(to: Address): boolean {
-    const before = this.underWay.length
-    this.underWay = this.underWay.filter((one) => !sameAddress(one.to, to))
-    return this.underWay.length < before
+    const before = this.inFlight.length
+    this.inFlight = this.inFlight.filter((one) => !sameAddress(one.to, to))
+    return this.inFlight.length < before
   }
 
   failed(to: Address): void {

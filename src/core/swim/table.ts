@@ -1,4 +1,4 @@
-// Who is known, in which state, and since when; and the view of them that others act on, with its version.
+// The SWIM member table and the versioned membership view derived from it.
 
 import type { NodeId } from '../../model/ids.ts'
 import { MEMBERS_MAX, type Member, type Profile } from '../../model/swim.ts'
@@ -9,25 +9,25 @@ import type { View, ViewMember } from './types.ts'
 /** One other member. */
 export interface Known {
   member: Member
-  /** When it came into its state, on this member's clock. */
+  /** When the member entered its current state, on the local clock. */
   since: number
-  /** Those who found out by themselves, while it is suspect. */
+  /** The members that independently suspect this member. */
   suspectedBy: readonly NodeId[]
-  /** While it is suspect: when it was asked for a last word. */
+  /** When the suspect was sent its final ping; undefined before that. */
   askedAt: number | undefined
-  /** While it is dead: when it is probed again, and how long the wait was. */
+  /** When to probe a dead member next. `probeWaitMs` is the current back-off. */
   probeAt: number
   probeWaitMs: number
   readonly flaps: FlapDamper
-  /** As the view has it now: a hold that ends changes the view. */
+  /** Whether the current view marks the member as held for flapping. */
   held: boolean
 }
 
 export class Table {
   self: Member
-  /** Changes of who is there. */
+  /** Incremented on each change of the view. */
   version = 1
-  /** When the view changed, or somebody who counts was last suspect. */
+  /** When the view last changed or a suspicion last cleared. */
   settledAt: number
   private readonly byNode = new Map<NodeId, Known>()
 
@@ -44,7 +44,7 @@ export class Table {
     return this.byNode.values()
   }
 
-  /** Undefined when there is no room for more. */
+  /** Returns undefined if the table is full. */
   add(member: Member, now: number): Known | undefined {
     if (this.byNode.size >= MEMBERS_MAX) return undefined
     const known: Known = {
@@ -78,14 +78,14 @@ export class Table {
     return [...this.byNode.values()].filter(({ member }) => member.state === 'dead')
   }
 
-  /** Alive or suspect, this member counted. */
+  /** Number of alive or suspect members, including this one. */
   get liveCount(): number {
     let count = 1
     for (const { member } of this.byNode.values()) if (isLive(member.state)) count++
     return count
   }
 
-  /** Nobody else is known who has not left: the dead may only be out of reach. */
+  /** Whether all other members have left. Dead ones may only be unreachable. */
   get isAlone(): boolean {
     for (const { member } of this.byNode.values()) if (member.state !== 'left') return false
     return true
@@ -109,7 +109,7 @@ export class Table {
   }
 }
 
-/** Whether the two differ in what others build on, beside capacity and load, which change all the time. */
+/** Whether a profile change affects the view. Capacity and load changes do not. */
 export function movesView(a: Profile, b: Profile): boolean {
   return (
     a.name !== b.name ||

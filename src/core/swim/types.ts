@@ -1,4 +1,4 @@
-// What a member is set up with, what it wants done, and what others see of it. The messages are in model/swim.ts.
+// Settings, effects and the membership view of SWIM. The messages are in model/swim.ts.
 
 import type { Address } from '../../base/address.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -18,35 +18,35 @@ import type {
 export interface SwimSettings {
   /** One member is probed per period. Longer: fewer packets, later detection. */
   readonly periodMs: number
-  /** Until others are asked to try. Above the round trip of a busy network. */
+  /** Wait before probing indirectly. Must exceed the round trip of a busy network. */
   readonly pingTimeoutMs: number
-  /** How many are asked to try. */
+  /** Number of members asked to probe indirectly. */
   readonly helpers: number
-  /** A suspicion that others confirm lasts this many periods, times log10 of the members; an unconfirmed one SUSPICION_SPREAD times as long. */
+  /** Time-out of a confirmed suspicion in periods, multiplied by log10(members). */
   readonly suspicionPeriods: number
-  /** While there is news, it is told between the probes as well. */
+  /** Interval between gossip packets while updates are queued. */
   readonly gossipMs: number
   readonly gossipTargets: number
-  /** News is told this many times log10 of the members, by each. */
+  /** Sends of each update per member, multiplied by log10(members). */
   readonly retransmits: number
   readonly syncEveryMs: number
   readonly syncTimeoutMs: number
-  /** How often a seed is tried at whose address no member lives. */
+  /** Interval for retrying seed addresses that have no live member. */
   readonly seedRetryMs: number
-  /** The dead are probed again after the first, doubling up to the second. */
+  /** Initial interval for probing dead members. Doubles up to `deadProbeMaxMs`. */
   readonly deadProbeMinMs: number
   readonly deadProbeMaxMs: number
-  /** The dead and those who left are forgotten after this time, and the oldest of more than `deadMax`. */
+  /** How long dead and departed members are remembered. At most `deadMax` are kept. */
   readonly forgetMs: number
   readonly deadMax: number
-  /** A member that comes and goes is held back so long at first, doubling up to the second. */
+  /** Initial hold of a flapping member. Doubles up to `holdMaxMs`. */
   readonly holdMs: number
   readonly holdMaxMs: number
-  /** One return or so is forgiven per this time. */
+  /** Time in which the flap score decays by one. */
   readonly flapForgivenMs: number
-  /** A leaving member tells so this long. */
+  /** Time-out of a graceful leave. */
   readonly leaveMs: number
-  /** Changes of capacity and load alone are told this often at most. */
+  /** Minimum interval between updates that change only capacity or load. */
   readonly loadEveryMs: number
   readonly hintsPerPacket: number
 }
@@ -74,9 +74,9 @@ export const SWIM_SETTINGS: SwimSettings = {
   hintsPerPacket: 16,
 }
 
-/** How large things are in bytes, which the codec knows. */
+/** Encoded sizes in bytes, supplied by the codec. */
 export interface PacketSizes {
-  /** For the updates and hints beside this body in one packet. */
+  /** Bytes left for updates and hints in a packet with this body. */
   room(body: PacketBody): number
   update(update: Update): number
   readonly hint: number
@@ -84,23 +84,23 @@ export interface PacketSizes {
 
 export interface SwimOptions extends Life {
   readonly node: NodeId
-  /** Undefined: new, and learned by joining. */
+  /** Undefined for a new broker, which learns its cluster by joining. */
   readonly cluster: ClusterIdentity | undefined
-  /** Where others of the cluster were met before this start. */
+  /** Peer addresses remembered from earlier boots. */
   readonly peers: readonly Address[]
   readonly profile: Profile
   readonly settings: SwimSettings
   readonly sizes: PacketSizes
-  /** In [0, 1). */
+  /** Returns a random number in [0, 1). */
   readonly chance: () => number
 }
 
 export type SwimEvent =
-  /** A new broker belongs to this cluster from now on: to be written down. */
+  /** A new broker learned its cluster identity, which must be persisted. */
   | { readonly kind: 'cluster'; readonly cluster: ClusterIdentity }
-  /** The state of others was learned; a broker without seeds joins itself. */
+  /** The first sync completed, or there was no other broker to sync with. */
   | { readonly kind: 'joined' }
-  /** `was` undefined: not known before. `restarted`: another life than before. */
+  /** A member changed. `was` is its previous state, or undefined if it is new. */
   | {
       readonly kind: 'member'
       readonly member: Member
@@ -108,7 +108,7 @@ export type SwimEvent =
       readonly restarted: boolean
     }
   | { readonly kind: 'forgotten'; readonly node: NodeId }
-  /** It comes and goes, and is kept out of the view for so long. `leftOut`: as long as ever. */
+  /** A flapping member is held for `holdMs`. `leftOut` means the maximum hold. */
   | {
       readonly kind: 'held'
       readonly node: NodeId
@@ -116,48 +116,48 @@ export type SwimEvent =
       readonly leftOut: boolean
     }
   | { readonly kind: 'hint'; readonly hint: ShardHint }
-  /** Once for each and verdict: packets or syncs of another cluster arrive. `yields`: this broker's is the mistake, if it founded it. */
+  /** Another cluster made contact. `yields` means that the local one was founded by mistake. */
   | {
       readonly kind: 'foreign-cluster'
       readonly cluster: ClusterIdentity
       readonly from: Address | undefined
       readonly yields: boolean
     }
-  /** Peers remember this boot count or a higher one of this node, from another life: this one takes no part any more. */
+  /** Peers know a later or conflicting boot of this node, so this member has stopped. */
   | { readonly kind: 'refused'; readonly boot: number }
   /** All seeds were this broker itself: it founds a cluster, if it has none. */
   | { readonly kind: 'no-seeds' }
-  /** Leaving is over: nobody need wait for this broker's packets. */
+  /** The graceful leave has finished. */
   | { readonly kind: 'departed' }
 
-/** In any order, at once: nothing here waits for a disk. */
+/** Work for the driver, to be done immediately and in any order. */
 export interface Effects {
   readonly packets: readonly { readonly to: Address; readonly packet: Packet }[]
-  /** To be carried over a stream; `syncAnswered` or `syncFailed` brings the outcome. */
+  /** Requests to send over TCP. Report each outcome with `syncAnswered` or `syncFailed`. */
   readonly syncs: readonly { readonly to: Address; readonly request: SyncRequest }[]
   readonly events: readonly SwimEvent[]
 }
 
 export interface ViewMember {
   readonly member: Member
-  /** It comes and goes: not to be counted on. */
+  /** The member is flapping and must not be used for placement. */
   readonly held: boolean
 }
 
-/** Who is there. */
+/** The live members of the cluster. */
 export interface View {
-  /** Grows with every change of who is there and counted on, in which life, and where. */
+  /** Increases when a member joins, leaves, dies, restarts, moves, or is held or released. */
   readonly version: number
-  /** Undefined while the view moves: this broker joins, or somebody who counts is suspect. Nobody acts on a view that moves. */
+  /** Undefined while joining or while an unheld member is suspect. Act only on a stable view. */
   readonly stableSince: number | undefined
-  /** Alive or suspect, this broker among them, by node id. */
+  /** Alive and suspect members, including this broker, sorted by node id. */
   readonly members: readonly ViewMember[]
 }
 
 export interface Counters {
   /** Packets and syncs of other clusters. */
   foreign: number
-  /** Of an earlier life of their sender. */
+  /** Messages from an earlier boot of their sender. */
   outdated: number
   probes: number
   probesFailed: number
@@ -168,6 +168,6 @@ export interface Counters {
   syncsFailed: number
   /** Pings that were meant for another node. */
   misdirected: number
-  /** News and requests for which there was no room. */
+  /** Updates and requests dropped because a table or queue was full. */
   dropped: number
 }

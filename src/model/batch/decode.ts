@@ -1,6 +1,5 @@
-// A batch v2 (header.ts) back into records. Keys, values and header values are views of the bytes given, not copies, and
-// live as long as those. Nothing is trusted: lengths are checked against the record's end, a record's end
-// against the batch's, the count against both; whatever is wrong is DECODE_FAILED.
+// Record batch v2 decoder. Keys, values and header values are views of the input, not copies. All
+// lengths and counts are validated; invalid input throws DECODE_FAILED.
 //
 //   for (const batch of batchesIn(bytes)) {          one after another, as a fetch gives them
 //     const codec = batchCodec(batch)                none: decode at once; else decompress recordsSection(batch) first
@@ -25,7 +24,7 @@ import { decodeFailed, VarintReader } from './varint.ts'
 const RECORD_BYTES_LEAST = 7
 const HEADER_BYTES_LEAST = 2
 const LAST_OFFSET_DELTA_AT = 23
-/** The broker's log time stands in the batch's max timestamp and is that of every record. */
+/** Attribute bit: the batch's max timestamp is the timestamp of every record. */
 export const LOG_APPEND_TIME = 0x08
 
 interface RecordHeader {
@@ -56,18 +55,19 @@ export function recordsSection(batch: Uint8Array): Uint8Array {
 }
 
 /**
- * The batches in a run of bytes, in order, as views. Checks magic and lengths only; a caller that does not trust the
- * transport checks each with batchFault. Throws DECODE_FAILED.
+ * The batches in a run of bytes, in order, as views. Checks magic and lengths only; a caller that
+ * does not trust the transport checks each with batchFault. Throws DECODE_FAILED.
  */
 export function batchesIn(bytes: Uint8Array): Uint8Array[] {
   const batches: Uint8Array[] = []
   let at = 0
   while (at < bytes.length) {
     const left = bytes.length - at
-    if (left < BATCH_HEADER_BYTES) throw decodeFailed(`${left} bytes are no batch`)
+    if (left < BATCH_HEADER_BYTES)
+      throw decodeFailed(`${left} bytes are too few for a batch header`)
     const size = batchSize(bytes, at)
     if (size < BATCH_HEADER_BYTES || size > left) {
-      throw decodeFailed(`it says ${size} bytes, and ${left} are there`)
+      throw decodeFailed(`it declares ${size} bytes, but only ${left} remain`)
     }
     if (bytes[at + 16] !== 2) throw decodeFailed(`magic is ${bytes[at + 16]}`)
     batches.push(bytes.subarray(at, at + size))
@@ -88,12 +88,13 @@ export class RecordReader {
    */
   private readonly lastDelta: number | undefined
   private readonly baseTimestamp: number
-  /** Set when all records bear the broker's time. */
+  /** Set if the batch uses log-append time. */
   private readonly logTime: number | undefined
 
   /** `records` is the decompressed section; without it the batch must not be compressed. */
   constructor(batch: Uint8Array, records?: Uint8Array) {
-    if (batch.length < BATCH_HEADER_BYTES) throw decodeFailed(`${batch.length} bytes are no batch`)
+    if (batch.length < BATCH_HEADER_BYTES)
+      throw decodeFailed(`${batch.length} bytes are too few for a batch header`)
     if (records === undefined && batchCodec(batch) !== 'none') {
       throw decodeFailed('it is compressed')
     }
@@ -104,7 +105,7 @@ export class RecordReader {
         : new VarintReader(records, 0, records.length)
     const bytes = this.input.end - this.input.at
     if (count < 0 || count * RECORD_BYTES_LEAST > bytes) {
-      throw decodeFailed(`${count} records in ${bytes} bytes`)
+      throw decodeFailed(`${count} records cannot fit in ${bytes} bytes`)
     }
     this.left = count
     this.lastDelta = getI32(batch, LAST_OFFSET_DELTA_AT) === count - 1 ? count - 1 : undefined
@@ -113,7 +114,7 @@ export class RecordReader {
     this.logTime = (attributes(batch) & LOG_APPEND_TIME) === 0 ? undefined : maxTimestamp(batch)
   }
 
-  /** Undefined behind the last. */
+  /** Returns undefined after the last record. */
   next(): StoredRecord | undefined {
     const { input } = this
     if (this.left === 0) {
@@ -124,7 +125,7 @@ export class RecordReader {
     const length = input.varint()
     const recordEnd = input.at + length
     if (length < RECORD_BYTES_LEAST - 1 || recordEnd > input.end) {
-      throw decodeFailed(`a record says ${length} bytes, and ${input.end - input.at} are left`)
+      throw decodeFailed(`a record declares ${length} bytes, and ${input.end - input.at} are left`)
     }
     input.at++
     const timestampDelta = input.varlong()
@@ -134,7 +135,7 @@ export class RecordReader {
     const headerCount = input.varint()
     const headers = headerCount === 0 ? NO_HEADERS : readHeaders(input, headerCount, recordEnd)
     if (input.at !== recordEnd) {
-      throw decodeFailed(`a record ends at byte ${input.at} and says ${recordEnd}`)
+      throw decodeFailed(`a record ends at byte ${input.at} instead of ${recordEnd}`)
     }
     return {
       offset:
@@ -158,7 +159,7 @@ export function readRecords(batch: Uint8Array, records?: Uint8Array): StoredReco
 function batchEnd(batch: Uint8Array): number {
   const size = batchSize(batch)
   if (size < BATCH_HEADER_BYTES || size > batch.length) {
-    throw decodeFailed(`it says ${size} bytes, and ${batch.length} are there`)
+    throw decodeFailed(`it declares ${size} bytes, but has ${batch.length}`)
   }
   return size
 }
@@ -183,7 +184,7 @@ function readHeaders(
   recordEnd: number,
 ): readonly RecordHeader[] {
   if (count < 0 || count * HEADER_BYTES_LEAST > recordEnd - input.at) {
-    throw decodeFailed(`${count} headers in ${recordEnd - input.at} bytes`)
+    throw decodeFailed(`${count} headers cannot fit in ${recordEnd - input.at} bytes`)
   }
   const headers: RecordHeader[] = []
   for (let i = 0; i < count; i++) {

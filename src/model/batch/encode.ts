@@ -1,11 +1,11 @@
-// Records into a batch v2 (header.ts). The builder writes each record where it will stay, so that the size is exact at
-// every moment and an uncompressed batch is never copied. A record, all numbers variable-length (varint.ts):
+// Record batch v2 encoder. Records are written in their final position, so the size is always exact
+// and finishing an uncompressed batch needs no copy. Record layout, with varint numbers:
 //
 //   length │ i8 attributes = 0 │ timestamp delta │ offset delta │ key length (-1: null) │ key │ value length │ value │
 //   header count │ header count x { key length │ key │ value length (-1: null) │ value }
 //
-// Compression happens outside (ports/compute): `records()` is what to compress, and `finish` takes the result. Header
-// fields are written by `finish`, since producer and sequence are known last.
+// Compression happens outside (ports/compute): `records()` is what to compress, and `finish` takes
+// the result. Header fields are written by `finish`, since producer and sequence are known last.
 
 import { assert } from '../../base/assert.ts'
 import { putI64, putU16, putU32, utf8 } from '../../base/bytes.ts'
@@ -13,12 +13,12 @@ import { CODECS, type Codec } from '../../base/codec.ts'
 import { BATCH_HEADER_BYTES, BATCH_PREFIX_BYTES, NO_PRODUCER, setBatchCrc } from './header.ts'
 import { lengthBytes, putVarint, putVarlong, varlongBytes } from './varint.ts'
 
-/** The last moment that a JavaScript date has, and so the last that can be a record's time, in ms. */
+/** The greatest record timestamp in ms: the limit of a JavaScript Date. */
 export const TIMESTAMP_MAX = 8_640_000_000_000_000
 
 const MAGIC = 2
 const CAPACITY_LEAST = 1024
-/** Shorter runs are copied by hand: that beats the call of `set`. */
+/** Up to this many bytes, a copy loop is faster than `set`. */
 const SHORT_RUN = 24
 
 /** A header of a record as it is stored. `key` may be text; it is UTF-8 on the wire. */
@@ -34,7 +34,7 @@ export interface BatchFinish {
   readonly producerId: number
   readonly producerEpoch: number
   readonly baseSequence: number
-  /** What `compressedRecords` was compressed with; none without it. */
+  /** The codec of `compressedRecords`; ignored if those are absent. */
   readonly codec?: Codec
   readonly compressedRecords?: Uint8Array
 }
@@ -60,7 +60,7 @@ export class BatchBuilder {
   get count(): number {
     return this.records_
   }
-  /** Bytes of the whole batch, were it finished now without compression. */
+  /** Current uncompressed size of the batch, including its header. */
   get size(): number {
     return this.at
   }
@@ -70,8 +70,8 @@ export class BatchBuilder {
   }
 
   /**
-   * Appends a record; timestamps are whole milliseconds from -1 (none) to TIMESTAMP_MAX. False, and nothing was appended, when the batch has
-   * records already and would exceed `sizeMax` with this one: a first record is always taken.
+   * Appends a record with a timestamp in ms from -1 (none) to TIMESTAMP_MAX. Returns false without
+   * appending if the batch would exceed `sizeMax`. The first record is always accepted.
    */
   append(
     key: Uint8Array | null,
@@ -80,7 +80,10 @@ export class BatchBuilder {
     timestamp: number = -1,
     sizeMax: number = Number.POSITIVE_INFINITY,
   ): boolean {
-    assert(timestamp >= -1 && timestamp <= TIMESTAMP_MAX, 'a timestamp is a moment in ms')
+    assert(
+      timestamp >= -1 && timestamp <= TIMESTAMP_MAX,
+      'a record timestamp is between -1 and TIMESTAMP_MAX',
+    )
     if (this.records_ === 0) {
       this.baseTimestamp = timestamp
       this.maxTimestamp = timestamp
@@ -117,7 +120,7 @@ export class BatchBuilder {
     return this.bytes.subarray(BATCH_HEADER_BYTES, this.at)
   }
 
-  /** The batch, base offset 0 (the broker sets it). The builder's memory goes with it: nothing may be appended after. */
+  /** Returns the batch with base offset 0. It shares the builder's buffer, so stop appending. */
   finish(how: BatchFinish = NOT_IDEMPOTENT): Uint8Array {
     assert(this.records_ > 0, 'a batch has a record')
     const packed = how.compressedRecords
@@ -126,7 +129,7 @@ export class BatchBuilder {
     if (packed === undefined) {
       batch = this.bytes.subarray(0, this.at)
     } else {
-      // Copied, because a batch is one run of bytes and the compressor knows nothing of headers.
+      // Copy, because the header and the compressed records must be contiguous.
       batch = new Uint8Array(BATCH_HEADER_BYTES + packed.length)
       batch.set(packed, BATCH_HEADER_BYTES)
     }
@@ -153,10 +156,7 @@ export class BatchBuilder {
   }
 }
 
-/**
- * At most so many bytes does a record take in a batch, whatever its place there; for refusing one that is too large
- * before it waits for anything.
- */
+/** Upper bound on a record's encoded size, used to reject an oversized record early. */
 export function recordBytesMost(
   key: Uint8Array | null,
   value: Uint8Array | null,

@@ -1,5 +1,5 @@
-// Kafka's record batch v2 (magic 2): the fixed header, field by field, and the check that a broker makes of a batch it
-// is given. Source: "Record Batch" in the Apache Kafka protocol documentation.
+// Header accessors and validation for Kafka's record batch v2. Source: "Record Batch" in the Apache
+// Kafka protocol documentation.
 //
 //   0 i64 base offset          * set by the broker, not covered by the CRC
 //   8 i32 batch length         bytes after this field
@@ -22,9 +22,12 @@ import { CODECS, type Codec } from '../../base/codec.ts'
 import { type ErrorCode } from '../../base/errors.ts'
 
 export const BATCH_HEADER_BYTES = 61
-/** baseOffset and batchLength: what comes before the counted bytes. */
+/** Size of baseOffset and batchLength, which batchLength does not count. */
 export const BATCH_PREFIX_BYTES = 12
-/** Length, attributes, time delta, offset delta, key length, value length, number of headers: a byte each. */
+/**
+ * Length, attributes, time delta, offset delta, key length, value length, number of headers: a byte
+ * each.
+ */
 const RECORD_BYTES_MIN = 7
 const CRC_AT = 17
 const CRC_FROM = 21
@@ -69,7 +72,7 @@ export function baseSequence(b: Uint8Array): number {
   return getI32(b, 53)
 }
 
-/** Sets what the leader decides: the base offset and the segment number as leader epoch. In place; the CRC stays right. */
+/** Sets the base offset and leader epoch (the segment number). The CRC covers neither. */
 export function placeBatch(b: Uint8Array, offset: number, segment: number): void {
   putI64(b, 0, offset)
   putU32(b, 12, segment)
@@ -89,19 +92,30 @@ export interface BatchFault {
   readonly message: string
 }
 
-/** Everything that PROTOCOLS §1 asks of a batch before it is taken; undefined when it is good. `b` is exactly one batch. */
+/**
+ * Validates the header and CRC of exactly one batch (docs/internals/protocols.md §1). Undefined if
+ * valid.
+ */
 export function batchFault(b: Uint8Array, maxBytes: number): BatchFault | undefined {
   if (b.length > maxBytes) {
-    return fault('BATCH_TOO_LARGE', `a batch of ${b.length} bytes, at most ${maxBytes} are taken`)
+    return fault(
+      'BATCH_TOO_LARGE',
+      `a batch of ${b.length} bytes exceeds the limit of ${maxBytes} bytes`,
+    )
   }
-  if (b.length < BATCH_HEADER_BYTES) return fault('CORRUPT_BATCH', `a batch of ${b.length} bytes`)
-  if (b[16] !== 2) return fault('UNSUPPORTED_BATCH', `magic ${b[16]}; only 2 is taken`)
+  if (b.length < BATCH_HEADER_BYTES)
+    return fault('CORRUPT_BATCH', `a batch of ${b.length} bytes is shorter than its header`)
+  if (b[16] !== 2)
+    return fault('UNSUPPORTED_BATCH', `magic ${b[16]} is not supported; use record batch v2`)
   if (batchSize(b) !== b.length) {
-    return fault('CORRUPT_BATCH', `the batch says ${batchSize(b)} bytes but has ${b.length}`)
+    return fault('CORRUPT_BATCH', `the batch declares ${batchSize(b)} bytes but has ${b.length}`)
   }
   if (!batchCrcMatches(b)) return fault('CORRUPT_BATCH', 'the checksum does not match')
   if ((attributes(b) & ~ATTRIBUTES_ALLOWED) !== 0) {
-    return fault('UNSUPPORTED_BATCH', `attributes 0x${attributes(b).toString(16)}`)
+    return fault(
+      'UNSUPPORTED_BATCH',
+      `unsupported batch attributes 0x${attributes(b).toString(16)}`,
+    )
   }
   if (batchCodec(b) === undefined) {
     return fault('UNSUPPORTED_BATCH', `codec ${attributes(b) & CODEC_MASK} does not exist`)
@@ -110,11 +124,11 @@ export function batchFault(b: Uint8Array, maxBytes: number): BatchFault | undefi
   if (count < 1 || count !== getI32(b, 23) + 1) {
     return fault('CORRUPT_BATCH', `${count} records with a last offset delta of ${getI32(b, 23)}`)
   }
-  // Compressed records are not opened here; plain ones must at least have room for what is announced, or the batch would
-  // take offsets that no record fills and stop every consumer of the partition.
+  // An uncompressed batch must be large enough for its record count. Otherwise it would take
+  // offsets that have no records and block the partition's consumers.
   const recordsBytes = b.length - BATCH_HEADER_BYTES
   if (batchCodec(b) === 'none' && count * RECORD_BYTES_MIN > recordsBytes) {
-    return fault('CORRUPT_BATCH', `${count} records in ${recordsBytes} bytes`)
+    return fault('CORRUPT_BATCH', `${count} records cannot fit in ${recordsBytes} bytes`)
   }
   return undefined
 }

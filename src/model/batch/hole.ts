@@ -1,6 +1,6 @@
-// A hole stands in the log where entries were lost and an operator has accepted that, so that entry numbers and offsets
-// stay dense: a batch without records that announces as many as were lost. It is marked as a control batch, which no
-// producer can write and no client takes for records. Readers in it are told RECORDS_LOST.
+// A hole is a placeholder batch for entries whose loss an operator has accepted. It keeps entry
+// numbers and offsets contiguous by declaring the lost record count. It is marked as a control
+// batch, which producers cannot write. Reading it fails with RECORDS_LOST.
 
 import { putI64, putU16, putU32 } from '../../base/bytes.ts'
 import { attributes, BATCH_HEADER_BYTES, BATCH_PREFIX_BYTES, setBatchCrc } from './header.ts'
@@ -12,7 +12,7 @@ export function isHole(batch: Uint8Array): boolean {
   return (attributes(batch) & CONTROL) !== 0
 }
 
-/** In place of `records` offsets; 0 where an entry is lost and its offsets are not known. */
+/** Creates a hole covering `records` offsets; 0 if the lost entry's offsets are unknown. */
 export function holeBatch(records: number): Uint8Array {
   const batch = new Uint8Array(BATCH_HEADER_BYTES)
   putU32(batch, 8, BATCH_HEADER_BYTES - BATCH_PREFIX_BYTES)

@@ -1,15 +1,15 @@
-// The variable-length integers of record batches: seven bits a byte, least first, the high bit says that more follow.
-// Signed values are zigzagged (0, -1, 1, -2 -> 0, 1, 2, 3), so that small ones of either sign are short.
+// Zigzag varints as used in record batches: seven bits per byte, least significant first, with the
+// high bit as continuation flag. Zigzag maps 0, -1, 1, -2 to 0, 1, 2, 3.
 //
-// Lengths and deltas of offsets are 32-bit. Deltas of timestamps are 64-bit; of those we take what a number holds
-// exactly. Past 31 bits the sign is kept apart (it is the first byte's lowest bit) and the magnitude is taken apart by
-// division, since shifts end at 32 bits and 2n + 1 would not be exact near 2^53. No BigInt.
+// Lengths and offset deltas are 32-bit. Timestamp deltas are 64-bit, limited here to safe integers
+// to avoid BigInt. Above 31 bits the code separates the sign and uses division, because shifts are
+// 32-bit and 2n + 1 is inexact near 2^53.
 
 import { EastGuardError } from '../../base/errors.ts'
 
 const INT32_MAX = 0x7fff_ffff
 
-/** Bytes of a value in [0, 2^31), which is what lengths and counts are. */
+/** Encoded size of a length or count in [0, 2^31). */
 export function lengthBytes(value: number): number {
   // Zigzag doubles a value, so each step is one bit short of seven.
   if (value < 0x40) return 1
@@ -18,7 +18,7 @@ export function lengthBytes(value: number): number {
   return value < 0x800_0000 ? 4 : 5
 }
 
-/** Bytes of any safe integer. */
+/** Encoded size of a safe integer. */
 export function varlongBytes(value: number): number {
   let magnitude = value < 0 ? -(value + 1) : value
   if (magnitude <= INT32_MAX) return lengthBytes(magnitude)
@@ -92,7 +92,7 @@ export class VarintReader {
     throw decodeFailed('a number has more than 32 bits')
   }
 
-  /** Throws DECODE_FAILED past the end, and for a value beyond what a number holds exactly. */
+  /** Throws DECODE_FAILED past the end, or if the value is not a safe integer. */
   varlong(): number {
     if (this.at >= this.end) throw decodeFailed('a number is cut off')
     let byte = this.bytes[this.at++] as number

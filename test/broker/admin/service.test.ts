@@ -128,7 +128,7 @@ test('a topic is not made where too few are there to write to it, but one that w
   others[0] = [SECOND, 'dead', 'member']
   await assert.rejects(create(topics), {
     code: 'NOT_ENOUGH_REPLICAS',
-    message: 'a segment would open on 1 of at least 2 replicas',
+    message: 'a new segment needs at least 2 replicas, but has 1',
   })
   // The answer to the first attempt was lost.
   assert.equal((await topics.create(request)).topic.topicId, topic.topicId)

@@ -76,7 +76,7 @@ describe('an end by force', () => {
     const { world, topicId } = await stuck()
     const beyond = refusal(() => force(world, 1, topicId, 1, 8))
     assert.equal(beyond.code, 'END_NOT_FORCED')
-    assert.match(beyond.message, /no replica that is there has 8 entries/)
+    assert.match(beyond.message, /no reachable replica has 8 entries/)
     assert.match(refusal(() => force(world, 1, topicId, 2, 5)).message, /is not the open one/)
     await world.run(1000)
     assert.deepEqual(world.rolls, [])

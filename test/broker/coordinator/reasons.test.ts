@@ -19,11 +19,11 @@ test('a planned roll, and each change of who holds the sealed segment, is logged
   logged(world, 'a segment has ended: old')
   world.command({ kind: 'AlterTopic', topicId, changes: { replicationFactor: 2 } })
   await world.run(5000)
-  logged(world, 'gives a sealed segment to another broker: it is on 1 of 2 brokers')
+  logged(world, 'adding a replica to a sealed segment: it is on 1 of 2 brokers')
   world.command({ kind: 'SetNodeRole', nodeId: node(2), role: 'draining' })
   await world.run(3000)
-  logged(world, `gives a sealed segment to another broker: ${node(2)} is drained or removed`)
-  logged(world, `takes a sealed segment from a broker: ${node(2)} is drained or removed`)
+  logged(world, `adding a replica to a sealed segment: ${node(2)} is drained or removed`)
+  logged(world, `removing a replica from a sealed segment: ${node(2)} is drained or removed`)
 })
 
 test('a fail-over is logged with what the leader failed at', async () => {
@@ -32,6 +32,6 @@ test('a fail-over is logged with what the leader failed at', async () => {
   await world.run(500)
   world.cut.add(node(2))
   await world.run(4000)
-  logged(world, 'fences a segment, whose leader cannot go on: its lease has run out')
+  logged(world, 'fencing a segment because its leader failed: its lease expired')
   logged(world, 'a segment has ended: leader-failed')
 })

@@ -58,7 +58,7 @@ describe('brokers that stop', () => {
     await world.run(5000)
     const told = first.log.lines.filter((line) => line.startsWith('too few brokers')) ?? []
     assert.deepEqual(told, [
-      'too few brokers: 0 can hold a segment that needs 2, while 2 of its brokers stop or are stopped',
+      'too few brokers: 0 can hold a segment that needs 2, while 2 of its brokers are stopping or stopped',
     ])
   })
 

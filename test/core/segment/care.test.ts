@@ -357,7 +357,7 @@ test('an operator may end a segment of which nobody is sure, and is told what th
     silent: [idOf('B'), idOf('C')],
     highWatermark: 7,
   })
-  assert.match(script.care.force(10) ?? '', /no replica .* has 10 entries/)
+  assert.match(script.care.force(10) ?? '', /no reachable replica has 10 entries/)
   assert.equal(script.all('stage').length, 0)
   assert.equal(script.care.force(6), undefined)
   script.passes(50)
@@ -385,7 +385,7 @@ test('an end is not forced when a sure answer is there, or comes while it is sta
   script.passes(50)
   assert.equal(script.all('roll').length, 0)
   assert.equal(script.care.forceable, undefined)
-  assert.match(script.care.force(6) ?? '', /can be found without that/)
+  assert.match(script.care.force(6) ?? '', /can be sealed without forcing/)
   script.answers('C', 8)
   assert.equal(script.last('stage').end, 8)
 })

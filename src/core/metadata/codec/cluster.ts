@@ -42,6 +42,6 @@ export function writeNodeRole(w: ByteWriter, role: NodeRole): void {
 export function readNodeRole(r: ByteReader): NodeRole {
   const number = r.u8()
   const role = NODE_ROLES[number]
-  if (role === undefined) throw malformed(`a node's role is ${number}`)
+  if (role === undefined) throw malformed(`unknown node role ${number}`)
   return role
 }

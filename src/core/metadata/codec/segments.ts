@@ -37,7 +37,7 @@ export function readRollSegment(r: ByteReader, version: number): RollSegment {
     kind: 'RollSegment',
     topicId,
     ...end,
-    // Before there were replicas nothing was missing at a roll.
+    // Version 1 predates replication, so its rolls have no tail.
     tailFrom: version === 1 ? end.endEntry : r.u53(),
     placement: readPlacement(r),
     timeMs: r.u53(),

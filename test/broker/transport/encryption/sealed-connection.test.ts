@@ -321,7 +321,7 @@ test('a length beyond that of a record is refused when it is announced', () => {
     putU32(length, 0, RECORD_BYTES_MAX + 16 + 1)
     end.wire.deliver(length)
     assert.equal(end.wire.state, 'destroyed')
-    assert.match(end.error ?? '', /is announced/)
+    assert.match(end.error ?? '', /a frame of \d+ bytes exceeds the limit/)
   }
 })
 
