@@ -1,4 +1,4 @@
-// A hole is a placeholder batch for entries whose loss an operator has accepted. It keeps entry
+// A hole is an empty batch for entries whose loss an operator has accepted. It keeps entry
 // numbers and offsets contiguous by declaring the lost record count. It is marked as a control
 // batch, which producers cannot write. Reading it fails with RECORDS_LOST.
 
