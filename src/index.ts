@@ -1,4 +1,4 @@
-// The SDK's public door. All that users may rely on is named here. Its types need those of Node.js, which come with it.
+// The SDK's entry point. Only these exports are public. Their types depend on @types/node.
 
 /// <reference types="node" preserve="true" />
 

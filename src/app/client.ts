@@ -1,4 +1,4 @@
-// The SDK on the machine's own network, clocks and processors: what `import { EastGuard } from 'eastguard'` gives.
+// The public EastGuard class: the SDK wired to Node's sockets, clock and compression.
 
 import { hostname } from 'node:os'
 import type { ClientOptions } from '../client/api.ts'
@@ -12,7 +12,7 @@ import { systemRandom } from '../io/random/system-random.ts'
 import { nodeStreams } from '../io/tcp/node-streams.ts'
 import type { Log } from '../ports/log.ts'
 
-/** A client of one cluster. Connects when it is first asked for something; `close()` it, or declare it `await using`. */
+/** A client of one cluster. Connects on first use. Release it with `close()` or `await using`. */
 export class EastGuard extends EastGuardClient {
   constructor(options: ClientOptions = {}) {
     super(

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// eastguard: the server, its configuration, and a look into its files.
+// Entry point of `eastguard`: the server, config, inspect and repair commands.
 
 import { CommanderError } from 'commander'
 import { EXIT_CONFIG, EXIT_INTERNAL } from '../app/broker/exit-codes.ts'

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// eg-cli: with arguments one command; without, a prompt on a terminal and a script on a pipe.
+// Entry point of `eg-cli`. Runs the command in its arguments, or else a REPL or a piped script.
 
 import { createInterface } from 'node:readline'
 import { EastGuard } from '../app/client.ts'
@@ -18,7 +18,7 @@ interface Leading {
   readonly words: readonly string[]
 }
 
-/** Options that stand for a whole session come first: `eg-cli --seeds a:1,b:1`. */
+/** Parses the session-wide options before the command, as in `eg-cli --seeds a:1,b:1`. */
 function leadingOptions(words: readonly string[]): Leading {
   let seeds: string | undefined
   let json = false
@@ -33,10 +33,10 @@ function leadingOptions(words: readonly string[]): Leading {
   return { seeds, json, words: words.slice(at) }
 }
 
-/** On a terminal in raw mode Ctrl-C is a key, and no signal to this process. */
+/** In raw mode Ctrl-C raises no process signal, so it is forwarded from readline. */
 async function askOnce(question: string, interrupt: AbortController): Promise<boolean> {
   const terminal = createInterface({ input: process.stdin, output: process.stderr })
-  // Ctrl-D leaves the cursor behind the question.
+  // Ctrl-D leaves the cursor on the question's line.
   const onEnd = (): boolean => process.stderr.write('\n')
   terminal.once('close', onEnd).on('SIGINT', () => interrupt.abort())
   try {
@@ -79,11 +79,11 @@ async function main(): Promise<number> {
   }
 }
 
-// A reader that has seen enough (`consume | head`) is no failure to speak of.
+// Exit silently when the pipe is closed, as in `consume | head`.
 process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code === 'EPIPE') process.exit(EXIT_PIPE_CLOSED)
   throw error
 })
 process.exitCode = await main()
-// Standard input may still be open, and would keep the process.
+// Open standard input would keep the process alive.
 process.stdin.destroy()

@@ -1,4 +1,4 @@
-// How a failed command speaks: what happened, to what, and what to do; as JSON on standard error with --json.
+// Error output and exit codes of commands. Errors go to standard error, as JSON with --json.
 
 import { CommanderError } from 'commander'
 import { EastGuardError, messageOf } from '../base/errors.ts'
@@ -9,20 +9,20 @@ export const EXIT_OK = 0
 const EXIT_FAILED = 1
 /** The command line could not be understood. */
 export const EXIT_USAGE = 2
-/** Ended by the user (Ctrl-C), as shells count it. */
+/** 128 + SIGINT: interrupted by Ctrl-C. */
 export const EXIT_INTERRUPTED = 130
-/** The reader of our output went away, as shells count it. */
+/** 128 + SIGPIPE: standard output was closed. */
 export const EXIT_PIPE_CLOSED = 141
 
-/** In place of other advice: who only tries again may store the record twice. */
+/** Replaces the usual hint, because a blind retry could duplicate the record. */
 const MAYBE_STORED_HINT =
   'it may have been stored all the same: consume the topic before you send it again'
 
-/** The SDK's names an option that the commands do not have: their batches are as large as topics take them. */
+/** Replaces the SDK's hint, which names a producer option that the CLI does not have. */
 const TOO_LARGE_HINT =
   'make it smaller, or let the topic take more: alter-topic <topic> --config max_message_bytes=<size>, at most 64MiB'
 
-/** A command line that cannot be understood: says what is wrong and how it should look. */
+/** An invalid command line. The message should give the correct form. */
 export class UsageError extends Error {
   override readonly name: string = 'UsageError'
 }
@@ -43,11 +43,11 @@ export function exitCodeOf(error: unknown): number {
   return EXIT_FAILED
 }
 
-/** `where` stands before the message: the line of a script. */
+/** `where` is a message prefix, such as the line number in a script. */
 export function printFailure(out: Output, error: unknown, where: string = ''): void {
   if (isPipeClosed(error)) return
   const { code, message: what, hint, retriable, detail } = explain(error)
-  // Whoever pressed Ctrl-C need not be told what was under way.
+  // After Ctrl-C it does not matter which operation was aborted.
   const message = code === 'ABORTED' ? 'interrupted' : shortened(what)
   if (out.json) {
     out.error(

@@ -1,6 +1,5 @@
-// The words that both programs understand, and how they refuse others. Commander answers a command that is missing or
-// unknown with its help page on standard error, and an error without a message; here it is one sentence with the
-// commands that there are, for failure.ts to word like any other.
+// Commander setup for both programs. For a missing or unknown command, Commander would print the
+// whole help page. This throws a one-line UsageError that lists the commands instead.
 
 import { Command, type HelpContext } from 'commander'
 import { UsageError } from './failure.ts'
@@ -23,7 +22,7 @@ class Grammar extends Command {
     return super.help()
   }
 
-  /** `help perf produce` is about the last word; Commander looks at the first one only. */
+  /** Resolves nested help such as `help perf produce`; Commander only reads the first name. */
   private innermost(): Grammar {
     const [asked, name, inner] = this.parent?.args ?? []
     const { commands } = this
@@ -39,12 +38,12 @@ function namesOf(commands: readonly Command[]): string {
   return commands.map((command) => command.name()).join(', ')
 }
 
-/** The root of a grammar; its commands, and theirs, are of the same kind. */
+/** Creates the root command. Subcommands inherit its error handling. */
 export function rootCommand(name: string): Command {
   return new Grammar(name)
 }
 
-/** Commander would print its errors and end the process; failure.ts words them. `print` takes help pages. */
+/** Makes Commander throw errors instead of printing them and exiting. `print` receives help. */
 export function throwErrors(command: Command, print?: (text: string) => void): void {
   const writeErr = (): void => {}
   command

@@ -1,12 +1,15 @@
-// A byte stream taken apart at newlines, without decoding it: any bytes may stand in a line. Lines are slices of the
-// chunks they came in; one that spans chunks is joined, and the memory for it is bounded.
+// Binary-safe line splitting and writing. Lines are views into the input chunks; only a line that
+// spans chunks is copied.
 
 import { EastGuardError } from '../base/errors.ts'
 import type { Output } from './output.ts'
 
 const NEWLINE = 10
 
-/** Lines of each chunk, together. The last line needs no newline. Throws RECORD_TOO_LARGE beyond `lineBytesMax`. */
+/**
+ * Yields the lines of each chunk as one array. The last line needs no newline. Throws
+ * RECORD_TOO_LARGE for a line over `lineBytesMax`.
+ */
 export async function* linesOf(
   input: AsyncIterable<Uint8Array>,
   lineBytesMax: number,
@@ -48,10 +51,7 @@ export function utf16Encoding(bytes: Uint8Array): 'utf-16le' | 'utf-16be' | unde
 
 const CHUNK_BYTES: number = 256 * 1024
 
-/**
- * The way back: values, each followed by a newline. One chunk of memory is filled, written and used again, so that an
- * output of any length leaves nothing behind for the allocator to scatter.
- */
+/** Writes newline-terminated values through one reused buffer, to avoid memory fragmentation. */
 export class RawLines {
   private readonly out: Output
   private readonly chunk: Buffer = Buffer.allocUnsafeSlow(CHUNK_BYTES)
@@ -61,7 +61,7 @@ export class RawLines {
     this.out = out
   }
 
-  /** A promise only when there was something to write. */
+  /** Returns a promise only if the buffer had to be flushed. */
   line(value: Uint8Array | null): Promise<void> | undefined {
     const length = value?.length ?? 0
     if (this.filled + length + 1 > CHUNK_BYTES) return this.lineAfterFlush(value)

@@ -1,8 +1,8 @@
-// Where the machine of this terminal stands: brokers beside it are told the same by the same variables.
+// Reads the client's host and rack labels from the environment variables that brokers use.
 
 import type { ClientOptions } from '../client/api.ts'
 
-/** The labels that the environment gives; what it does not give is left to the client's defaults. */
+/** Unset labels are omitted, so that the client's defaults apply. */
 export function nearness(
   env: Readonly<Record<string, string | undefined>>,
 ): Pick<ClientOptions, 'hostLabel' | 'rackLabel'> {

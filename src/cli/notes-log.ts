@@ -1,6 +1,5 @@
-// What the SDK would log, as a person at a prompt wants it: warnings and errors in a sentence, nothing else. One sentence
-// that comes again and again (a broker that cannot be reached) is said once. Clients outlive commands, so it goes to the output
-// of the command that runs, and not at all where that is JSON.
+// Prints SDK warnings and errors as CLI notes, dropping consecutive duplicates. Clients outlive
+// commands, so `out` is set to the output of the running command. Silent with --json.
 
 import type { Output } from './output.ts'
 

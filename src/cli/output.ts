@@ -1,7 +1,6 @@
-// Where commands write. Results go to standard output, everything else (progress, notes, errors) to standard error,
-// so that a pipe carries results only. With --json results are JSON with the fields that docs/reference/cli.md lists;
-// for people they are tables and lines. Colours and progress only where a person looks: on a terminal.
-// Lines, tables, notes and errors are escaped here, so commands may pass any text.
+// Command output. Results go to standard output, as tables or as the JSON described in
+// docs/reference/cli.md. Progress, notes and errors go to standard error. Colours and progress bars
+// appear only on a terminal. Text is escaped here, so commands may pass any string.
 
 import { once } from 'node:events'
 import type { Writable } from 'node:stream'
@@ -21,14 +20,13 @@ export type Json =
 export interface OutputOptions {
   readonly stdout: Writable
   readonly stderr: Writable
-  /** Is standard output, or standard error, a terminal? */
   readonly stdoutIsTerminal: boolean
   readonly stderrIsTerminal: boolean
   readonly json: boolean
 }
 
 export interface Progress {
-  /** `done` of the total; `rate` is a short text beside the bar. */
+  /** `note` is shown beside the bar. */
   update(done: number, note: string): void
   stop(): void
 }
@@ -61,19 +59,19 @@ export class Output {
     return this.options.stdoutIsTerminal
   }
 
-  /** Bytes to standard output; resolves when more may come (back-pressure). */
+  /** Writes to standard output, waiting under back-pressure. */
   async write(bytes: Uint8Array | string): Promise<void> {
     if (!this.options.stdout.write(bytes)) await once(this.options.stdout, 'drain')
   }
 
-  /** Resolves when the bytes have left this process, and may change. */
+  /** Writes to standard output and resolves when the buffer may be reused. */
   written(bytes: Uint8Array): Promise<void> {
     return new Promise((resolve, reject) => {
       this.options.stdout.write(bytes, (error) => (error ? reject(error) : resolve()))
     })
   }
 
-  /** Short text that does not wait, such as a help page. */
+  /** Writes short text, such as a help page, ignoring back-pressure. */
   print(text: string): void {
     this.options.stdout.write(text)
   }
@@ -101,7 +99,7 @@ export class Output {
     await this.write(`${table.toString()}\n`)
   }
 
-  /** A sentence for a person, on standard error; not with --json. */
+  /** Writes a message to standard error, except with --json. */
   note(text: string): void {
     if (!this.json) this.error(text)
   }
@@ -121,7 +119,7 @@ export class Output {
     return this.options.stderrIsTerminal ? `\u001b[31m${text}\u001b[39m` : text
   }
 
-  /** A bar on standard error; `total` 0 when it is not known. Silent unless a person looks. */
+  /** Shows a progress bar if standard error is a terminal. `total` is 0 if unknown. */
   progress(total: number, unit: string): Progress {
     const { stderr, stderrIsTerminal } = this.options
     if (!stderrIsTerminal || this.json) return SILENT
@@ -145,7 +143,7 @@ export class Output {
   }
 }
 
-/** The text of UTF-8 bytes; undefined for others. */
+/** Decodes UTF-8; undefined if the bytes are invalid. */
 function textOf(bytes: Uint8Array): string | undefined {
   try {
     return fromUtf8(bytes)
@@ -168,7 +166,7 @@ export function jsonBytes(
   return text === undefined ? { [`${name}_base64`]: base64(bytes) } : { [name]: text }
 }
 
-/** For people: control characters made visible, so that a record cannot steer the terminal. */
+/** Formats bytes for display, escaping control characters to protect the terminal. */
 export function showBytes(bytes: Uint8Array | null): string {
   if (bytes === null) return '-'
   const text = textOf(bytes)

@@ -1,6 +1,5 @@
-// Who is to hear when an abort signal fires. A caller may share one signal among any number of calls, and a listener of
-// its own for each would cost time in the square of them: an event target looks through all its listeners to take one
-// off. So a signal has one listener here, and a set behind it, and none once nobody waits.
+// Shares one abort listener among all calls that use the same AbortSignal. Removing a listener
+// scans the whole list, so one listener per call would take quadratic time.
 
 export interface Abortable {
   aborted(signal: AbortSignal): void
@@ -13,16 +12,16 @@ interface Watch {
 
 const watches = new WeakMap<AbortSignal, Watch>()
 
-/** `who` hears when the signal fires, unless it is unwatched before. The signal must not have fired yet. */
-export function watchAbort(signal: AbortSignal, who: Abortable): void {
+/** Notifies the watcher when the signal fires. The signal must not have fired yet. */
+export function watchAbort(signal: AbortSignal, watcher: Abortable): void {
   const watch = watches.get(signal) ?? begin(signal)
-  watch.waiting.add(who)
+  watch.waiting.add(watcher)
 }
 
-export function unwatchAbort(signal: AbortSignal, who: Abortable): void {
+export function unwatchAbort(signal: AbortSignal, watcher: Abortable): void {
   const watch = watches.get(signal)
   if (watch === undefined) return
-  watch.waiting.delete(who)
+  watch.waiting.delete(watcher)
   if (watch.waiting.size > 0) return
   watches.delete(signal)
   signal.removeEventListener('abort', watch.listener)
@@ -32,7 +31,7 @@ function begin(signal: AbortSignal): Watch {
   const waiting = new Set<Abortable>()
   const listener = (): void => {
     watches.delete(signal)
-    for (const who of waiting) who.aborted(signal)
+    for (const watcher of waiting) watcher.aborted(signal)
   }
   const watch = { waiting, listener }
   watches.set(signal, watch)

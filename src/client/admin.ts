@@ -1,4 +1,4 @@
-// Topics and the cluster, one call each: ask any broker, try again while that may help, until the time allowed is over.
+// The admin client. Each call goes to any broker and is retried until its deadline.
 
 import { toHex } from '../base/bytes.ts'
 import { EastGuardError } from '../base/errors.ts'
@@ -75,7 +75,7 @@ export class ClusterAdmin implements Admin {
     const policy = policyArgument(optionalObject('the policy', given['policy']))
     const ifNotExists = flagArgument('ifNotExists', given['ifNotExists'])
     const deadline = this.deadlineOf(given)
-    // One token for all attempts: a second one after a lost answer is told what the first came to.
+    // All attempts share one idempotency token, so a retry gets the result of the first attempt.
     const token = toHex(this.cluster.ports.random.bytes(TOKEN_BYTES))
     const request = { name, token, ifNotExists, policy }
     const what = `creating topic '${name}'`
@@ -101,7 +101,7 @@ export class ClusterAdmin implements Admin {
     try {
       await this.cluster.call(what, deleteTopic, { name }, deadline, undefined, onRetry)
     } catch (error) {
-      // After a retry it means that the attempt whose answer was lost has deleted it.
+      // UNKNOWN_TOPIC on a retry means that an earlier attempt deleted the topic.
       const gone = error instanceof EastGuardError && error.code === 'UNKNOWN_TOPIC'
       if (!gone || !retried) throw error
     }
@@ -163,7 +163,7 @@ export class ClusterAdmin implements Admin {
       const answer = await this.cluster.call('describing topics', describeTopics, request, deadline)
       for (const item of answer.topics) {
         if (!('error' in item)) views.push(item.topic)
-        // A topic that was listed and is gone by now is not an error of the caller's.
+        // When describing all topics, skip those deleted since they were listed.
         else if (named !== undefined) throw new EastGuardError(item.error, item.message)
       }
     }

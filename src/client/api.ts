@@ -1,6 +1,5 @@
-// The public face of the SDK: what a caller may pass, with units and defaults, what comes back, and what can be done.
-// Declared here once and implemented in the files beside it; docs/reference/sdk.md explains it at length. Every error
-// is an EastGuardError with a stable `code`, or a bug.
+// The public types of the SDK, documented in docs/reference/sdk.md. Every expected error is an
+// EastGuardError with a stable `code`.
 
 import type { Codec } from '../base/codec.ts'
 import type { EastGuardError } from '../base/errors.ts'
@@ -11,35 +10,38 @@ import type { ScrubCounts, ScrubStatus } from '../model/scrub.ts'
 import type { Forceable } from '../model/segment-ends.ts'
 import type { Log } from '../ports/log.ts'
 
-/** Every call that waits takes these. */
+/** Options common to all admin calls. */
 export interface CallOptions {
-  /** How long to wait in all, retries included. Default: the client's `requestTimeoutMs`. Rejects with TIMEOUT. */
+  /**
+   * Total time allowed, including retries, before the call rejects with TIMEOUT. Default: the
+   * client's `requestTimeoutMs`.
+   */
   readonly timeoutMs?: number
-  /** Rejects with ABORTED. */
+  /** Aborting rejects the call with ABORTED. */
   readonly signal?: AbortSignal
 }
 
-/** `console` is one. A sentence for people, and fields for programs (an Error is under `err`). */
+/** A logger, such as `console`. Receives a message and fields, with any Error under `err`. */
 export type ClientLog = Omit<Log, 'child'>
 
 export interface ClientOptions {
-  /** `host:port` of some brokers; the others are found through them. Default `['127.0.0.1:2921']`. */
+  /** Bootstrap brokers as `host:port`; the rest are discovered. Default `['127.0.0.1:2921']`. */
   readonly seeds?: readonly string[]
-  /** Shows in the broker's logs. Default 'eastguard-sdk'. */
+  /** Identifies the client in broker logs. Default 'eastguard-sdk'. */
   readonly clientName?: string
-  /** How long one connection attempt may take, hello included. Default 5,000 ms. */
+  /** Timeout of one connection attempt, including the handshake. Default 5,000 ms. */
   readonly connectTimeoutMs?: number
-  /** How long a call waits in all, and how long one request waits for its answer. Default 30,000 ms. */
+  /** Timeout of a single request, and of an admin call with its retries. Default 30,000 ms. */
   readonly requestTimeoutMs?: number
-  /** The first pause after a failure; it doubles each time, with jitter. Default 50 ms. */
+  /** Initial retry back-off. Doubles after each failure, with jitter. Default 50 ms. */
   readonly backoffMs?: number
-  /** The longest pause between attempts. Default 1,000 ms. */
+  /** Maximum retry back-off. Default 1,000 ms. */
   readonly backoffMaxMs?: number
-  /** Consumers read from replicas on brokers with the same `host_label` first. Default: the name of the machine. */
+  /** Consumers prefer replicas on brokers with this `host_label`. Default: the host name. */
   readonly hostLabel?: string
-  /** ... then from those with the same `rack_label`. Default: not known. */
+  /** With no replica on the same host, consumers prefer this `rack_label`. Default: none. */
   readonly rackLabel?: string
-  /** Where the client tells of trouble that it deals with by itself. Default: warnings and errors on standard error. */
+  /** Logs failures that the client retries. Default: warnings and errors to standard error. */
   readonly log?: ClientLog
 }
 
@@ -55,9 +57,9 @@ export interface ProducerRecord {
   readonly topic: string
   /** Decides the partition unless `partition` is given. Absent or null: no key. */
   readonly key?: Data | null | undefined
-  /** Null is a value of its own (a deletion mark in compacted topics). */
+  /** Null is stored as null, distinct from an empty value. */
   readonly value: Data | null
-  /** By key, or as a list, which may have a key several times, as consumers get it. */
+  /** An object, a Map or a list. Only a list can repeat a key. */
   readonly headers?: HeadersToSend | undefined
   /** ms since 1970-01-01 UTC. Default: now. */
   readonly timestamp?: number | undefined
@@ -67,9 +69,9 @@ export interface ProducerRecord {
 /** Where a record was stored. */
 export interface RecordPlace {
   readonly partition: number
-  /** -1 when it cannot be known: acks '0', or a retry of a batch that was stored long ago. */
+  /** -1 if unknown: with acks '0', or for a duplicate of a batch the broker no longer tracks. */
   readonly offset: number
-  /** The record's own, as its readers see it. */
+  /** The record's timestamp as consumers see it. */
   readonly timestamp: number
 }
 
@@ -80,26 +82,32 @@ export type SendResult =
   | { readonly status: 'failed' | 'unknown'; readonly error: EastGuardError }
 
 export interface ProducerOptions {
-  /** '0': do not wait; '1': the leader is durable; 'all': every replica is. Default: the topic's `acksDefault`. */
+  /**
+   * '0': do not wait; '1': wait until the record is durable on the leader; 'all': on every replica.
+   * Default: the topic's `acksDefault`.
+   */
   readonly acks?: Acks | 0 | 1
-  /** Default 'none'. */
+  /** Batch compression. Default 'none'. */
   readonly codec?: Codec
-  /** A batch is sent when it has this many bytes before compression. Default 1 MiB; never more than the topic takes. */
+  /** Maximum batch size before compression, capped by the topic's limit. Default 1 MiB. */
   readonly maxBatchBytes?: number
-  /** ... or this many records. Default 20,000. */
+  /** Maximum records per batch. Default 20,000. */
   readonly maxBatchRecords?: number
-  /** ... or when its first record has waited this long. Default 2 ms. 0: at the end of the turn. */
+  /** How long a batch waits for more records; 0 waits one event loop turn. Default 2 ms. */
   readonly lingerMs?: number
-  /** Each record is stored once however often a batch is sent again; order is kept. Default: true where acks is 'all'. */
+  /** Retries neither duplicate nor reorder records. Default: true when acks is 'all'. */
   readonly idempotent?: boolean
-  /** All records not yet settled together; beyond it `send()` waits. Default 32 MiB. */
+  /** Maximum bytes of unacknowledged records; above it `send()` waits. Default 32 MiB. */
   readonly bufferBytes?: number
-  /** From `send()` to the answer, with all waiting and retrying. Default 120,000 ms. Rejects with TIMEOUT. */
+  /** Time before `send()` rejects with TIMEOUT, including retries. Default 120,000 ms. */
   readonly deliveryTimeoutMs?: number
 }
 
 export interface SendOptions {
-  /** Rejects with ABORTED: a record that is not yet in a batch is not sent; `detail.maybeStored` says which it was. */
+  /**
+   * Aborting rejects with ABORTED. A record that is already in a batch is still sent, and
+   * `detail.maybeStored` is then true.
+   */
   readonly signal?: AbortSignal
 }
 
@@ -135,14 +143,14 @@ export interface UnreadableRecords {
 
 export interface ConsumerOptions {
   readonly topic: string
-  /** Default: all that the topic has when the consumer begins. */
+  /** Default: all partitions that exist when the consumer starts. */
   readonly partitions?: readonly number[]
   /** Default 'earliest'. */
   readonly from?: ConsumeFrom
-  /** End at the end as it was when the consumer began. Default false: wait for more. */
+  /** Stop at the end offsets as of the consumer's start. Default false: wait for new records. */
   readonly stopAtEnd?: boolean
   readonly keySpan?: KeySpan
-  /** How much is fetched ahead of the reader, at most (one batch more, since batches are not cut). Default 8 MiB. */
+  /** Prefetch limit. Batches are not split, so one batch may exceed it. Default 8 MiB. */
   readonly prefetchBytes?: number
   /** What to do when the next offset was removed by retention, or never existed. Default 'error'. */
   readonly onOffsetOutOfRange?: 'error' | 'earliest' | 'latest'
@@ -151,9 +159,12 @@ export interface ConsumerOptions {
    * and continues. A function is awaited before they are skipped; if it throws, the consumer fails.
    */
   readonly onUnreadable?: 'error' | 'skip' | ((records: UnreadableRecords) => unknown)
-  /** How long to go on trying while the broker cannot be reached. Default 120,000 ms; Infinity is allowed. */
+  /** How long to retry an unavailable partition. Default 120,000 ms; Infinity is allowed. */
   readonly unavailableTimeoutMs?: number
-  /** End when nothing has come for so long; rejects with the reason unless all partitions were read to their ends. Default: never. */
+  /**
+   * Ends the iteration after this long without a record. Rejects if a partition has not been read
+   * to its end. Default: no timeout.
+   */
   readonly idleTimeoutMs?: number
   /** Ends the iteration with ABORTED. */
   readonly signal?: AbortSignal
@@ -175,13 +186,12 @@ export interface ConsumerRecord {
   readonly headers: readonly RecordHeader[]
 }
 
-/** What one batch held for this consumer. `for (const record of batch.records)`. */
-/** Records of one batch as it is stored: all of it, or a part when it has many. */
+/** The records of one stored batch. A large batch is delivered in several parts. */
 export interface ConsumerBatch {
   readonly topic: string
   readonly partition: number
   readonly records: readonly ConsumerRecord[]
-  /** The offset behind them: where the consumer goes on. */
+  /** The offset at which to resume after these records. */
   readonly nextOffset: number
   /** The end of the partition when the batch was sent. */
   readonly highWatermark: number
@@ -190,9 +200,12 @@ export interface ConsumerBatch {
 export type PolicyChanges = Partial<Omit<TopicPolicy, 'partitions' | 'ranges' | 'rangeMode'>>
 
 export interface CreateTopicOptions extends CallOptions {
-  /** Each absent field takes the broker's default. Replication: as many as there are brokers, at most 3. */
+  /**
+   * Omitted fields take the broker's defaults. The default replication factor is capped at the
+   * number of brokers.
+   */
   readonly policy?: Partial<TopicPolicy>
-  /** A topic of this name with an equal policy counts as created. Default false: TOPIC_EXISTS. */
+  /** Succeed if the topic exists with the same policy. Default false: reject with TOPIC_EXISTS. */
   readonly ifNotExists?: boolean
 }
 
@@ -211,7 +224,7 @@ export interface BrokerInfo extends BrokerView {
   readonly version: string
   readonly diskTotalBytes: number
   readonly diskFreeBytes: number
-  /** It refuses records for want of space, as far as the broker that answers has heard. */
+  /** The broker rejects writes for lack of disk space, according to the responding broker. */
   readonly diskFull: boolean
 }
 
@@ -224,13 +237,13 @@ export interface ClusterInfo {
   readonly topics: number
   readonly ranges: number
   readonly segments: number
-  /** Parts of the metadata, and those of them that somebody is known to lead: fewer for a moment when a broker is lost. */
+  /** The number of metadata shards. `shardsLed` counts those with a known leader. */
   readonly shards: number
   readonly shardsLed: number
-  /** Ranges that have fewer replicas than they should, and those that cannot be written, or not all be read, now. */
+  /** Ranges with too few replicas. `unavailable` counts those not writable or fully readable. */
   readonly underReplicated: number
   readonly unavailable: number
-  /** A few of these, the worst first. */
+  /** A sample of the unavailable and under-replicated ranges, most severe first. */
   readonly issues: readonly RangeIssue[]
 }
 
@@ -238,18 +251,19 @@ export interface Client extends AsyncDisposable {
   producer(options?: ProducerOptions): Producer
   consumer(options: ConsumerOptions): Consumer
   admin(): Admin
-  /** Closes its producers (which send what they hold), its consumers and its connections. */
+  /** Flushes and closes the client's producers, and closes its consumers and connections. */
   close(): Promise<void>
 }
 
 export interface Producer extends AsyncDisposable {
   /**
-   * Resolves when the record is stored as `acks` asks. Waits while the buffer is full. Any number of callers may send
-   * at once; records of one partition are stored in the order of the calls.
-   * The record is captured by the call, so its buffers may be reused at once.
+   * Resolves when the record is acknowledged according to `acks`. Waits while the buffer is full.
+   * Calls may overlap; records of one partition are stored in call order. The record is copied,
+   * so its buffers may be reused immediately.
    *
-   * Rejects with RECORD_TOO_LARGE, UNKNOWN_TOPIC, UNKNOWN_PARTITION, INVALID_ARGUMENT, TIMEOUT, ABORTED, CLOSED, or what the broker
-   * answered. `detail.maybeStored` is true when the record may have been stored all the same.
+   * Rejects with RECORD_TOO_LARGE, UNKNOWN_TOPIC, UNKNOWN_PARTITION, INVALID_ARGUMENT, TIMEOUT,
+   * ABORTED, CLOSED or a broker error. `detail.maybeStored` is true if the record may have been
+   * stored despite the error.
    */
   send(record: ProducerRecord, options?: SendOptions): Promise<RecordPlace>
   /**
@@ -260,72 +274,77 @@ export interface Producer extends AsyncDisposable {
     records: readonly ProducerRecord[],
     options?: SendOptions,
   ): Promise<readonly RecordPlace[]>
-  /** Sends what was accepted before, now; resolves when all of it has settled, either way. */
+  /** Sends all buffered records now. Resolves when each has succeeded or failed. */
   flush(): Promise<void>
-  /** Takes no more records, flushes, and resolves when every record has settled. */
+  /** Flushes the producer and rejects further sends. */
   close(): Promise<void>
 }
 
 export interface Consumer extends AsyncIterable<ConsumerRecord>, AsyncDisposable {
-  /** The same records a batch, or a part of a large one, at a time: less work for each. Use one or the other. */
+  /** Iterates by batch, which is cheaper per record. Do not mix with iteration by record. */
   batches(): AsyncIterable<ConsumerBatch>
-  /** Hands out nothing more of these partitions (default: all) until `resume`; nothing is fetched for them meanwhile. */
+  /** Stops fetching and delivering these partitions (default: all) until `resume`. */
   pause(partitions?: readonly number[]): void
   resume(partitions?: readonly number[]): void
-  /** Goes on from `offset` in that partition; what was fetched ahead is dropped. */
+  /** Moves the partition's position to `offset` and discards its prefetched records. */
   seek(partition: number, offset: number): void
-  /** The offset of the next record that will be handed out; undefined before the consumer has looked its start up. */
+  /** The offset of the next record to deliver; undefined until the start offset is resolved. */
   position(partition: number): number | undefined
-  /** The partitions that it reads; empty before its first `next()`. */
+  /** The assigned partitions; empty before the first `next()`. */
   partitions(): readonly number[]
-  /** Ends the iteration, also one that waits. `break` out of `for await` does the same. */
+  /** Ends the iteration, even while it is waiting. Leaving a `for await` loop does the same. */
   close(): Promise<void>
 }
 
 export interface CreatedTopic extends TopicView {
-  /** False: it existed, with an equal policy (`ifNotExists`). */
+  /** False if `ifNotExists` was set and the topic already existed with the same policy. */
   readonly created: boolean
 }
 
 export interface ForceableEnd extends Forceable {
-  /** The open one. */
+  /** The number of the open segment. */
   readonly segment: number
 }
 
 export interface Admin {
-  /** Rejects with TOPIC_EXISTS, INVALID_TOPIC_NAME, INVALID_POLICY, NOT_ENOUGH_BROKERS, or NOT_ENOUGH_REPLICAS while too few are there to write to it. A retry after a lost answer succeeds. */
+  /**
+   * Creates a topic; internal retries are idempotent. Rejects with TOPIC_EXISTS,
+   * INVALID_TOPIC_NAME, INVALID_POLICY, NOT_ENOUGH_BROKERS, or NOT_ENOUGH_REPLICAS if too few
+   * brokers are up to write to it.
+   */
   createTopic(name: string, options?: CreateTopicOptions): Promise<CreatedTopic>
   /** Rejects with UNKNOWN_TOPIC, TOPIC_PROTECTED. */
   deleteTopic(name: string, options?: CallOptions): Promise<void>
   alterTopic(name: string, changes: PolicyChanges, options?: CallOptions): Promise<TopicView>
-  /** Raises the number of partitions to `partitions`; sends some keys to other partitions from then on. */
+  /** Increases the partition count to `partitions`. Some keys then map to other partitions. */
   addPartitions(name: string, partitions: number, options?: CallOptions): Promise<TopicView>
   /** Rejects with UNKNOWN_TOPIC. */
   describeTopic(name: string, options?: CallOptions): Promise<TopicView>
   /**
-   * The topic as each broker describes it that has a replica of one of its segments: `held` is what that broker has. Those that
-   * are down, or do not answer within 3 s, are left out.
+   * Describes the topic on each broker that has a replica of it; `held` is that broker's copy.
+   * Omits brokers that are down or do not respond within 3 s.
    */
   describeReplicas(topic: TopicView, options?: CallOptions): Promise<ReadonlyMap<NodeId, TopicView>>
-  /** Default: all topics. */
+  /** Describes the named topics, or all topics. */
   describeTopics(names?: readonly string[], options?: CallOptions): Promise<readonly TopicView[]>
-  /** Names, sorted. */
+  /** Returns all topic names, sorted. */
   listTopics(options?: CallOptions): Promise<readonly string[]>
   describeCluster(options?: CallOptions): Promise<ClusterInfo>
   /**
-   * 'draining': the broker is given nothing, and what it has goes to others; 'member' ends that. 'removed': likewise, and it
-   * never comes back. Resolves when that is decided; moving takes its time. Rejects with UNKNOWN_BROKER, and with
-   * METADATA_CONFLICT for one that was removed.
+   * 'draining' moves a broker's replicas to other brokers, 'member' undoes that, and 'removed'
+   * drains it permanently. Resolves when the role is committed, before the data has moved. Rejects
+   * with UNKNOWN_BROKER, or METADATA_CONFLICT if the broker was already removed.
    */
   setBrokerRole(nodeId: NodeId, role: NodeRole, options?: CallOptions): Promise<void>
   /**
-   * What is known of the open segment of a range that cannot be written, since no replica surely has all of it. Rejects with
-   * END_NOT_FORCED when nothing keeps it from being ended without an operator, or that is not known yet.
+   * Previews `forceEnd` for a range that is unavailable because no replica is known to have its
+   * whole open segment. Rejects with END_NOT_FORCED if the range may still recover automatically.
    */
   describeForcedEnd(topic: string, range: number, options?: CallOptions): Promise<ForceableEnd>
   /**
-   * Ends that segment behind its first `end` entries, of which a replica must be there: what other replicas have beyond is lost,
-   * acknowledged or not. Resolves when that is decided; the successor opens a moment later.
+   * Seals the open segment after its first `end` entries, which a live replica must have. Later
+   * entries are lost, even if acknowledged. Resolves once decided; the next segment opens shortly
+   * afterwards.
    */
   forceEnd(
     topic: string,
@@ -338,7 +357,7 @@ export interface Admin {
    * Unrepaired damage and unreachable brokers do not reject: check `healthy`.
    */
   scrub(topic?: string, options?: ScrubOptions): Promise<ScrubReport>
-  /** Default: all partitions. */
+  /** Looks up offsets by position or time, by default in all partitions. */
   listOffsets(
     topic: string,
     at: OffsetAt,

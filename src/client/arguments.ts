@@ -28,7 +28,7 @@ export function isOmitted(value: unknown): value is undefined | null | false {
   return value === undefined || value === null || value === false
 }
 
-/** Strings do not count. */
+/** True for iterable objects, but not for strings. */
 export function isIterable(value: unknown): value is Iterable<unknown> {
   return typeof value === 'object' && value !== null && Symbol.iterator in value
 }
@@ -55,7 +55,7 @@ export function topicArgument(value: unknown): string {
   if (typeof value !== 'string') {
     throw invalidArgument('the topic name', value, 'a string is needed')
   }
-  // The broker judges every name that can be sent to it.
+  // The broker validates every name that is short enough to send.
   if (value.length > TEXT_LENGTH_MAX) checkTopicName(value)
   return value
 }

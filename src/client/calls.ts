@@ -1,15 +1,12 @@
-// The calls of one connection that have no outcome yet, written or not, by request id. Time-outs are kept by one timer at
-// the earliest deadline, not by one per call: most calls are answered long before, and a timer each would cost more than
-// the call.
-//
-//   add ──> [ calls ] ──take──> answered, given up            deadline passed ──> onLate
+// The pending requests of one connection, by request id. One timer at the earliest deadline handles
+// all timeouts, because a timer per request would cost more than the request.
 
 import type { EastGuardError } from '../base/errors.ts'
 import type { Clock, Timer } from '../ports/clock.ts'
 
-/** What becomes of one request: exactly one of the two is called, once. */
+/** Callbacks for the outcome of a request. Exactly one is called, once. */
 export interface Reply {
-  /** The response, header included: its decoder throws when it is an error. */
+  /** Receives the response with its header. Decoding an error response throws. */
   answered(payload: Uint8Array): void
   failed(error: EastGuardError, maybeArrived: boolean): void
 }
@@ -19,15 +16,15 @@ export interface Call {
   readonly frame: readonly Uint8Array[]
   readonly reply: Reply
   readonly deadlineMs: number
-  /** It is given up sooner when it has not been written by then. */
+  /** The request times out early if it has not been written by this time. */
   readonly writtenByMs: number
   readonly onWritten: (() => void) | undefined
   written: boolean
 }
 
-/** Deadlines are looked at no more often than this. */
+/** Minimum interval between deadline checks. */
 const SWEEP_MS_LEAST = 5
-/** The hello is no caller's; all others count on from it. */
+/** Reserved for the handshake. */
 export const HELLO_REQUEST_ID = 0
 const REQUEST_ID_MAX = 0xffff_ffff
 
@@ -43,7 +40,7 @@ export class Calls {
   private timer: Timer | undefined
   private timerAtMs = Infinity
 
-  /** `onLate` is given calls that have been taken out, because their time is over. */
+  /** The callback receives requests that timed out, after their removal. */
   constructor(clock: Clock, onLate: (calls: readonly Call[]) => void) {
     this.clock = clock
     this.onLate = onLate
@@ -68,7 +65,7 @@ export class Calls {
     return this.calls.get(requestId)
   }
 
-  /** It is waited for no more. Undefined: it was not. */
+  /** Removes and returns the request; undefined if it is not pending. */
   take(requestId: number): Call | undefined {
     const call = this.calls.get(requestId)
     if (call === undefined) return undefined

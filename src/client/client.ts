@@ -1,5 +1,4 @@
-// The client: one set of connections, and the producers, consumers and admin that share it. It does nothing until it is
-// asked for something.
+// The client: a connection pool shared by producers, consumers and admin calls. Connects lazily.
 
 import * as z from 'zod'
 import { ADDRESS_FORM, parseAddress } from '../base/address.ts'

@@ -1,7 +1,6 @@
-// The brokers that this client knows, and who leads what. Callers ask for "any broker" or for a topic's route; both are
-// found through the seeds, kept, and looked up again when a broker's answer shows that they are out of date.
-//
-// Retrying lives here for everything that is not produce or consume: those two know better what a retry may do.
+// The client's connection pool and metadata cache. Topic routes are loaded through the seeds and
+// reloaded when a response shows that they are stale. Also retries all requests except produce and
+// consume, which have their own retry rules.
 
 import { Backoff } from '../base/backoff.ts'
 import { DecompressionBudget } from '../base/compression/budget.ts'
@@ -23,11 +22,11 @@ import { aborted, type Deadline, pause, within } from './timing.ts'
 export interface ClusterSettings extends ConnectionSettings {
   readonly seeds: readonly Address[]
   readonly requestTimeoutMs: number
-  /** Where the client itself stands; absent: not known. */
+  /** The client's own location, if known. */
   readonly near?: Nearness
 }
 
-/** Where somebody stands; empty: not known. */
+/** Host and rack labels; empty if unknown. */
 export interface Nearness {
   readonly hostLabel: string
   readonly rackLabel: string
@@ -37,26 +36,26 @@ const NOWHERE: Nearness = { hostLabel: '', rackLabel: '' }
 
 interface KnownRoute {
   readonly route: TopicRoute
-  /** A broker's answer shows that it is out of date; kept to tell a still older one by. */
+  /** A stale route is kept to detect lookups that return an even older version. */
   stale: boolean
-  /** Whoever leads by it says that it does not. */
+  /** A leader named in the route responded with NOT_LEADER. */
   denied: boolean
 }
 
-/** One look-up for all who wait for the topic, and what keeps it waiting. */
+/** A topic lookup shared by concurrent callers, with its most informative failure so far. */
 interface Lookup {
   readonly found: Promise<TopicRoute>
   readonly trouble: { last: EastGuardError | undefined }
 }
 
-/** With other seeds to ask, a broker has so long to say hello. */
+/** Handshake timeout when there are other brokers to try. */
 const SEED_HELLO_MS = 1000
-/** With other seeds to ask, an attempt may take half of the time that is left, or this: a broker looks for a leader for 2 s. */
+/** Minimum timeout of one attempt. Exceeds the 2 s that a broker spends finding a shard leader. */
 const SEED_ATTEMPT_MS_LEAST = 3000
 /** A route older than this is looked up again before it is used: partitions may have been added. */
 const ROUTE_AGE_MS_MAX = 60_000
 
-/** It cannot be reached, or cannot reach the others: another one may. */
+/** Errors after which the request is retried on a different broker. */
 const ASK_ANOTHER: ReadonlySet<ErrorCode> = new Set([
   'CLUSTER_MISMATCH',
   'CONNECTION_FAILED',
@@ -78,7 +77,7 @@ export class Cluster {
   private readonly connections = new Map<string, BrokerConnection>()
   private readonly routes = new Map<string, KnownRoute>()
   private readonly lookups = new Map<string, Lookup>()
-  /** Brokers that others told of: asked when the seeds do not answer. */
+  /** Discovered brokers, tried when the seeds do not respond. */
   private found: readonly Address[] = []
   private seed = 0
   private closed = false
@@ -94,7 +93,7 @@ export class Cluster {
     return this.settings.near ?? NOWHERE
   }
 
-  /** The broker at an address; without one, whichever last worked of those that anything can be asked of. */
+  /** The connection to `address`, or without one to the broker currently used for metadata. */
   at(address: Address | undefined): BrokerConnection {
     const known = address ?? this.seedAddress()
     const name = addressName(known)
@@ -107,7 +106,7 @@ export class Cluster {
     return connection
   }
 
-  /** Asks any broker, again and again while that may help, until the deadline. */
+  /** Sends a request to any broker, retrying retriable errors until the deadline. */
   async call<Request, Response>(
     what: string,
     message: Message<Request, Response>,
@@ -148,7 +147,10 @@ export class Cluster {
     }
   }
 
-  /** The topic by name, looked up when it is not known, old, or `newerThan` what is known. Rejects with UNKNOWN_TOPIC. */
+  /**
+   * Returns the topic's route, reloading it if the cached one is missing, stale or is `newerThan`.
+   * Rejects with UNKNOWN_TOPIC.
+   */
   async route(topic: string, deadline: Deadline, newerThan?: TopicRoute): Promise<TopicRoute> {
     const known = this.routeIfKnown(topic)
     if (known !== undefined && known !== newerThan) return known
@@ -180,12 +182,12 @@ export class Cluster {
     await within(this.ports.clock, deadline, what, this.seedCheck.run(membership))
   }
 
-  /** What has kept a look-up of the topic that is under way from an answer. */
+  /** The most informative failure of the topic's pending lookup. */
   troubleWith(topic: string): EastGuardError | undefined {
     return this.lookups.get(topic)?.trouble.last
   }
 
-  /** The route when it is at hand and fresh. */
+  /** The cached route, unless it is stale or expired. */
   routeIfKnown(topic: string): TopicRoute | undefined {
     const known = this.routes.get(topic)
     if (known === undefined || known.stale) return undefined
@@ -193,7 +195,7 @@ export class Cluster {
     return this.ports.clock.monotonic() - route.loadedAtMs < ROUTE_AGE_MS_MAX ? route : undefined
   }
 
-  /** The newest comes last, so those that are too old to be used stand first: topics come and go. */
+  /** Caches a route and evicts expired ones. The map is ordered oldest first. */
   private keepRoute(topic: string, route: TopicRoute): void {
     this.routes.delete(topic)
     for (const [name, known] of this.routes) {
@@ -203,24 +205,24 @@ export class Cluster {
     this.routes.set(topic, { route, stale: false, denied: false })
   }
 
-  /** A broker's answer shows that this route is out of date. */
+  /** Marks the route as stale. */
   forgetRoute(route: TopicRoute): void {
     const known = this.routes.get(route.view.name)
     if (known?.route === route) known.stale = true
   }
 
-  /** Whoever leads by this route says that it does not: a broker that tells the same again is to be asked no more. */
+  /** Records NOT_LEADER. If the next lookup is no newer, later lookups use another broker. */
   denyRoute(route: TopicRoute): void {
     const known = this.routes.get(route.view.name)
     if (known?.route === route) known.denied = true
   }
 
-  /** The topic was made, deleted or changed: what was known of it is out of date. */
+  /** Drops the cached route of a topic that was created, deleted or altered. */
   forgetTopic(name: string): void {
     this.routes.delete(name)
   }
 
-  /** Looked up now: where a stale route would cost more than a lookup, as a topic may have been made anew by others. */
+  /** Bypasses the cache, in case another client has recreated the topic. */
   freshRoute(topic: string, deadline: Deadline): Promise<TopicRoute> {
     const known = this.routes.get(topic)
     if (known !== undefined) known.stale = true
@@ -247,7 +249,7 @@ export class Cluster {
       .filter((address) => !seeds.has(addressName(address)))
   }
 
-  /** A broker that is stuck, or behind a network that swallows all, must not take all the time that the next could use. */
+  /** Limits one attempt so that an unresponsive broker leaves time to try the next. */
   private patienceWith(
     to: Address | undefined,
     leftMs: number,
@@ -260,11 +262,11 @@ export class Cluster {
   }
 
   private nextSeed(asked: number): void {
-    // Only the first of many failures moves on, or two seeds would be passed over for one.
+    // Concurrent failures of one seed advance the index only once.
     if (this.seed === asked) this.seed++
   }
 
-  /** A broker that is cut off from the others tells what it last knew, and for as long as it is: what was seen since is newer. */
+  /** The newer of `view` and the cached view: a partitioned broker returns stale metadata. */
   private newest(view: TopicView, asked: number): TopicView {
     const before = this.routes.get(view.name)
     const known = before?.route.view

@@ -1,13 +1,12 @@
-// One connection to one broker, shared by everybody: opened by the first call, many calls in flight, answers matched by
-// request id, opened again by the first call after a loss.
+// A multiplexed connection to one broker. It connects and reconnects on demand, and matches
+// responses to requests by id (calls.ts).
 //
 //    idle ──call──> opening ──hello──> ready ──lost──> idle
-//      ^   (pause)     │ failed
+//      ^  (back-off)   │ failed
 //      └───────────────┘
 //
-// A call is tried once here; who may try again, and when, is decided above. What matters for that is told with every
-// failure: `maybeArrived` is false when not one byte of the request was written. All calls written in one turn leave in one
-// system call (ports/streams.ts). Who waits for what until when is kept beside this, in calls.ts.
+// Retrying is up to the caller. Each failure reports `maybeArrived`, which is false if no byte of
+// the request was written. Requests written in one event loop turn share one system call.
 
 import { Backoff } from '../base/backoff.ts'
 import { putU32 } from '../base/bytes.ts'
@@ -28,7 +27,7 @@ import { KeepAlive } from './keep-alive.ts'
 import type { ClientPorts } from './ports.ts'
 import { aborted } from './timing.ts'
 
-/** What comes of a stream after its opening was answered: any number of `pushed`, then at most one `lost`. */
+/** Receives the pushed frames of an open stream, then at most one connection error. */
 export interface StreamHandler {
   pushed(payload: Uint8Array): void
   lost(error: EastGuardError): void
@@ -41,21 +40,21 @@ export interface ConnectionSettings {
   readonly backoffMaxMs: number
 }
 
-/** The cluster that the first answer named: brokers of another are refused from then on. */
+/** The cluster id from the first handshake. Brokers of any other cluster are rejected. */
 export interface ClusterIdentity {
   clusterId: string | undefined
 }
 
-/** Calls that wait for the connection or for room on it. */
+/** Maximum requests queued while the connection is opening or at capacity. */
 const WAITING_MAX = 2 * REQUESTS_IN_FLIGHT_MAX
-/** Longer than a pulse takes to give the broker up. */
+/** Longer than KeepAlive takes to declare the broker dead. */
 const PING_TIMEOUT_MS = 10_000
-/** Where a frame has its request id: behind length, operation and version. */
+/** Byte position of the request id in a frame, after length, operation and version. */
 const REQUEST_ID_AT = 6
 
 export class BrokerConnection {
   readonly address: Address
-  /** What the broker said in its last hello. */
+  /** The broker's latest handshake response. */
   welcome: HelloResponse | undefined
   private readonly ports: ClientPorts
   private readonly settings: ConnectionSettings
@@ -70,7 +69,7 @@ export class BrokerConnection {
   private inFlightMax = REQUESTS_IN_FLIGHT_MAX
   private choked = false
   private notBeforeMs = 0
-  /** Why it did not open, or was lost, the last time; undefined while it is open. */
+  /** The last connection failure; undefined while connected. */
   private trouble: EastGuardError | undefined
   private pauseTimer: Timer | undefined
   private readonly opening = new AbortController()
@@ -104,9 +103,9 @@ export class BrokerConnection {
   }
 
   /**
-   * Sends a frame (in one or several buffers, which must not change until the outcome); its request id is set here, and
-   * returned. With `onWritten` no answer is expected: that is called instead, and `reply` only on failure. Of the time
-   * that it has, `writtenInMs` may go by before the connection is there and takes it.
+   * Sends a frame and returns the request id assigned to it. The buffers must not change until the
+   * request completes. With `onWritten` no response is expected, and `reply` only receives
+   * failures. `writtenInMs` limits the time spent queued.
    */
   call(
     frame: readonly Uint8Array[],
@@ -164,7 +163,7 @@ export class BrokerConnection {
         },
       }
       const frame = requestFrame(message, VERSION_MAX, 0, request)
-      // Before the call, which may fail at once.
+      // Register first, because `call` may fail synchronously.
       if (signal !== undefined) watchAbort(signal, waiting)
       const reply: Reply = {
         answered: (payload) => {
@@ -184,14 +183,16 @@ export class BrokerConnection {
     })
   }
 
-  /** For what has no answer and belongs to an earlier request: sent when the connection is there, else dropped. */
+  /** Sends a frame that has no response. Drops it if not connected. */
   tell(frame: Uint8Array): void {
     if (this.state === 'ready' && this.stream !== undefined && !this.stream.write([frame])) {
       this.choked = true
     }
   }
 
-  /** From now on pushes under this request id go to `handler`; call it beside the `call` that opens the stream. */
+  /**
+   * Routes pushes for this request id to `handler`. Call in the same turn as the opening `call`.
+   */
   attach(requestId: number, handler: StreamHandler): void {
     this.streams.set(requestId, handler)
     if (this.state === 'ready') this.pulse.begin()
@@ -201,12 +202,12 @@ export class BrokerConnection {
     this.streams.delete(requestId)
   }
 
-  /** The outcome of a call no longer matters; it may still happen. */
+  /** Ignores the outcome of a request. The broker may still execute it. */
   forget(requestId: number): void {
     if (this.calls.take(requestId)?.written === true) this.written--
   }
 
-  /** Takes a call back that nothing has been sent of; false when it is too late for that. */
+  /** Cancels an unsent request. Returns false if it was already written or has completed. */
   withdraw(requestId: number): boolean {
     if (this.calls.get(requestId)?.written !== false) return false
     this.calls.take(requestId)
@@ -217,13 +218,13 @@ export class BrokerConnection {
     for (const call of calls) if (call.written) this.written--
     for (const call of calls) {
       const message = `${this.name} did not answer in time`
-      // What has kept the connection from opening says more.
+      // For an unsent request, the connection failure is more informative than a timeout.
       const error = call.written ? undefined : this.trouble
       call.reply.failed(error ?? new EastGuardError('TIMEOUT', message), call.written)
     }
   }
 
-  /** Closes now; whatever waits fails with CLOSED. */
+  /** Closes the connection. Pending requests fail with CLOSED. */
   close(): void {
     if (this.state === 'closed') return
     const greeted = this.state === 'ready'
@@ -234,12 +235,12 @@ export class BrokerConnection {
     const { stream } = this
     this.stream = undefined
     this.failEverything(closed(this.name))
-    // Nothing but a hello waits to be sent, maybe to one who is stuck.
+    // Before the handshake there is nothing to flush, and the peer may be unresponsive.
     if (greeted) stream?.end()
     else stream?.destroy()
   }
 
-  /** Any answer will do; this question costs the broker nothing. */
+  /** Sends an empty describeTopics request as a cheap ping. */
   private ping(): boolean {
     if (!this.hasRoom()) return false
     const frame = requestFrame(describeTopics, VERSION_MAX, 0, { names: [], brief: true })
@@ -276,7 +277,7 @@ export class BrokerConnection {
     while (this.state === 'ready' && this.hasRoom()) {
       const call = this.waiting.shift()
       if (call === undefined) return
-      // Calls that were given up leave the map, not the queue.
+      // Skip cancelled and timed-out requests, which stay in the queue.
       if (this.calls.get(call.requestId) === call) this.write(call)
     }
   }
@@ -301,7 +302,7 @@ export class BrokerConnection {
     )
   }
 
-  /** The byte stream is there: say hello, and hand it over to `read` for good. */
+  /** Starts reading from a new stream and sends the handshake. */
   private greet(stream: Stream): void {
     if (this.state === 'closed') {
       stream.destroy()
@@ -355,7 +356,7 @@ export class BrokerConnection {
   }
 
   private welcomed(stream: Stream, payload: Uint8Array): void {
-    // Throws what the broker refused the hello with; `read` drops the connection for it.
+    // Throws if the broker rejected the handshake; `read` then drops the connection.
     const welcome = readResponse(hello, payload)
     const expected = this.cluster.clusterId
     if (expected !== undefined && expected !== welcome.clusterId) {
@@ -387,14 +388,14 @@ export class BrokerConnection {
 
   private misspoken(cause: unknown, answered: boolean): EastGuardError {
     const opening = this.state === 'opening'
-    // What the broker refuses the hello with.
+    // The broker rejected the handshake: pass its error on.
     if (opening && answered && cause instanceof EastGuardError) return cause
     if (opening) return this.noBroker(cause)
     const message = `${this.name} sent something that is not our protocol`
     return new EastGuardError('CONNECTION_LOST', message, { cause })
   }
 
-  /** Something listens there, and is no broker, or one that is stuck. */
+  /** The error for a peer that accepts the connection but does not complete the handshake. */
   private noBroker(cause: unknown): EastGuardError {
     const silent = cause instanceof EastGuardError && cause.code === 'TIMEOUT'
     const why = silent ? 'it does not answer' : 'what listens there is no EastGuard broker'

@@ -1,14 +1,12 @@
-// Attempts at one thing may fail each in its own way: one broker refuses the connection, the next one answers that too few are
-// left. Whoever waits is told one error in the end, the one that says most:
+// Chooses which error to report when retries failed in different ways. The most informative one
+// wins, and the latest wins a tie:
 //
-//   what holds for the cluster  >  another broker has it, and who  >  what holds for one broker  >  no answer in time
-//
-// Of equals it is the last.
+//   cluster-wide error  >  redirect  >  error of one broker  >  timeout
 
 import { EastGuardError, type ErrorCode } from '../base/errors.ts'
 import { redirects } from '../model/redirect.ts'
 
-/** Another broker may well say something else. */
+/** Errors that may be specific to one broker. */
 const OF_ONE_BROKER: ReadonlySet<ErrorCode> = new Set([
   'CONNECTION_FAILED',
   'CONNECTION_LOST',
@@ -31,10 +29,10 @@ function weight({ code }: EastGuardError): number {
 
 export function outOfTime(what: string, last: EastGuardError): EastGuardError {
   if (last.code === 'TIMEOUT') return last
-  // The last failure says more than "too late" does, and it is retriable for whoever has more time.
+  // Keep the last error's code: it is more informative than TIMEOUT, and also retriable.
   const message = `${what} failed for as long as was allowed: ${last.message}`
   const { code, hint, detail } = last
-  // Where to go instead is of no use to people; that whoever decides could not be reached there is.
+  // The caller cannot act on a redirect, so report that no leader was reached.
   if (redirects(code)) return new EastGuardError('METADATA_UNAVAILABLE', message, { cause: last })
   return new EastGuardError(code, message, { cause: last, hint, detail })
 }

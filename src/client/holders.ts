@@ -1,4 +1,5 @@
-// What a replica holds only its own broker knows. So each is asked, once, and nobody else in its place.
+// `describeReplicas`: queries each replica's broker directly, once. Only that broker knows what its
+// copy contains.
 
 import { EastGuardError } from '../base/errors.ts'
 import type { NodeId } from '../model/ids.ts'
@@ -8,7 +9,7 @@ import { describeTopics } from '../wire/native/describe-topics.ts'
 import type { Cluster } from './cluster.ts'
 import type { Deadline } from './timing.ts'
 
-/** A broker looks for a leader of the metadata for 2 s. */
+/** Exceeds the 2 s that a broker spends finding a shard leader. */
 const ANSWER_MS = 3000
 
 export async function askHolders(

@@ -1,19 +1,18 @@
-// Whether the broker at the other end of a connection still lives. A machine that lost its power, or a process that was
-// stopped, closes nothing, and a reader at the end of a log cannot tell that from a log that is quiet. So while somebody
-// waits for the broker and nothing comes, it is asked something small, and given up when that is not answered either:
+// Keep-alive pings that detect a dead broker. A powered-off machine or suspended process does not
+// close its sockets, so it looks like an idle topic. While requests or streams are open:
 //
-//   silent for 2 s ──> ping ──anything comes──> silent for 0 s
-//                       └──────5 s more──────> dead
+//   silent for 2 s ──> ping ──any data──> reset
+//                       └────5 s more───> dead
 //
-// Counted in ticks, not by the clock: a client that was stopped itself, or whose turn was long, has not listened meanwhile.
-// Where nothing can be written, because the broker reads no more, it may only be busy, and is given longer.
+// Silence is counted in timer ticks, so that a pause of the client is not blamed on the broker. If
+// back-pressure blocks the ping, the broker may only be busy and gets 20 s.
 
 import type { Clock, Timer } from '../ports/clock.ts'
 
 interface PulseHooks {
-  /** Whether somebody waits for what the broker sends. */
+  /** Whether any request or stream is open. */
   waits(): boolean
-  /** False when nothing can be written. */
+  /** Sends a ping. Returns false if back-pressure prevents it. */
   ping(): boolean
   dead(): void
 }
@@ -36,7 +35,7 @@ export class KeepAlive {
     this.hooks = hooks
   }
 
-  /** Somebody waits from now on. */
+  /** Starts monitoring, unless it is already running. */
   begin(): void {
     if (this.timer !== undefined) return
     this.silentTicks = 0
@@ -44,7 +43,7 @@ export class KeepAlive {
     this.timer = this.clock.after(TICK_MS, () => this.tick())
   }
 
-  /** Something came. */
+  /** Records that data arrived. */
   heard(): void {
     this.heardSince = true
   }

@@ -1,4 +1,4 @@
-// Asking the leaders of a topic's partitions where things are: the start, the end, the first record at or after a time.
+// Offset lookup: the earliest or latest offset, or the first record at or after a timestamp.
 
 import { Backoff } from '../base/backoff.ts'
 import { DECOMPRESSION_LIMIT } from '../base/compression/budget.ts'
@@ -14,7 +14,7 @@ import { RedirectHistory } from './redirect-history.ts'
 import { inRequests, routeTo, type TopicRoute } from './route.ts'
 import { type Deadline, pause } from './timing.ts'
 
-/** In the order of `partitions`. Retries what may pass until the deadline; rejects with the first other error. */
+/** Returns offsets in the order of `partitions`. Retries retriable errors until the deadline. */
 export async function offsetsAt(
   cluster: Cluster,
   topic: TopicRoute,
@@ -47,7 +47,7 @@ export async function logRange(
   return { earliest, latest }
 }
 
-/** An offset that is before the start or past the end, told with both. */
+/** Builds an OFFSET_OUT_OF_RANGE error that includes the valid range. */
 export function outOfRange(
   topic: string,
   partition: number,
@@ -75,12 +75,12 @@ function atNumber(at: OffsetAt): number {
   return at.timestampMs
 }
 
-/** How far the asking has come. */
+/** The state of an offset lookup across retries. */
 interface Asking {
   route: TopicRoute
-  /** Those without an answer. */
+  /** Partitions not yet resolved. */
   left: readonly number[]
-  /** Of what kept one of them from an answer, what says most. */
+  /** The most informative error so far. */
   trouble: EastGuardError | undefined
 }
 
@@ -112,16 +112,16 @@ async function askOn(
   const what = `listing offsets of '${name}'`
   const backoff = new Backoff(ports.random, settings.backoffMs, settings.backoffMaxMs)
   const results = new Map<number, PartitionOffset>()
-  const trails = new Map(asking.left.map((partition) => [partition, new RedirectHistory()]))
+  const redirects = new Map(asking.left.map((partition) => [partition, new RedirectHistory()]))
   for (;;) {
     const { route, left } = asking
-    const groups = [...byLeader(route, left, trails)].flatMap(([leader, group]) =>
+    const groups = [...byLeader(route, left, redirects)].flatMap(([leader, group]) =>
       inRequests(group).map((some) => [leader, some] as const),
     )
     const answers = await Promise.all(
       groups.map(([leader, group]) => {
         const partitions = group.map((partition) => {
-          return { topicId, partition, at, fromSegment: trails.get(partition)?.fromSegment ?? 0 }
+          return { topicId, partition, at, fromSegment: redirects.get(partition)?.fromSegment ?? 0 }
         })
         const resumed = at >= 0 && partitions.some(({ fromSegment }) => fromSegment > 0)
         const message: typeof listOffsets = resumed ? resumeSearch : listOffsets
@@ -145,7 +145,7 @@ async function askOn(
         failure = failureOf(result.error, `${what}, partition ${partition}`)
         if (!failure.retriable) throw failure
         if (result.error === 'NOT_LEADER') cluster.denyRoute(route)
-        if (trails.get(partition)?.follow(route, groups[i]?.[0], result) === true) further = true
+        if (redirects.get(partition)?.follow(route, groups[i]?.[0], result) === true) further = true
         again.push(partition)
       }
     }
@@ -167,7 +167,7 @@ async function askOn(
   }
 }
 
-/** A broker that has not heard of the topic yet is behind: the look-up before the next attempt tells whether it is gone. */
+/** An unknown topic is retriable, as the broker may lag. The next route lookup detects deletion. */
 function failureOf(code: ErrorCode, what: string): EastGuardError {
   if (code === 'DECODE_FAILED') {
     const why = `the seek by time could not decode its batches within ${DECOMPRESSION_LIMIT}`
@@ -180,15 +180,15 @@ function failureOf(code: ErrorCode, what: string): EastGuardError {
   return new EastGuardError(code, message, behind ? { retriable: true } : {})
 }
 
-/** Partitions grouped by the broker that leads them, or to which another has sent us. */
+/** Groups partitions by redirect target, or else by leader. */
 function byLeader(
   route: TopicRoute,
   partitions: readonly number[],
-  trails: ReadonlyMap<number, RedirectHistory>,
+  redirects: ReadonlyMap<number, RedirectHistory>,
 ): Map<Address | undefined, number[]> {
   const groups = new Map<Address | undefined, number[]>()
   for (const partition of partitions) {
-    const leader = trails.get(partition)?.to ?? routeTo(route, partition).leader
+    const leader = redirects.get(partition)?.to ?? routeTo(route, partition).leader
     const group = groups.get(leader)
     if (group === undefined) groups.set(leader, [partition])
     else group.push(partition)

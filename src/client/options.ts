@@ -1,19 +1,18 @@
-// Options as a caller gives them, checked before anything is done with them: what is wrong is told by its name, with its
-// value and what is allowed.
+// Option validation. Errors give the option's name, its value and the allowed values.
 
 import * as z from 'zod'
 import { invalidArgument, optionalObject } from './arguments.ts'
 import { checkNames } from './names.ts'
 import { TIMER_MS_MOST } from './timing.ts'
 
-/** The options with defaults filled in. Throws INVALID_ARGUMENT. `whose`: of what they are options. */
+/** Returns the options with defaults filled in. Throws INVALID_ARGUMENT, naming `owner`. */
 export function checkOptions<Shape extends z.ZodRawShape>(
-  whose: string,
+  owner: string,
   schema: z.ZodObject<Shape>,
   given: unknown,
 ): z.output<z.ZodObject<Shape>> {
-  const options = optionalObject(`the options argument of ${whose}`, given)
-  checkNames(whose, options, Object.keys(schema.shape))
+  const options = optionalObject(`the options argument of ${owner}`, given)
+  checkNames(owner, options, Object.keys(schema.shape))
   const result = schema.safeParse(options)
   if (result.success) return result.data
   const { path = [], message = 'another value is needed' } = result.error.issues[0] ?? {}

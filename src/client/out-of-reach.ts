@@ -1,8 +1,5 @@
-// A partition that could not be written or read, in the words of whoever runs the cluster. That another broker leads it or
-// holds it (NOT_LEADER, NOT_REPLICA) is said between brokers and clients, and of use to nobody else: who gives up says who
-// keeps the partition, and which of these are down:
-//
-//   partition 3 of 'r1' is kept by broker 2 alone, which is down          start broker 2
+// Rewords routing and connection errors for operators. Instead of NOT_LEADER or NOT_REPLICA, the
+// final error names the brokers that store the partition and says which of them to start.
 
 import { EastGuardError } from '../base/errors.ts'
 import { redirectIn } from '../model/redirect.ts'
@@ -13,7 +10,7 @@ interface Plight {
   readonly hint: string
 }
 
-/** `last` as it is when it says something of the cluster itself, or of another matter. */
+/** Returns `last` unchanged unless it is a routing or connection error. */
 export function outOfReach(
   route: TopicRoute,
   partition: number,
@@ -24,7 +21,7 @@ export function outOfReach(
   return new EastGuardError('CONNECTION_FAILED', message, { cause: last, hint })
 }
 
-/** Of one broker: another one should have served. */
+/** Routing and connection errors. */
 const ELSEWHERE: ReadonlySet<string> = new Set([
   'CONNECTION_FAILED',
   'CONNECTION_LOST',
@@ -35,37 +32,37 @@ const ELSEWHERE: ReadonlySet<string> = new Set([
 function plightOf(route: TopicRoute, partition: number, last: EastGuardError): Plight {
   const where = `partition ${partition} of '${route.view.name}'`
   const { replicas, unavailable } = routeTo(route, partition)
-  const keepers = last.code === 'NOT_REPLICA' ? named(route, last, replicas) : replicas
-  const down = keepers.filter(({ gone }) => gone)
-  const [only] = keepers
+  const brokers = last.code === 'NOT_REPLICA' ? named(route, last, replicas) : replicas
+  const down = brokers.filter(({ gone }) => gone)
+  const [only] = brokers
   const why = unavailable === undefined ? '' : ` (${unavailable})`
   if (only === undefined) {
     return { message: `nobody is known to keep ${where}${why}`, hint: SEE }
   }
   if (down.length === 0) {
-    const which = keepers.length === 1 ? 'which does not serve' : 'none of which serves'
-    // Who sends nobody elsewhere says what is wrong.
+    const which = brokers.length === 1 ? 'which does not serve' : 'none of which serves'
+    // An error without a redirect target describes the actual cause.
     const sent = redirectIn(last).brokers.length > 0
     const how = sent ? `, ${which} it now` : `: ${last.message}`
-    const message = `${where} is kept by ${list(keepers)}${how}${why}`
+    const message = `${where} is kept by ${list(brokers)}${how}${why}`
     return {
       message,
-      hint: `see that ${list(keepers)} can be reached, from here and by the others`,
+      hint: `see that ${list(brokers)} can be reached, from here and by the others`,
     }
   }
   const hint = `start ${list(down)}`
-  if (keepers.length === 1) {
-    return { message: `${where} is kept by ${list(keepers)} alone, which is down`, hint }
+  if (brokers.length === 1) {
+    return { message: `${where} is kept by ${list(brokers)} alone, which is down`, hint }
   }
-  const which = down.length === keepers.length ? 'all' : list(down)
+  const which = down.length === brokers.length ? 'all' : list(down)
   const are = down.length === 1 ? 'is' : 'are'
-  const message = `${where} is kept by ${list(keepers)}, of which ${which} ${are} down${why}`
+  const message = `${where} is kept by ${list(brokers)}, of which ${which} ${are} down${why}`
   return { message, hint }
 }
 
 const SEE = 'describe-cluster shows which brokers are missing'
 
-/** Those that hold what was to be read, which may be older than the open segment. */
+/** The replicas named in a redirect, which may be those of a sealed segment. */
 function named(
   route: TopicRoute,
   error: EastGuardError,
@@ -76,7 +73,7 @@ function named(
   return known.length === 0 ? otherwise : known
 }
 
-/** As describe-cluster numbers them. */
+/** Lists brokers by the numbers that describe-cluster shows. */
 function list(brokers: readonly Replica[]): string {
   const numbers = brokers.map(({ nodeNumber }) => nodeNumber).toSorted((a, b) => a - b)
   const last = numbers.pop()

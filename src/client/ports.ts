@@ -1,4 +1,4 @@
-// What the client needs of the world. The composition root (app/client.ts) gives the real ones, the simulator its own.
+// The client's IO dependencies, supplied by app/client.ts or by the simulator.
 
 import type { Clock } from '../ports/clock.ts'
 import type { Compute } from '../ports/compute.ts'

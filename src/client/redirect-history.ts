@@ -1,21 +1,21 @@
-// Where the question for an offset of one partition has been sent. A search by time leads through the brokers that hold the
-// partition's segments, oldest first:
+// Follows the redirects of one partition's offset lookup. A search by timestamp visits the brokers
+// that store the partition's segments, oldest first:
 //
-//   A: "I lack segment 3; B and C have it" ──> B, from 3: "I lack 4; A and C have it" ──> A, from 4: the offset
+//   A: "segment 3 is on B, C" ──> B, from 3: "segment 4 is on A, C" ──> A, from 4: the offset
 
 import type { Address } from '../ports/streams.ts'
 import type { Redirecting } from '../wire/native/redirect.ts'
 import { addressName, type TopicRoute } from './route.ts'
 
 export class RedirectHistory {
-  /** Those before it have been searched. */
+  /** The first segment not yet searched. */
   fromSegment: number = 0
-  /** Undefined: the leader. */
+  /** The next broker to query; undefined for the leader. */
   to: Address | undefined
-  /** Brokers that were asked since it last came further. */
+  /** Brokers queried since `fromSegment` last advanced. */
   private readonly tried = new Set<string>()
 
-  /** After a refusal of what was sent to `asked`. True: it has come further. */
+  /** Picks the next broker after an error from `asked`. Returns true if the search advanced. */
   follow(route: TopicRoute, asked: Address | undefined, { error, redirect }: Redirecting): boolean {
     const { segment = 0, brokers = [] } = redirect ?? {}
     const further = error === 'NOT_REPLICA' && segment > this.fromSegment
@@ -24,7 +24,7 @@ export class RedirectHistory {
       this.tried.clear()
     }
     if (asked !== undefined) this.tried.add(addressName(asked))
-    // The route's own addresses, by which partitions that go to one broker are asked for together.
+    // Reuse the route's Address objects, because requests are grouped by object identity.
     const left = brokers
       .filter(({ address }) => !this.tried.has(addressName(address)))
       .map(({ address }) => route.brokers.get(addressName(address)) ?? { address, gone: false })

@@ -1,6 +1,5 @@
-// A topic as a client reaches it: who leads each partition, and who holds what is written there now. Which segment that
-// holds for is part of it, because segment numbers only grow: whoever names a greater one knows better, be it a route that
-// was looked up or a broker that sends the client elsewhere (model/redirect.ts).
+// A topic's routing table: the leader and replicas of each partition's open segment. Segment
+// numbers only increase, so they show whether a route or a redirect (model/redirect.ts) is newer.
 
 import type { NodeId } from '../model/ids.ts'
 import { REQUEST_PARTITIONS_MAX } from '../model/limits.ts'
@@ -8,26 +7,26 @@ import type { BrokerView, RangeIssue, RangeView, TopicView } from '../model/meta
 import { SEGMENT_UNKNOWN } from '../model/redirect.ts'
 import type { Address } from '../ports/streams.ts'
 
-/** A broker that can be read from, and where it stands. */
+/** A broker's address and location. */
 export interface Replica {
   readonly nodeId: NodeId
-  /** As people know it; 0: not known. */
+  /** The number shown by describe-cluster; 0 if unknown. */
   readonly nodeNumber: number
   readonly address: Address
-  /** Empty: not known. */
+  /** Labels are empty if unknown. */
   readonly hostLabel: string
   readonly rackLabel: string
-  /** The others hold it for dead: asked last. */
+  /** The broker is dead or has left, so it is tried last. */
   readonly gone: boolean
 }
 
 export interface PartitionRoute {
-  /** The open segment; SEGMENT_UNKNOWN for a partition that nobody told of. */
+  /** The open segment; SEGMENT_UNKNOWN if the metadata does not cover the partition. */
   readonly segment: number
-  /** Undefined: not known; ask any broker. */
+  /** Undefined if the leader is unknown; any broker can then redirect. */
   readonly leader: Address | undefined
   readonly replicas: readonly Replica[]
-  /** Why nothing can be written there, as the cluster says; undefined: it can, or nobody has said why not. */
+  /** The reason, if the cluster reports the partition as unavailable. */
   readonly unavailable: string | undefined
 }
 
@@ -36,7 +35,7 @@ export interface TopicRoute {
   readonly view: TopicView
   readonly loadedAtMs: number
   readonly partitions: readonly PartitionRoute[]
-  /** All brokers by address, so that one to which a broker sends the client can be judged by where it stands. */
+  /** All brokers by address, for finding the location of a redirect target. */
   readonly brokers: ReadonlyMap<string, Replica>
 }
 
@@ -113,7 +112,7 @@ export function routeTo(route: TopicRoute, partition: number): PartitionRoute {
   return route.partitions[partition] ?? NOWHERE
 }
 
-/** What is said of many partitions, in as many requests as a broker wants it in. */
+/** Splits per-partition items into chunks that fit one request each. */
 export function inRequests<T>(all: readonly T[]): readonly (readonly T[])[] {
   const requests: (readonly T[])[] = []
   for (let at = 0; at < all.length; at += REQUEST_PARTITIONS_MAX) {

@@ -1,6 +1,5 @@
-// Trouble with a topic that the client deals with by itself, told once it lasts: who waits at a prompt, or reads a log, should
-// know for what. A fail-over is over before that. Partitions fail together, so those that come soon after one that was told
-// of are counted and told of together.
+// Logs a warning when partitions have been failing for longer than a normal fail-over. Partitions
+// tend to fail together, so their warnings are combined.
 
 import type { EastGuardError } from '../base/errors.ts'
 import type { Clock } from '../ports/clock.ts'
@@ -14,12 +13,12 @@ export class StallReporter {
   private readonly log: ClientLog
   private readonly topic: string
   private readonly done: 'written' | 'read'
-  /** Partitions that fail, and since when. */
+  /** The time of the first failure, by failing partition. */
   private readonly sinceMs = new Map<number, number>()
-  private readonly told = new Set<number>()
+  private readonly reported = new Set<number>()
   private toldMs: number | undefined
 
-  /** `done`: what cannot be done with partitions of the topic. */
+  /** `done` completes the message "could not be ...". */
   constructor(clock: Clock, log: ClientLog, topic: string, done: 'written' | 'read') {
     this.clock = clock
     this.log = log
@@ -31,13 +30,13 @@ export class StallReporter {
     const nowMs = this.clock.monotonic()
     const since = this.sinceMs.get(partition) ?? nowMs
     this.sinceMs.set(partition, since)
-    if (this.told.has(partition) || nowMs - since < LASTING_MS) return
+    if (this.reported.has(partition) || nowMs - since < LASTING_MS) return
     if (this.toldMs !== undefined && nowMs - this.toldMs < GATHER_MS) return
-    const first = this.told.size === 0
+    const first = this.reported.size === 0
     this.toldMs = nowMs
     const lasting = [...this.sinceMs].filter(([, ms]) => nowMs - ms >= LASTING_MS)
-    const news = lasting.map(([one]) => one).filter((one) => !this.told.has(one))
-    for (const one of news) this.told.add(one)
+    const news = lasting.map(([one]) => one).filter((one) => !this.reported.has(one))
+    for (const one of news) this.reported.add(one)
     const more = first ? '' : 'more '
     const which = news.length === 1 ? `partition ${partition}` : `${news.length} ${more}partitions`
     const seconds = Math.round((nowMs - since) / 1000)
@@ -49,8 +48,8 @@ export class StallReporter {
   }
 
   well(partition: number): void {
-    if (!this.sinceMs.delete(partition) || !this.told.delete(partition)) return
-    if (this.told.size > 0) return
+    if (!this.sinceMs.delete(partition) || !this.reported.delete(partition)) return
+    if (this.reported.size > 0) return
     this.toldMs = undefined
     this.log.info(`it works again: '${this.topic}' is ${this.done}`)
   }

@@ -1,14 +1,14 @@
-// Waiting, deadlines and pauses between attempts, on the clock that was handed in. Every timer armed here belongs to
-// a caller who waits, and goes away with the wait: an idle client keeps no timer.
+// Deadlines and abortable waits on the injected clock. Each timer is cancelled when its wait ends,
+// so an idle client has none.
 
 import { EastGuardError } from '../base/errors.ts'
 import type { Clock } from '../ports/clock.ts'
 import { type Abortable, unwatchAbort, watchAbort } from './aborts.ts'
 
-/** What a timer can count to. */
+/** The longest delay that Node timers support. */
 export const TIMER_MS_MOST = 0x7fff_ffff
 
-/** When a call must be over, on the monotonic clock, and who may end it sooner. */
+/** A call's deadline on the monotonic clock, and its abort signal. */
 export interface Deadline {
   readonly atMs: number
   readonly signal: AbortSignal | undefined
@@ -46,8 +46,8 @@ export function pause(clock: Clock, ms: number, signal?: AbortSignal): Promise<v
 }
 
 /**
- * `work`, given up at the deadline (TIMEOUT) or when the signal fires (ABORTED). What it later comes to is ignored, so
- * `work` must be something that several callers share or that harms nobody when it goes on.
+ * Waits for `work`, rejecting with TIMEOUT at the deadline or ABORTED on the signal. `work` is not
+ * cancelled, so it must be safe to leave running.
  */
 export function within<T>(
   clock: Clock,

@@ -1,4 +1,4 @@
-// A broker in somebody else's process: nothing is logged but trouble, nothing is left behind.
+// An embedded broker for tests. It runs in the caller's process and logs only errors.
 
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
@@ -12,7 +12,7 @@ import { packageVersion } from '../version.ts'
 import { startLocalServer } from './start.ts'
 import type { TestBroker, TestBrokerOptions } from './types.ts'
 
-/** Small files and a short drain: a test's broker holds little and stops at once. */
+/** Small files and a short drain timeout, so that test brokers start and stop quickly. */
 export const TEST_CONFIG: Readonly<Record<string, unknown>> = {
   host: '127.0.0.1',
   display_name: 'test',
@@ -25,8 +25,9 @@ export const TEST_CONFIG: Readonly<Record<string, unknown>> = {
 }
 
 /**
- * Starts a broker on 127.0.0.1. `stop()` (or `await using`) ends it and removes its temporary directory. Rejects with
- * INVALID_CONFIG, DATA_DIR_IN_USE and the like, or an Error that names an address which is taken.
+ * Starts a broker on 127.0.0.1. `stop()` (or `await using`) stops it and removes its temporary
+ * directory. Rejects with a start-up error such as INVALID_CONFIG or DATA_DIR_IN_USE, or with a
+ * plain Error if a port is in use.
  */
 export async function startBroker(brokerOptions?: TestBrokerOptions): Promise<TestBroker> {
   const options = checkBrokerOptions(brokerOptions)

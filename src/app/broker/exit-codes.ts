@@ -1,23 +1,23 @@
-// How the server process ends, for service managers and scripts. docs/reference/config.md lists them.
+// Exit codes of the server process, listed in docs/reference/config.md.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { diskErrorIn, diskHint } from '../../server/lifecycle/disk-failure.ts'
 
 export const EXIT_OK = 0
-/** The broker made a mistake: an assertion failed or an exception went uncaught. */
+/** A bug: a failed assertion or an uncaught exception. */
 export const EXIT_INTERNAL = 1
 /** Bad arguments or configuration: a restart will not help. */
 export const EXIT_CONFIG = 2
-/** The data directory is in use, damaged, newer, an older copy, or belongs to another: a restart will not help. */
+/** The data directory is locked, damaged, too new, stale or foreign: a restart will not help. */
 export const EXIT_DATA_DIR = 3
-/** An address could not be listened on. */
+/** A listener could not bind its address. */
 const EXIT_LISTEN = 4
 /** The disk failed. Nothing more was acknowledged. */
 export const EXIT_DISK = 5
-/** Somebody has removed the broker from its cluster for good: a restart will not help. */
+/** The broker was permanently removed from its cluster: a restart will not help. */
 export const EXIT_REMOVED = 6
 
-/** How a broker ends that its hook onFatal was called with `error` for. */
+/** The exit code for an error passed to the `onFatal` hook. */
 export function fatalCode(error: Error): number {
   const mismatch =
     error instanceof EastGuardError &&
@@ -25,7 +25,7 @@ export function fatalCode(error: Error): number {
   return mismatch ? EXIT_DATA_DIR : EXIT_DISK
 }
 
-/** What went wrong, in one word: our own code, or the system's for a port that cannot be had. */
+/** The EastGuard error code, or the system error code if a listener could not bind. */
 export function failureCode(error: unknown): string | undefined {
   if (error instanceof EastGuardError) return error.code
   if (!isListenError(error)) return undefined
@@ -37,7 +37,7 @@ function isListenError(error: unknown): error is Error {
   return error instanceof Error && error.message.startsWith('cannot listen on')
 }
 
-/** How a start that was rejected with `error` ends, and what to do about it; '' when nobody knows. */
+/** The exit code and hint for a start-up error. The hint is empty for an unexpected error. */
 export function startFailure(error: unknown): { readonly code: number; readonly hint: string } {
   const disk = diskErrorIn(error)
   if (disk?.fault === 'io') return { code: EXIT_DISK, hint: diskHint(error) }

@@ -1,11 +1,11 @@
-// The limit of open files, and who shares it. Each connection takes a descriptor as each file does: clients may not have so
-// many that none is left for the log, for other brokers and for whoever looks after the broker.
+// The file descriptor budget. Client connections are capped so that descriptors remain for storage,
+// other brokers and the HTTP listener.
 
 import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 
-/** For files (storage keeps up to 1,024 open), links to other brokers and HTTP: half of the limit, and no more than this. */
+/** Half of the limit, up to this many descriptors, is reserved for files, peers and HTTP. */
 const RESERVE_MAX = 4096
 const TOLD_EVERY_MS = 60_000
 const HOW_TO_RAISE =
@@ -15,11 +15,11 @@ interface Report {
   readonly userLimits?: { readonly open_files?: { readonly soft?: number | string } }
 }
 
-/** What the system allows this process; undefined where there is no such limit, or no way to know. Node raises it as far as it may. */
+/** The soft open file limit, which Node raises at start-up; undefined if unlimited or unknown. */
 export function openFilesMax(): number | undefined {
   const report: NonNullable<typeof process.report> & { excludeNetwork?: boolean } = process.report
   const { excludeNetwork } = report
-  // Else it looks up the names of all peers.
+  // Otherwise the report does a reverse DNS lookup for every socket.
   report.excludeNetwork = true
   const { userLimits } = report.getReport() as Report
   if (excludeNetwork !== undefined) report.excludeNetwork = excludeNetwork
@@ -27,7 +27,7 @@ export function openFilesMax(): number | undefined {
   return Number.isSafeInteger(soft) ? soft : undefined
 }
 
-/** Of the clients that are wanted, as many as leave files and links what they need. */
+/** Caps `wanted` client connections so that the reserved descriptors stay free. */
 export function clientsWithin(limit: number | undefined, wanted: number): number {
   if (limit === undefined) return wanted
   const reserve = Math.min(RESERVE_MAX, Math.ceil(limit / 2))
@@ -39,7 +39,7 @@ export function segmentFilesWithin(limit: number | undefined): number | undefine
   return limit === undefined ? undefined : Math.ceil(limit / 4)
 }
 
-/** `wanted`, or what the limit of this process leaves of it, which is told with what to do. */
+/** The effective connection limit. Logs a warning if it is below `wanted`. */
 export function clientsMax(wanted: number, log: Log, limit: number | undefined): number {
   const within = clientsWithin(limit, wanted)
   if (within < wanted) {
@@ -51,11 +51,11 @@ export function clientsMax(wanted: number, log: Log, limit: number | undefined):
   return within
 }
 
-/** Tells now and then of files that wait to be opened. */
+/** Returns a rate-limited logger for file opens that are delayed by a lack of descriptors. */
 export function toldOfMissed(clock: Clock, log: Log): (path: string) => void {
-  const seldom = new LogRateLimiter(TOLD_EVERY_MS, 1)
+  const limiter = new LogRateLimiter(TOLD_EVERY_MS, 1)
   return (path) => {
-    if (seldom.next('', clock.monotonic()) === undefined) return
+    if (limiter.next('', clock.monotonic()) === undefined) return
     log.warn(
       `a file waits to be opened: this process, or the machine, has as many files and connections open as it may. Lower connections_max, or ${HOW_TO_RAISE}`,
       { path },

@@ -1,4 +1,4 @@
-// A broker on this machine: real ports, and the configuration as settings.
+// Starts a broker with real IO and maps the configuration to server settings.
 
 import { parseAddress } from '../../base/address.ts'
 import { systemClock } from '../../io/clock/system-clock.ts'
@@ -22,25 +22,27 @@ import { clientsMax, openFilesMax, segmentFilesWithin, toldOfMissed } from './op
 
 export interface LocalServerOptions {
   readonly config: ResolvedConfig
-  /** The first seals, all open. */
+  /** The first key encrypts; every key can decrypt. */
   readonly clusterKeys?: readonly Uint8Array[]
   readonly version: string
   readonly log: Log
-  /** Node's own metrics too: one broker per process should say yes. */
+  /** Also export Node's process metrics. Enable for only one broker per process. */
   readonly processMetrics: boolean
   readonly hooks: BrokerHooks
   /** See ServerOptions. */
   readonly stopping?: Promise<unknown>
   /** How long membership must be unchanged before shards move. Test clusters shorten it. */
   readonly viewStableMs?: number
-  /** Stands between the broker and the real disk: for faults in tests. */
+  /** Wraps the disk, for fault injection in tests. */
   readonly wrapDisk?: (disk: Disk) => Disk
 }
 
-/** Journal files are small: metadata is, and a snapshot frees them. */
+/** Small, because there is little metadata and snapshots free the files. */
 const JOURNAL_FILE_BYTES = 8 * 1024 * 1024
-/** Beats are frames of all shards together, so they cost little; a leader that dies is replaced within two seconds. */
-// Callers give up after five seconds as a rule, and should be told why by then.
+/**
+ * Heartbeats are batched across shards, so they can be frequent and a dead leader is replaced
+ * within 2 s. Requests time out before the 5 s that callers typically wait.
+ */
 const METADATA_TIMING = { electionTimeoutMs: 1000, heartbeatMs: 200, timeoutMs: 4000 }
 
 /** Rejects as startServer does. */
@@ -79,9 +81,9 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
   })
 }
 
-/** A view of who is there is acted on when it has stood still for this long. */
+/** How long membership must be unchanged before shards move. */
 const VIEW_STABLE_MS = 2000
-/** Most brokers that go come back; moving what they keep costs more than waiting. */
+/** Delay before replacing a missing broker's shard replicas. Most brokers return sooner. */
 const REPLACE_MS = 60_000
 
 function membershipOf(config: ResolvedConfig): NonNullable<ServerSettings['membership']> {
@@ -96,7 +98,7 @@ function membershipOf(config: ResolvedConfig): NonNullable<ServerSettings['membe
   }
 }
 
-/** Key by key, so that one without an effect shows. */
+/** Maps each key explicitly, so that an unused key is easy to spot. */
 export function settingsOf(config: ResolvedConfig): ServerSettings {
   return {
     host: config.host,

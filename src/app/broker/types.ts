@@ -1,10 +1,9 @@
-// What `eastguard/testing` and other embedders give and get.
+// The public types of `startBroker`.
 
-/** Everything is optional. */
 export interface TestBrokerOptions {
-  /** Kept when given; otherwise a temporary directory that `stop` removes. */
+  /** Not removed by `stop`. Default: a temporary directory, which is. */
   readonly dataDir?: string
-  /** Default 0: a free port. Give the earlier broker's port to come back at the same address. */
+  /** Default 0: a free port. Pass a stopped broker's port to restart at the same address. */
   readonly port?: number
   readonly httpPort?: number
   /** Any configuration keys, snake_case as in eastguard.yaml. */
@@ -13,7 +12,7 @@ export interface TestBrokerOptions {
 }
 
 export interface TestBroker {
-  /** `host:port`, ready to be a client's seed. */
+  /** `host:port`, for use as a client seed. */
   readonly address: string
   readonly host: string
   readonly port: number

@@ -1,13 +1,13 @@
-// The cluster's keys, from the configuration or from a file that it names. No message holds any part of one.
+// Loads cluster keys from the configuration or a key file. Messages never contain key material.
 
 import { utf8 } from '../../base/bytes.ts'
 import type { ResolvedConfig } from './key.ts'
 
 const CHARACTERS_MIN = 16
-/** Two are enough to change one for another. */
+/** Key rotation needs only two. */
 const KEYS_MAX = 4
 
-/** What is wrong goes to `faults`. */
+/** Appends validation errors to `faults`. */
 export function readClusterKeys(
   config: ResolvedConfig,
   readFile: ((path: string) => string | undefined) | undefined,

@@ -9,7 +9,7 @@ export type Environment = Readonly<Record<string, string | undefined>>
 const PREFIX = 'EASTGUARD_'
 /** Variables with our prefix that belong to eg-cli. */
 const CLIENT_VARIABLES: ReadonlySet<string> = new Set(['EASTGUARD_SEEDS', 'EASTGUARD_HISTORY'])
-/** Too many shells set it to something else. */
+/** Variables that are read only with the prefix, because shells often set the bare name. */
 const NEVER_BARE: ReadonlySet<string> = new Set(['HOST'])
 
 /** Kubernetes sets these in every pod, prefixed with the name of each Service in the namespace. */

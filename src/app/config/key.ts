@@ -1,4 +1,4 @@
-// What the table of keys (keys.ts) is made of, and the names and types that follow from it.
+// The schema of the key table (keys.ts), and the types and names derived from it.
 
 import { KEYS } from './keys.ts'
 
@@ -7,7 +7,7 @@ type KeyKind = 'text' | 'integer' | 'port' | 'size' | 'duration' | 'list' | 'cho
 export interface KeySpec {
   readonly kind: KeyKind
   readonly default: string
-  /** Says what an empty default becomes. */
+  /** Describes a default that is computed at load time. */
   readonly derived?: string
   /** In bytes for sizes, milliseconds for durations. */
   readonly least?: number
@@ -29,7 +29,7 @@ export type ConfigKey = keyof typeof KEYS
 
 export const CONFIG_KEYS: readonly ConfigKey[] = Object.keys(KEYS) as ConfigKey[]
 
-/** The table with its literal types forgotten. */
+/** A key's definition, widened from its literal type. */
 export function keySpec(key: ConfigKey): KeySpec {
   return KEYS[key]
 }
@@ -46,7 +46,7 @@ type ValueOf<S extends KeySpec> = S extends { readonly choices: readonly (infer 
       ? readonly string[]
       : string
 
-/** Every key with its value: `data_dir` is `dataDir`. Sizes are bytes, durations milliseconds, -1 is no limit. */
+/** All values by camelCase key. Sizes are bytes, durations are milliseconds, -1 is no limit. */
 export type ResolvedConfig = {
   readonly [K in ConfigKey as Camel<K>]: ValueOf<(typeof KEYS)[K]>
 }

@@ -1,4 +1,4 @@
-// The configuration of one start: for each key the value and where it came from.
+// Loads the configuration and records the source of each value. In order of precedence:
 //
 //   command line  >  EASTGUARD_X  >  X (but never HOST)  >  eastguard.yaml or --config  >  defaults
 //
@@ -30,14 +30,14 @@ import { parseValue } from './values.ts'
 
 export interface ConfigSource {
   readonly kind: 'caller' | 'flag' | 'environment' | 'file' | 'default'
-  /** For people: '--client-port', 'EASTGUARD_CLIENT_PORT', the path of the file, 'default'. */
+  /** For display: '--client-port', 'EASTGUARD_CLIENT_PORT', a file path or 'default'. */
   readonly where: string
 }
 
 export interface ConfigInputs extends FileInputs {
-  /** What a program that embeds a broker gave, by key; stronger than all else. */
+  /** Values from an embedding program. They override all other sources. */
   readonly given?: Readonly<Record<string, unknown>>
-  /** What the command line gave, by key. */
+  /** Command-line values by key. */
   readonly flags?: Readonly<Record<string, string>>
   readonly env?: Environment
   /** The name of the machine, for derived defaults. */
@@ -47,9 +47,9 @@ export interface ConfigInputs extends FileInputs {
 export interface LoadedConfig {
   readonly config: ResolvedConfig
   readonly sources: Readonly<Record<ConfigKey, ConfigSource>>
-  /** The first seals, all open. */
+  /** The first key encrypts; every key can decrypt. */
   readonly clusterKeys: readonly Uint8Array[]
-  /** Sentences that a starting broker logs. */
+  /** Warnings to log at start-up. */
   readonly warnings: readonly string[]
 }
 
@@ -97,12 +97,12 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
   }
 }
 
-/** The configuration of a broker inside a program: the defaults, but for the keys (snake_case) that are given. */
+/** The default configuration with the given snake_case overrides. */
 export function configOf(given: Readonly<Record<string, unknown>> = {}): ResolvedConfig {
   return loadConfig({ given }).config
 }
 
-/** A secret that is wrong may be nearly right: it is not shown either. */
+/** Hides even invalid secrets, which may differ from the real one by a typo. */
 function shown(key: ConfigKey | undefined, raw: unknown): string {
   const secret = key !== undefined && keySpec(key).secret === true
   return secret ? 'not shown' : JSON.stringify(raw)
@@ -183,7 +183,7 @@ function derive(values: Record<string, ConfigValue>, machineName: string): Resol
     ...values,
     host,
     advertiseHost: socketHost(advertiseHost ?? (WILDCARDS.has(host) ? machineName : host)),
-    // A machine's name may be a long one, with its domains; its beginning tells it apart.
+    // Truncate long host names at the end, where the domain is.
     displayName: values['displayName'] ?? machineName.slice(0, NAME_BYTES_MAX),
     hostLabel: values['hostLabel'] ?? machineName.slice(0, NAME_BYTES_MAX),
     rackLabel: values['rackLabel'] ?? '',
@@ -192,7 +192,7 @@ function derive(values: Record<string, ConfigValue>, machineName: string): Resol
   } as unknown as ResolvedConfig
 }
 
-/** Of a seed that names none. */
+/** Used for seeds without a port. */
 export const CLUSTER_PORT_DEFAULT = 2922
 
 function relationFaults(config: ResolvedConfig): string[] {
@@ -268,7 +268,7 @@ function relationFaults(config: ResolvedConfig): string[] {
   return faults
 }
 
-/** The policy of a topic whose creator decides nothing but, at most, the number of replicas. */
+/** The default topic policy for a replication factor. */
 export function defaultPolicy(config: ResolvedConfig, replicationFactor: number): TopicPolicy {
   return {
     partitions: config.defaultPartitions,

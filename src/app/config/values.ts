@@ -1,5 +1,5 @@
-// From what a person wrote to a checked value, by the kind of the key. YAML gives numbers and lists, the command line
-// and the environment give text; all of them pass through here.
+// Parses and validates configuration values by kind. Accepts typed YAML values as well as strings
+// from flags and environment variables.
 
 import * as z from 'zod'
 import type { ConfigValue, KeySpec } from './key.ts'

@@ -1,5 +1,4 @@
-// Looks into one file of a data directory without touching it: no lock is taken and nothing is written, so it may be
-// used beside a running broker.
+// Read-only inspection of one data file. Takes no lock, so it is safe while the broker runs.
 
 import { basename, dirname } from 'node:path'
 import { toHex } from '../../base/bytes.ts'
@@ -17,7 +16,7 @@ interface InspectedLog {
   readonly sequence: number
   readonly fileBytes: number
   readonly groups: number
-  /** Pieces without a fault, by log sequence number. More than one: something between them cannot be read. */
+  /** Runs of valid records. There is unreadable data between consecutive runs. */
   readonly runs: readonly {
     readonly position: number
     readonly firstLsn: number
@@ -30,7 +29,7 @@ export type Inspected =
   | { readonly kind: 'log'; readonly log: InspectedLog }
   | { readonly kind: 'unreadable'; readonly fault: string }
 
-/** Rejects with INVALID_ARGUMENT when there is no such file, or none that can be read. */
+/** Rejects with INVALID_ARGUMENT if the file is missing or unreadable. */
 export async function inspectFile(path: string, digest: boolean): Promise<Inspected> {
   const disk = fileDisk(dirname(path))
   try {
@@ -47,7 +46,9 @@ export async function inspectFile(path: string, digest: boolean): Promise<Inspec
   }
 }
 
-/** A file of the write-ahead log or of the metadata journal. Behind its last record lie bytes of earlier use. */
+/**
+ * Inspects a WAL or journal file. Files are recycled, so stale bytes may follow the last record.
+ */
 async function inspectLog(disk: Disk, name: string): Promise<Inspected> {
   const file = await disk.open(name, { mode: 'read' })
   try {

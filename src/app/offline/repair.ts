@@ -1,4 +1,4 @@
-// Repair of a data directory on this machine: what it has lost, in words that are shown, and the way on without it.
+// Runs offline repair on a local data directory and converts its findings into a report.
 
 import { systemClock } from '../../io/clock/system-clock.ts'
 import { fileDisk } from '../../io/disk/file-disk.ts'
@@ -9,7 +9,7 @@ import { settingsOf } from '../broker/start.ts'
 import type { ResolvedConfig } from '../config/key.ts'
 
 export interface ReportedLoss {
-  /** Undefined: it is not one segment's. */
+  /** Undefined if the loss cannot be attributed to a segment. */
   readonly topic: string | undefined
   readonly topicId: string | undefined
   readonly range: number | undefined
@@ -17,7 +17,7 @@ export interface ReportedLoss {
   readonly file: string
   readonly position: number | undefined
   readonly fault: string
-  /** Undefined: nothing tells which. */
+  /** The lost entries; undefined if unknown. */
   readonly entries: { readonly first: number; readonly last: number } | undefined
   readonly offsets: readonly {
     readonly partition: number
@@ -29,13 +29,13 @@ export interface ReportedLoss {
 
 export interface RepairReport {
   readonly losses: readonly ReportedLoss[]
-  /** Segment files that are damaged, or marked as such, although all of their entries are whole. */
+  /** Segment files that are damaged, or marked as damaged, but have all entries intact. */
   readonly whole: readonly string[]
-  /** Files that are wrong and cost nothing. */
+  /** Invalid files that can be rebuilt or deleted without data loss. */
   readonly derived: readonly string[]
 }
 
-/** What a start would log of the damage is in the report, in better words; what fails is thrown. */
+/** Discards recovery logs: damage is in the report, and failures are thrown. */
 const QUIET: Log = {
   debug: () => {},
   info: () => {},
@@ -45,9 +45,9 @@ const QUIET: Log = {
 }
 
 /**
- * `accept` is told what is wrong before anything is changed and resolves with whether to go on. Resolves with whether
- * something was changed. Rejects with DATA_DIR_IN_USE, DATA_DIR_UNUSABLE, DATA_DIR_MISMATCH, and with DAMAGED when the
- * metadata is damaged, of which there is no second copy.
+ * Passes the report to `accept` before changing anything, and repairs only if it returns true.
+ * Resolves to whether anything changed. Rejects with DATA_DIR_IN_USE, DATA_DIR_UNUSABLE,
+ * DATA_DIR_MISMATCH, or DAMAGED if the metadata, which has no second local copy, is damaged.
  */
 export function repairLocal(
   config: ResolvedConfig,

@@ -69,7 +69,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
 
 interface HealthCheck {
   readonly brokers: readonly ChildBroker[]
-  /** Of each metadata shard. */
+  /** Expected voters per metadata shard. */
   readonly voters: number
   readonly client: ClientOptions
   readonly deadline: number

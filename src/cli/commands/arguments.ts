@@ -1,4 +1,4 @@
-// Readers for arguments that commands share. Each throws a UsageError that names the argument and the value.
+// Argument parsers shared by commands. Invalid input causes a usage error.
 
 import { InvalidArgumentError } from 'commander'
 import { durationAmbiguity, parseDuration, parseSize } from '../../app/config/units.ts'
@@ -42,9 +42,9 @@ export function collect(text: string, earlier: readonly string[] = []): readonly
 }
 
 interface Reader {
-  /** Undefined: it is no such value. */
+  /** Returns undefined for invalid text. */
   readonly read: (text: string) => unknown
-  /** How one is written. */
+  /** The expected format, for error messages. */
   readonly form: string
 }
 
@@ -76,15 +76,15 @@ function oneOf(choices: readonly string[]): Reader {
   }
 }
 
-/** A policy's key as people write it. */
+/** The snake_case name of a policy key. */
 export function nameOf(key: string): string {
   return policyKeyName(key as keyof TopicPolicy)
 }
 
-/** The names that `--config` takes, as people write them. */
+/** The names that `--config` accepts. */
 export const POLICY_NAMES: readonly string[] = Object.keys(POLICY_READERS).map(nameOf)
 
-/** Names of a policy that have an option of their own. */
+/** Policy keys that are set by a dedicated option instead of `--config`. */
 const OWN_OPTIONS: ReadonlyMap<string, string> = new Map([
   ['partitions', '--partitions'],
   ['ranges', 'create-topic --ranges'],
@@ -104,7 +104,7 @@ export function showPolicyValue(key: string, value: unknown): string {
   return String(value)
 }
 
-/** `--config retention_ms=7d --config tier=low`; the broker judges whether the values fit together. */
+/** Parses settings such as `retention_ms=7d`. The broker validates the combination. */
 export function policyOf(settings: readonly string[]): PolicyChanges {
   const policy: Record<string, unknown> = {}
   for (const setting of settings) {

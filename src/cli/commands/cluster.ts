@@ -1,4 +1,4 @@
-// What the cluster is and who is in it.
+// The describe-cluster, drain-broker and remove-broker commands.
 
 import { setTimeout } from 'node:timers/promises'
 import type { Command } from 'commander'
@@ -11,11 +11,11 @@ import { plural } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
 import { leaderless, unsettled } from './settled.ts'
 
-/** Moves come in waves, and between two of them all may look well. */
+/** How long the cluster must stay settled. It can look settled between rebalancing steps. */
 const STILL_MS = 3000
-/** While a cluster is waited for. */
+/** Poll interval of `--wait`. */
 const LOOK_AGAIN_MS = 250
-/** How often a person is told what is waited for. */
+/** Interval between progress messages of `--wait`. */
 const TELL_MS = 2000
 
 export function addClusterCommands(program: Command, context: () => CommandContext): void {
@@ -24,21 +24,21 @@ export function addClusterCommands(program: Command, context: () => CommandConte
     .description('show the brokers and what they hold')
     .option(
       '--wait <seconds>',
-      'first wait, at most so long, until the cluster has settled; fail when it has not',
+      'wait up to this long for the cluster to settle, and fail if it does not',
       wholeNumber(1),
     )
     .action(async ({ wait }: { readonly wait?: number }) => describeCluster(context(), wait))
   program
     .command('drain-broker')
-    .description('move away what a broker holds, before it is stopped for long')
+    .description("move a broker's replicas to other brokers before a long shutdown")
     .argument('<broker>', 'its number, name or node id, as describe-cluster shows them')
-    .option('--undo', 'let it hold things again')
+    .option('--undo', 'stop draining and allow new replicas on the broker')
     .action((broker: string, { undo }: { readonly undo?: true }) =>
       setRole(context(), broker, undo === true ? 'member' : 'draining'),
     )
   program
     .command('remove-broker')
-    .description('take a broker out of the cluster for good: it never comes back under its id')
+    .description('remove a broker permanently; its node id can never rejoin')
     .argument('<broker>', 'its number, name or node id, as describe-cluster shows them')
     .option('--yes', 'do not ask')
     .action(async (broker: string, { yes }: { readonly yes?: true }) => {
@@ -63,7 +63,7 @@ const DONE: Readonly<Record<NodeRole, string>> = {
     'is removed for good: what it holds goes to others; when it holds nothing it stops by itself, if it runs',
 }
 
-/** What goes, or may go, with the broker, in sentences. */
+/** Warnings about data that removing the broker could lose. */
 async function lossesOf(context: CommandContext, named: string): Promise<readonly string[]> {
   const { client, call } = context
   const { brokers } = await client.admin().describeCluster(call)
@@ -83,7 +83,7 @@ async function lossesOf(context: CommandContext, named: string): Promise<readonl
   return losses
 }
 
-/** Topics of which only this broker has some records. Undefined: the metadata cannot be had. */
+/** Counts topics with a segment only on this broker. Undefined if metadata is unavailable. */
 async function keptAlone(
   { client, call }: CommandContext,
   nodeId: BrokerView['nodeId'],
@@ -110,7 +110,7 @@ async function setRole(context: CommandContext, named: string, role: NodeRole): 
   else await out.line(`broker ${nodeNumber} (${displayName || nodeId}) ${DONE[role]}`)
 }
 
-/** Names are given by people, so that one may belong to several brokers. */
+/** Finds a broker by id, number or display name. Display names need not be unique. */
 function brokerNamed<T extends BrokerView>(named: string, brokers: readonly T[]): T {
   const byId = brokers.find(
     ({ nodeId, nodeNumber }) => nodeId === named || String(nodeNumber) === named,
@@ -145,14 +145,14 @@ async function describeCluster(context: CommandContext, waitS: number = 0): Prom
   }
 }
 
-/** The cluster when it has settled and stayed so for a moment, or as it is when the time is over. */
+/** Polls until the cluster stays settled or the timeout expires, and returns its last state. */
 async function settledWithin(
   { client, call, signal, out }: CommandContext,
   withinMs: number,
 ): Promise<ClusterInfo> {
   const deadline = performance.now() + withinMs
   let stillSince = performance.now()
-  let tellAt = stillSince
+  let reportAt = stillSince
   let shares = ''
   for (;;) {
     const info = await client.admin().describeCluster(call)
@@ -162,8 +162,8 @@ async function settledWithin(
     shares = held.join()
     if (shares !== before || reasons.length > 0) stillSince = now
     if (now >= deadline || now - stillSince >= STILL_MS) return info
-    if (reasons.length > 0 && now >= tellAt) {
-      tellAt = now + TELL_MS
+    if (reasons.length > 0 && now >= reportAt) {
+      reportAt = now + TELL_MS
       out.note(`waiting: ${reasons.join('; ')}`)
     }
     await rest(LOOK_AGAIN_MS, signal)
@@ -210,7 +210,7 @@ async function show({ out }: CommandContext, info: ClusterInfo): Promise<void> {
         rack_label: broker.rackLabel,
         shards: broker.shards,
         leads: broker.leads,
-        // Only the broker that answers knows these, and of itself.
+        // Version and disk usage are known only for the responding broker.
         version: broker.version === '' ? null : broker.version,
         disk_total_bytes: broker.diskTotalBytes === 0 ? null : broker.diskTotalBytes,
         disk_free_bytes: broker.diskTotalBytes === 0 ? null : broker.diskFreeBytes,

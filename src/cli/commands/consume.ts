@@ -1,5 +1,5 @@
-// Records to standard output. Without a count or --follow it ends at the end as it was when it began; batches come
-// through the consumer's bounded prefetch and leave with the back-pressure of standard output, so memory stays flat.
+// The consume command. Bounded prefetch and back-pressure from standard output keep its memory use
+// constant.
 
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
@@ -34,18 +34,18 @@ export function addConsumeCommand(program: Command, context: () => CommandContex
       'earliest, latest or @TIMESTAMP (a date, @-1h, or ms since 1970)',
       'earliest',
     )
-    .argument('[count]', 'end after so many records, waiting for them', wholeNumber(1))
+    .argument('[count]', 'stop after this many records, waiting if necessary', wholeNumber(1))
     .option('--partition <P>', 'read this partition only', wholeNumber(0))
     .option('--offset <N>', 'begin at this offset (with --partition)', wholeNumber(0))
     .option('--follow', 'wait for further records at the end')
     .option('--skip-unreadable', 'report and skip undecodable batches and lost records')
     .option('--raw', 'write values only, each followed by a newline')
-    .option('--timeout-ms <ms>', 'end when no record has come for so long', duration)
+    .option('--timeout-ms <ms>', 'stop after this long without a record', duration)
     .addHelpText(
       'after',
       `
-Without a count and without --follow it ends at the end as it was when it began. With a count it waits for that many
-records; when --timeout-ms ends the wait early, the command fails. It fails too when a partition could not be read to its end.
+Without a count or --follow, consume stops at the end offsets as of its start. It fails if
+--timeout-ms expires before the count is reached, or if a partition cannot be read to its end.
 At the interactive prompt a count does not wait, unless latest, --follow or --timeout-ms is given.`,
     )
     .action(
@@ -55,9 +55,9 @@ At the interactive prompt a count does not wait, unless latest, --follow or --ti
     )
 }
 
-/** How long a broker may be away before a command that ends by itself gives up. */
+/** How long to retry an unavailable partition without --follow. */
 const UNAVAILABLE_MS = 10_000
-/** Enough to keep standard output busy, little enough to go unnoticed. */
+/** Enough to keep standard output busy with little memory. */
 const PREFETCH_BYTES: number = 4 * MIB
 
 async function consume(
@@ -69,7 +69,7 @@ async function consume(
 ): Promise<void> {
   const { out, client, signal, call } = context
   const start = startOf(out, from, options)
-  // Tells at once when there is no broker or no such topic; a consumer would go on trying.
+  // Fail fast on an unreachable cluster or unknown topic; the consumer would keep retrying.
   const { timeoutMs = Infinity } = options
   await client.admin().describeTopic(topic, {
     ...call,

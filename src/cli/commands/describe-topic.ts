@@ -1,6 +1,5 @@
-// A topic as people and programs are shown it: its policy, the segments of its ranges with who holds them, its offsets.
-//
-//   replicas   numbers of brokers, the leader first. In parentheses who is not in sync (in-sync.ts).
+// The describe-topic command: policy, ranges, segments and offsets. Replicas are listed by broker
+// number, leader first, in parentheses if out of sync (in-sync.ts).
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { ClusterInfo } from '../../client/api.ts'
@@ -16,7 +15,7 @@ import {
   compared,
 } from './in-sync.ts'
 
-/** Of each range, for people: the newest, and whatever lacks something. */
+/** The table shows this many recent segments per range, plus settling or under-replicated ones. */
 const SEGMENTS_SHOWN = 5
 
 type Brokers = ReadonlyMap<string, ClusterInfo['brokers'][number]>
@@ -30,7 +29,7 @@ export async function describeTopic(context: CommandContext, name: string): Prom
   const brokers: Brokers = new Map(list.map((broker) => [broker.nodeId, broker]))
   let lost: unknown
   const ends = await admin.listOffsets(name, 'latest', call).catch((error: unknown) => {
-    // Any broker knows the topic, and only some its records.
+    // Still show the metadata when the partition leaders are unreachable.
     if (!(error instanceof EastGuardError) || !error.retriable) throw error
     lost = error
     return []
@@ -117,7 +116,7 @@ function stateOf(segment: ComparedSegment, copies: number): string {
   return count < copies ? `${state}, ${count} of ${plural(copies, 'replica')}` : state
 }
 
-/** Its replicas are being compared, or completed. One alone has nothing to be compared with. */
+/** Whether a sealed segment's replicas are still being completed or compared by digest. */
 export function isSettling({ state, digest = '', tail, replicas }: SegmentView): boolean {
   return state === 'sealed' && digest === '' && (tail !== undefined || replicas.length > 1)
 }
@@ -129,7 +128,7 @@ function replicasOf(segment: ComparedSegment, brokers: Brokers): string {
     .join(' ')
 }
 
-/** As describe-cluster shows it; the beginning of its id for one that is not known any more. */
+/** The broker's number, or a prefix of its node id if the broker is unknown. */
 function numberOf(node: string, brokers: Brokers): string {
   const number = brokers.get(node)?.nodeNumber ?? 0
   return number > 0 ? String(number) : node.slice(0, 8)

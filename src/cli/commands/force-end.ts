@@ -1,7 +1,6 @@
-// Ending a segment that no broker can end: a person is shown what is there, and what goes for good, before anything is done.
-//
-//   who has how much, and why that may not be all        what would be lost, as far as anybody can say
-//   yes ──> decided ──> the successor opens              from which offsets on it was lost
+// The force-end command: seals a segment that cannot recover automatically, like an unclean leader
+// election. It shows each replica's entries and the expected data loss, asks for confirmation, and
+// then reports the first lost offset of each partition.
 
 import { setTimeout } from 'node:timers/promises'
 import type { Command } from 'commander'
@@ -13,10 +12,10 @@ import { throwIfInterrupted, UsageError } from '../failure.ts'
 import { plural } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
 
-/** For the successor to open. */
+/** How long to wait for the next segment to open. */
 const OPENS_WITHIN_MS = 10_000
 const LOOK_AGAIN_MS = 100
-/** In a sentence; a wide range may have thousands. */
+/** Maximum partitions listed in a message; a range may have thousands. */
 const PARTITIONS_SHOWN = 8
 
 interface Options {
@@ -27,7 +26,7 @@ interface Options {
 export function addForceEndCommand(program: Command, context: () => CommandContext): void {
   program
     .command('force-end')
-    .description('end a segment that no broker can end, and give up what lies behind that')
+    .description('seal a segment that cannot recover, discarding all entries after its new end')
     .argument('<topic>')
     .argument(
       '<range>',
@@ -36,7 +35,7 @@ export function addForceEndCommand(program: Command, context: () => CommandConte
     )
     .option(
       '--end <entries>',
-      'how many entries are kept; default: all that one broker has',
+      'number of entries to keep; default: the most that any reachable replica has',
       wholeNumber(0),
     )
     .option('--yes', 'do not ask')
@@ -108,7 +107,7 @@ function answersOf(
   ]
 }
 
-/** What goes, or may go, in sentences: the most certain first. */
+/** Describes the data loss, certain losses first. */
 function lossesOf(
   { answers, silent, highWatermark }: ForceableEnd,
   end: number,
@@ -135,7 +134,7 @@ function lossesOf(
   return losses
 }
 
-/** How many records are in an entry, and of which partition, is not known before somebody has read them. */
+/** Describes the data that is kept. End offsets are unknown until the segment is sealed. */
 function keptOf({ firstPartition, segments }: RangeView, end: number): string {
   const starts = segments.at(-1)?.firstOffsets ?? []
   const least = starts.map((offset, i) => `${offset} of partition ${firstPartition + i}`)
@@ -201,7 +200,7 @@ async function report(context: CommandContext, forced: Forced): Promise<void> {
   await out.line('records below these offsets are kept; new ones get the offsets from there on')
 }
 
-/** The range when the segment has a successor; undefined when it has none in time. */
+/** Waits for the next segment to open and returns the range; undefined on timeout. */
 async function succeeded(
   context: CommandContext,
   { topic, number, segment }: Forced,

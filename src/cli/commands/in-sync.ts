@@ -1,13 +1,12 @@
-// What the replicas of a topic's segments have, by their own words. In sync is a replica whose broker answers and has
-//
-//   of a sealed segment   all its entries
-//   of an open one        a copy, unless nobody has an entry. Ends are not compared: they are told at different moments, and
-//                         nothing commits before every replica has it
+// Computes in-sync replicas from the brokers' own reports. A replica of a sealed segment is in sync
+// if it has all entries. A replica of an open segment only needs a copy, or the segment is empty:
+// lengths are sampled at different times, and no entry commits until every replica has it. A broker
+// that does not respond is never in sync.
 
 import type { NodeId } from '../../model/ids.ts'
 import type { RangeView, SegmentView, TopicView } from '../../model/metadata.ts'
 
-/** `held` is of the replica that has most. */
+/** `held` describes the replica with the most entries. */
 export interface ComparedSegment extends SegmentView {
   readonly inSync: readonly NodeId[]
 }
@@ -22,16 +21,16 @@ export interface ComparedTopic extends TopicView {
 
 type Held = SegmentView['held']
 
-/** `views`: the topic as each broker that has answered describes it. */
+/** Adds in-sync replicas to each segment. `views` has each responding broker's description. */
 export function compared(topic: TopicView, views: ReadonlyMap<NodeId, TopicView>): ComparedTopic {
-  const told = new Map<string, Held>()
+  const reported = new Map<string, Held>()
   for (const [node, { ranges }] of views) {
     for (const { range, segments } of ranges) {
-      for (const { segment, held } of segments) told.set(`${node}/${range}/${segment}`, held)
+      for (const { segment, held } of segments) reported.set(`${node}/${range}/${segment}`, held)
     }
   }
   const compare = (range: number, segment: SegmentView): ComparedSegment => {
-    const heldBy = (node: NodeId): Held => told.get(`${node}/${range}/${segment.segment}`)
+    const heldBy = (node: NodeId): Held => reported.get(`${node}/${range}/${segment.segment}`)
     const answering = segment.replicas.filter((node) => views.has(node))
     const copies = answering.flatMap((node) => heldBy(node) ?? [])
     const [most] = copies.toSorted((a, b) => b.entries - a.entries)

@@ -1,5 +1,6 @@
-// How fast is it from here? Throughput closed-loop; with --rate open-loop, where latency counts from the moment a
-// record should have been sent, so that a stall is not hidden. `npm run bench` asks more precisely.
+// The perf commands: throughput and latency as seen by this client. The load is closed-loop, or
+// open-loop with --rate, where latency counts from the scheduled send time to avoid coordinated
+// omission. `npm run bench` has the full benchmarks.
 
 import { type Command, Option } from 'commander'
 import type { Histogram } from 'hdr-histogram-js'
@@ -28,14 +29,14 @@ export function addPerfCommand(program: Command, context: () => CommandContext):
     .command('produce')
     .description('write records as fast as they are stored, or at a rate')
     .argument('<topic>')
-    .option('--records <N>', 'how many', wholeNumber(1), 100_000)
+    .option('--records <N>', 'number of records', wholeNumber(1), 100_000)
     .option('--size <bytes>', 'bytes of each value', size, 100)
     .option(
       '--rate <N>',
       'records per second; latency counts from the intended time',
       wholeNumber(1),
     )
-    .option('--in-flight <N>', 'records not yet stored, at most', wholeNumber(1), 10_000)
+    .option('--in-flight <N>', 'maximum unacknowledged records', wholeNumber(1), 10_000)
     .addOption(new Option('--codec <codec>', 'compression').choices(CODECS).default('none'))
     .addOption(new Option('--acks <acks>', "default: the topic's").choices(ACKS))
     .action(async (topic: string, options: ProduceOptions) => {
@@ -45,7 +46,7 @@ export function addPerfCommand(program: Command, context: () => CommandContext):
     .command('consume')
     .description('read a topic from its earliest records to its present end')
     .argument('<topic>')
-    .option('--records <N>', 'end after so many', wholeNumber(1))
+    .option('--records <N>', 'stop after this many records', wholeNumber(1))
     .action(async (topic: string, options: { readonly records?: number }) => {
       await perfConsume(context(), topic, options.records ?? Number.POSITIVE_INFINITY)
     })
@@ -60,11 +61,11 @@ async function perfProduce(
   await client.admin().describeTopic(topic, call)
   const producer = client.producer({
     codec: options.codec,
-    // Whether a record is too large is for the topic to say.
+    // Let the topic's limit decide whether a record is too large.
     ...(options.size > MIB / 2 && { maxBatchBytes: BATCH_BYTES_MAX }),
     ...(options.acks === undefined ? {} : { acks: options.acks }),
   })
-  // Only here: to load it would be a tenth of the time of every other command.
+  // Imported lazily: loading it would add about 10% to the run time of other commands.
   const { build } = await import('hdr-histogram-js')
   // Microseconds, three significant digits, up to ten minutes.
   const latency = build({ highestTrackableValue: 600_000_000, numberOfSignificantValueDigits: 3 })

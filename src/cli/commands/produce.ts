@@ -1,5 +1,5 @@
-// Standard input to a topic, one record per line, any bytes. Lines of a chunk go to the producer together, and only a
-// bounded number of chunks waits for its answer, so that an input of any length passes through little memory.
+// The produce command: writes one record per input line. Lines are sent in chunks, with a bounded
+// number in flight, so memory use does not depend on the input size.
 
 import { createReadStream, fstatSync, openSync, statSync } from 'node:fs'
 import type { Readable } from 'node:stream'
@@ -35,7 +35,7 @@ export function addProduceCommand(program: Command, context: () => CommandContex
     .description('write standard input, one record per line')
     .argument('<topic>')
     .option('--key-field <N>', 'the key is the N-th field of the line, from 1', wholeNumber(1))
-    .option('--delimiter <C>', 'what separates the fields', '\t')
+    .option('--delimiter <C>', 'field separator', '\t')
     .option('--file <path>', 'read this file instead of standard input')
     .option('--partition <P>', 'write to this partition', wholeNumber(0))
     .addOption(new Option('--codec <codec>', 'compression').choices(CODECS).default('none'))
@@ -60,7 +60,7 @@ async function produce(
   const { keyField, delimiter, partition } = options
   const keys = keyField === undefined ? undefined : new KeyField(keyField, delimiter, out)
   const input = inputOf(context, options.file)
-  // Tells at once when there is no broker or no such topic; a producer would go on trying.
+  // Fail fast on an unreachable cluster or unknown topic; the producer would keep retrying.
   await client.admin().describeTopic(topic, call)
   const producer = client.producer({
     codec: options.codec,
@@ -95,7 +95,7 @@ async function produce(
   } catch (error) {
     await Promise.allSettled([producer.close()])
     out.note(`${plural(feeder.stored, 'record')} stored before this`)
-    // The input that was destroyed for it complains of that.
+    // Report the interrupt rather than the stream error that it caused.
     throwIfInterrupted(signal)
     throw error
   } finally {
@@ -119,7 +119,7 @@ function inputOf({ stdin }: CommandContext, file: string | undefined): Readable 
   return stdin
 }
 
-/** For a bar that knows its end; 0 when the input is a pipe or a terminal. */
+/** The input size for the progress bar; 0 for a pipe or a terminal. */
 function inputBytes(file: string | undefined): number {
   const stat = file === undefined ? fstatSync(0) : statSync(file)
   return stat.isFile() ? stat.size : 0
@@ -139,7 +139,7 @@ function warnAboutFormat(out: Output, firstLine: Uint8Array): void {
   }
 }
 
-/** Sends chunks with a bounded number of them unanswered; the first failure comes out of the next call. */
+/** Sends chunks with a bounded number in flight. The next call throws the first failure. */
 class Feeder {
   stored = 0
   private readonly producer: Producer

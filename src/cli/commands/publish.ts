@@ -1,4 +1,4 @@
-// One record, from the command line.
+// The publish command: writes one record given on the command line.
 
 import { type Command, Option } from 'commander'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
@@ -9,7 +9,7 @@ interface PublishOptions {
   readonly acks?: Acks
 }
 
-/** Longer than any fail-over; short enough for a person who waits. */
+/** Longer than a fail-over, but short enough for interactive use. */
 const DELIVERY_TIMEOUT_MS = 30_000
 
 export function addPublishCommand(program: Command, context: () => CommandContext): void {
@@ -22,7 +22,7 @@ export function addPublishCommand(program: Command, context: () => CommandContex
     .addOption(new Option('--acks <acks>', "default: the topic's").choices(ACKS))
     .action(async (topic: string, key: string, value: string, options: PublishOptions) => {
       const { out, client, signal, call } = context()
-      // Tells at once when there is no broker or no such topic; a producer would go on trying.
+      // Fail fast on an unreachable cluster or unknown topic; the producer would keep retrying.
       await client.admin().describeTopic(topic, call)
       await using producer = client.producer({
         lingerMs: 0,

@@ -1,15 +1,15 @@
-// Has a cluster come to rest? It has when nobody is missing, every shard has a leader, and what is held and led is roughly
-// even: then it can bear the loss of a broker, and the next one may be restarted. What keeps it from that is said in sentences.
+// Cluster health for rolling restarts. A cluster is settled when all brokers are up, all ranges are
+// fully replicated, and metadata shards and their leaders are roughly balanced.
 
 import type { ClusterInfo } from '../../client/api.ts'
 import { plural } from '../output.ts'
 
-/** Of the mean. The ring promises less for few shards than for many, so this only tells the beginning of a move from its end. */
+/** Allowed deviation as a fraction of the mean. Generous, because few shards hash unevenly. */
 const EVEN_WITHIN = 0.5
-/** Shards, where the mean is small. */
+/** Minimum allowed deviation, in shards. */
 const EVEN_LEAST = 2
 
-/** One sentence for each thing that is missing; none when the cluster has settled. */
+/** The reasons why the cluster is not settled; empty if it is. */
 export function unsettled(info: ClusterInfo): readonly string[] {
   const { brokers, shards, shardsLed, unavailable, underReplicated } = info
   const reasons: string[] = []
@@ -36,9 +36,9 @@ export function unsettled(info: ClusterInfo): readonly string[] {
   const present = members.filter(({ state }) => state === 'alive')
   const held = present.map((broker) => broker.shards)
   const led = present.map((broker) => broker.leads)
-  // Copies are made shard by shard: while some have more than others the sum is no multiple.
+  // While replicas are being added, their total is usually not a multiple of the shard count.
   const whole = sum(brokers.map((broker) => broker.shards)) % Math.max(1, shards) === 0
-  // A group of one grows by two at once: two voters would need each other.
+  // A shard grows from one voter directly to three, because two tolerate no failure.
   if (members.length === 2 && held.includes(0) && held.includes(shards))
     reasons.push('one broker keeps all metadata until a third one joins')
   else if (!whole || !isEven(held, shards))
@@ -53,7 +53,7 @@ export function leaderless(count: number, shards: number): string {
 }
 
 function isEven(shares: readonly number[], shards: number): boolean {
-  // Some get none.
+  // Too few shards to expect a balance.
   if (shards < shares.length * EVEN_LEAST) return true
   const mean = sum(shares) / Math.max(1, shares.length)
   const within = Math.max(EVEN_LEAST, mean * EVEN_WITHIN)

@@ -1,4 +1,4 @@
-// Topics: create, delete, alter, list; describe-topic.ts shows one.
+// The commands that create, delete, alter and list topics.
 
 import { type Command, Option } from 'commander'
 import type { CreatedTopic } from '../../client/api.ts'
@@ -67,9 +67,9 @@ function addCreate(program: Command, context: () => CommandContext): void {
     .addHelpText(
       'after',
       `
-The number after the name is how many replicas each record gets, not how many partitions: 'create-topic my_topic 3'
-asks for three. Users of Kafka who want three partitions write 'create-topic my_topic --partitions 3'.
-Without the number there are default_replication_factor of them (3), or as many as the cluster has brokers, if those are fewer.`,
+The number after the name is the replication factor. For three partitions, use
+'create-topic my_topic --partitions 3'. The replication factor defaults to
+default_replication_factor (3), capped at the number of brokers.`,
     )
     .action(async (name: string, replicas: number | undefined, options: CreateOptions) => {
       const { out, client, call } = context()
@@ -93,14 +93,14 @@ Without the number there are default_replication_factor of them (3), or as many 
     })
 }
 
-/** No option, but what users of other logs look for: it says where the number is given instead. */
+/** A hidden --replication-factor option that points Kafka users to the right syntax. */
 function misplacedReplicas(where: (count: string) => string): Option {
   return new Option('--replication-factor <N>').hideHelp().argParser((count) => {
     throw new UsageError(`the number of replicas is given ${where(count)}`)
   })
 }
 
-/** Whoever runs several brokers may expect that any of them can be lost. */
+/** Warns that a single-replica topic is not fault tolerant, even with several brokers. */
 async function noteLoneReplica(
   { out, client, call }: CommandContext,
   { policy, ranges }: CreatedTopic,

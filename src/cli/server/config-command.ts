@@ -1,4 +1,4 @@
-// `eastguard config`: what a broker started here would run with, and where each value comes from.
+// `eastguard config`: shows and validates the effective configuration.
 
 import type { Command } from 'commander'
 import {
@@ -16,14 +16,14 @@ import { addConfigFlags, configFromFlags } from './config-flags.ts'
 type Env = Readonly<Record<string, string | undefined>>
 
 export function addConfigCommands(program: Command, output: () => Output, env: Env): void {
-  const config = program.command('config').description('look at the configuration')
+  const config = program.command('config').description('show or validate the configuration')
   addConfigFlags(config.command('show'))
     .description('print every key, its value and where it comes from')
     .action(async (options: Readonly<Record<string, unknown>>) => {
       await show(output(), configFromFlags(options, env))
     })
   addConfigFlags(config.command('check'))
-    .description('say whether a broker would start with this configuration')
+    .description('validate the configuration without starting a broker')
     .action(async (options: Readonly<Record<string, unknown>>) => {
       const out = output()
       const { warnings } = configFromFlags(options, env)
@@ -61,7 +61,7 @@ async function show(out: Output, loaded: LoadedConfig): Promise<void> {
   for (const warning of loaded.warnings) out.note(`warning: ${warning}`)
 }
 
-/** Terminals and tickets are no place for secrets. */
+/** Masks secrets, because this output gets pasted into tickets. */
 function maskedValue(key: ConfigKey, value: ConfigValue | undefined): ConfigValue | undefined {
   return keySpec(key).secret === true && value !== '' ? '********' : value
 }

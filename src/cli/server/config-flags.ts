@@ -1,4 +1,4 @@
-// A flag for every configuration key, from the one table, and the way from parsed flags to a loaded configuration.
+// Defines a flag for every configuration key and loads the configuration from parsed flags.
 
 import { type Command, Option } from 'commander'
 import { readTextFile } from '../../app/config/file.ts'

@@ -1,4 +1,4 @@
-// `eastguard inspect`: what a segment or WAL file holds, and whether every byte of it checks.
+// `eastguard inspect`: verifies a segment or WAL file and summarises its contents.
 
 import type { Command } from 'commander'
 import { inspectFile } from '../../app/offline/inspect.ts'
@@ -16,7 +16,7 @@ export function addInspectCommand(program: Command, output: () => Output): void 
     .command('inspect')
     .description('check a segment or WAL file and show what it holds')
     .argument('<file>')
-    .option('--digest', 'SHA-256 over the entries: equal on replicas that hold the same')
+    .option('--digest', 'print the SHA-256 of the entries, for comparing replicas')
     .action(async (path: string, options: { readonly digest?: true }) => {
       const found = await inspectFile(path, options.digest === true)
       if (found.kind === 'unreadable') {

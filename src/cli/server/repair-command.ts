@@ -1,4 +1,4 @@
-// `eastguard repair`: what a data directory has lost, exactly; and, once that is accepted, the way on without it.
+// `eastguard repair`: reports data loss in a data directory and, with --accept-loss, repairs it.
 
 import type { Command } from 'commander'
 import { type RepairReport, type ReportedLoss, repairLocal } from '../../app/offline/repair.ts'
@@ -14,10 +14,10 @@ const PARTITIONS_SHOWN = 8
 export function addRepairCommand(program: Command, output: () => Output, env: Env): void {
   program
     .command('repair')
-    .description('say what a data directory has lost; with --accept-loss go on without it')
-    .argument('[data_dir]', 'instead of the one of the configuration')
+    .description('report damage in a data directory; with --accept-loss, repair it')
+    .argument('[data_dir]', 'default: the configured data_dir')
     .option('-c, --config <path>', 'configuration file (eastguard.yaml in the working directory)')
-    .option('--accept-loss', 'say it, and then make the rest serveable')
+    .option('--accept-loss', 'discard the damaged data so that the broker can serve the rest')
     .action(
       async (
         dataDir: string | undefined,

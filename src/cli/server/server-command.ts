@@ -1,5 +1,5 @@
-// `eastguard server`: runs a broker until a signal ends it. Standard error has its log: text for people on a terminal,
-// a JSON object per line otherwise. Exit codes are those of app/broker/exit-codes.ts.
+// `eastguard server`: runs a broker until it receives a signal. Logs to standard error, as text on
+// a terminal and JSON lines otherwise. Exit codes are in app/broker/exit-codes.ts.
 
 import type { Command } from 'commander'
 import {
@@ -18,16 +18,15 @@ import { addConfigFlags, configFromFlags } from './config-flags.ts'
 import { growHeapFreely } from './heap.ts'
 
 type Env = Readonly<Record<string, string | undefined>>
-/** What no flag says. */
-type Special = Pick<LocalServerOptions, 'wrapDisk'>
+/** Test-only options that have no flag. */
+type TestOverrides = Pick<LocalServerOptions, 'wrapDisk'>
 
-/** `special` is for tests: see LocalServerOptions. */
-export function addServerCommand(program: Command, env: Env, special: Special = {}): void {
+export function addServerCommand(program: Command, env: Env, overrides: TestOverrides = {}): void {
   addConfigFlags(program.command('server'))
-    .description('run a broker until SIGTERM or SIGINT, which drain it')
+    .description('run a broker; SIGTERM or SIGINT shuts it down gracefully')
     .action(async (options: Readonly<Record<string, unknown>>) => {
       growHeapFreely(process.execArgv)
-      process.exit(await serve(options, env, special))
+      process.exit(await serve(options, env, overrides))
     })
 }
 
@@ -35,7 +34,7 @@ export function addServerCommand(program: Command, env: Env, special: Special = 
 async function serve(
   options: Readonly<Record<string, unknown>>,
   env: Env,
-  special: Special,
+  overrides: TestOverrides,
 ): Promise<number> {
   const { config, clusterKeys, warnings } = configFromFlags(options, env)
   const log = startLog(config.logLevel)
@@ -57,7 +56,7 @@ async function serve(
       processMetrics: true,
       hooks: { onFatal: failed, onRemoved: removed },
       stopping: ended,
-      ...special,
+      ...overrides,
     })
     const { client, http } = broker
     log.info('the broker is ready', {

@@ -1,4 +1,4 @@
-// A yes or no from a person, who may also press Ctrl-C (the command is interrupted) or end the input (no).
+// A yes/no prompt. Ctrl-C interrupts the command, and end of input means no.
 
 import type { Interface } from 'node:readline'
 import { EastGuardError } from '../../base/errors.ts'

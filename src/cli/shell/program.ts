@@ -1,5 +1,5 @@
-// The grammar of eg-cli: every command, once, for the command line, the REPL and scripts alike. A program is built per
-// command, because commander keeps the options of the last parse.
+// Registers the eg-cli commands for the command line, the REPL and scripts. The program is rebuilt
+// for each command, because Commander keeps the options of the last parse.
 
 import type { Command } from 'commander'
 import { addClusterCommands } from '../commands/cluster.ts'
@@ -20,7 +20,7 @@ export interface GlobalOptions {
 
 export const DEFAULT_SEEDS = '127.0.0.1:2921'
 
-/** `context` is asked for when a command runs, with the options that stand for all commands. */
+/** `context` is called with the global options when a command runs. */
 export function buildProgram(
   version: string,
   context: (options: GlobalOptions) => CommandContext,
@@ -49,7 +49,7 @@ export function buildProgram(
   return program
 }
 
-/** Names of commands, and of the options of one, for completion. */
+/** Completion candidates: all commands, or the subcommands and options of `command`. */
 export function completions(program: Command, command: string | undefined): string[] {
   if (command === undefined) return [...program.commands.map((c) => c.name()), 'help', 'exit']
   if (command === 'help') return program.commands.map((c) => c.name())

@@ -1,4 +1,4 @@
-// The prompt: history that survives, completion of commands, options and topic names, Ctrl-C to stop a command.
+// The REPL, with persistent history and completion of commands, options and topic names.
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
@@ -14,7 +14,7 @@ const HISTORY_LINES = 1000
 const PROMPT = 'eastguard> '
 const COMPLETION_TIMEOUT_MS = 1000
 
-/** Resolves with the exit code when the user leaves: that of the first command that failed. */
+/** Resolves when the user exits, with the exit code of the first failed command or 0. */
 export async function runRepl(session: Session, clients: Clients): Promise<number> {
   const historyPath = session.env['EASTGUARD_HISTORY'] ?? join(homedir(), '.eastguard_history')
   const repl = createInterface({
@@ -96,7 +96,7 @@ async function complete(
   const program = buildProgram(
     session.version,
     () => {
-      throw new UsageError('nothing runs here')
+      throw new UsageError('commands cannot run during completion')
     },
     () => {},
   )
@@ -123,6 +123,6 @@ function writeHistory(path: string, history: readonly string[]): void {
   try {
     writeFileSync(path, `${history.toReversed().join('\n')}\n`, { mode: 0o600 })
   } catch {
-    // A history that cannot be kept is no reason to disturb the user.
+    // Saving the history is best effort.
   }
 }

@@ -1,4 +1,4 @@
-// Runs one command: from words to an exit code, with everything that can go wrong said on standard error.
+// Runs one command, prints any error and returns the exit code.
 
 import type { Readable } from 'node:stream'
 import { CommanderError } from 'commander'
@@ -8,7 +8,7 @@ import { NotesLog } from '../notes-log.ts'
 import type { Output } from '../output.ts'
 import { buildProgram, DEFAULT_SEEDS } from './program.ts'
 
-/** Long enough for a broker that restarts, short enough for a person who mistyped an address. */
+/** Long enough for a broker restart, but a mistyped address still fails quickly. */
 const CALL_TIMEOUT_MS = 5000
 
 type Connect = (seeds: readonly string[], log: ClientLog) => Client
@@ -33,7 +33,7 @@ export class Clients {
     this.connect = connect
   }
 
-  /** `out`: of the command that asks; what its client has to say goes there from now on. */
+  /** Returns the client for `seeds`. SDK warnings go to `out` from now on. */
   get(seeds: string, out?: Output): Client {
     if (out !== undefined) this.notes.out = out
     let client = this.open.get(seeds)
@@ -60,7 +60,7 @@ export class Clients {
 export interface RunOptions {
   readonly signal: AbortSignal
   readonly stdin: Readable | undefined
-  /** Stands before a failure's message: the line of a script. */
+  /** A prefix for error messages, such as the line number in a script. */
   readonly where?: string
   readonly atPrompt?: boolean
 }
@@ -71,7 +71,7 @@ export async function runCommand(
   words: readonly string[],
   options: RunOptions,
 ): Promise<number> {
-  // Until the words are parsed nobody knows for sure; an error in them should still come out as asked.
+  // Detect --json before parsing, so that parse errors are JSON too.
   let out = words.includes('--json') ? session.out.withJson() : session.out
   const program = buildProgram(
     session.version,

@@ -1,5 +1,5 @@
-// Commands from standard input, one per line, one after another. A failing command is told with its line number and the
-// script goes on; the exit code is that of the first failure.
+// Runs a script from standard input, one command per line. A failure is reported with its line
+// number and the script continues. The exit code is that of the first failure.
 
 import { isUtf8 } from 'node:buffer'
 import type { Readable } from 'node:stream'

@@ -1,7 +1,6 @@
-// A line of the REPL or of a script, taken apart as a POSIX shell would: 'single quotes' keep everything, "double
-// quotes" allow \" and \\, a backslash outside takes the next character as it is, and # begins a comment at the start of a
-// word. There are no variables, no globs and no pipes. At the prompt, the key and message of
-// `publish` are taken as typed unless they are wholly enclosed in quotes.
+// Splits a command line into words like a POSIX shell, with single quotes, double quotes, backslash
+// escapes and # comments, but no variables, globs or pipes. In the REPL, the key and message of
+// `publish` are taken literally unless they are wholly enclosed in quotes.
 
 const WORDS_MAX = 1000
 
@@ -98,7 +97,7 @@ function dataWord(line: string, from: number): Word {
   return { text: line.slice(from, end), end }
 }
 
-/** The word so that `splitWords` gives it back. */
+/** Quotes a word so that `splitWords` returns it unchanged. */
 export function quoteWord(word: string): string {
   return /^[A-Za-z0-9_./:@,=+-]+$/.test(word) ? word : `'${word.replaceAll("'", `'\\''`)}'`
 }

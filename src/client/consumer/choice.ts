@@ -1,20 +1,20 @@
-// Which replica to read a partition from. Near ones first, because what does not leave a rack or a machine costs least:
+// Replica selection for consumers, by locality:
 //
-//   same host  >  same rack  >  any other         those that the cluster holds for dead come last
+//   same host  >  same rack  >  any other  >  dead brokers
 //
-// Among equally near ones partitions take turns, and each consumer draws where the turns begin: so readers spread over brokers
-// without talking to one another, also those of a single partition.
+// Ties are broken round-robin by partition, from a random start per consumer. This spreads
+// consumers over brokers without coordination, even for a single partition.
 
 import type { Random } from '../../ports/random.ts'
 import type { Nearness } from '../cluster.ts'
 import { addressName, type Replica } from '../route.ts'
 
-/** The turn of a consumer's partition 0. */
+/** Picks a consumer's random start for the round-robin. */
 export function drawTurn(random: Random): number {
   return Math.floor(random.float() * 2 ** 20)
 }
 
-/** Best first. The order of `replicas` does not matter, so that a roll onto the same brokers moves no reader. */
+/** Sorts best first. Ignores the input order, so a roll onto the same brokers moves no consumer. */
 export function byNearness(
   replicas: readonly Replica[],
   near: Nearness,
@@ -42,7 +42,7 @@ function distance({ hostLabel, rackLabel, gone }: Replica, near: Nearness): numb
   return near.rackLabel !== '' && rackLabel === near.rackLabel ? 1 : 2
 }
 
-/** Brokers that did not serve a partition lately, by address, and until when others are asked instead. */
+/** Brokers that recently failed to serve a partition, by address, with an expiry time. */
 export class Avoided {
   private readonly untilMs = new Map<string, number>()
 

@@ -1,5 +1,5 @@
-// The consumer as its users see it: an async iterable of records, or of batches, over a Feed. A record that is already
-// here costs no wait; `position` moves as records are handed out, not as they come.
+// The consumer: an async iterable of records or batches over a Feed. `position` advances when a
+// record is delivered to the application, not when it is fetched.
 
 import type { Consumer, ConsumerBatch, ConsumerRecord } from '../api.ts'
 import { partitionsArgument, wholeArgument } from '../arguments.ts'
@@ -12,16 +12,16 @@ import { reportUnreadable } from './unreadable.ts'
 /** A batch that is being unpacked. */
 interface Opened {
   readonly taken: Taken
-  /** Undefined: it holds nothing, the partition only moves on. */
+  /** Undefined if there are no records and only the position advances. */
   readonly unpacking: Unpacking | undefined
 }
 
-/** Records of one batch on their way out. */
+/** Decoded records of one batch, awaiting delivery. */
 interface Unpacked {
   readonly from: FeedPartition
   readonly epoch: number
   readonly records: readonly ConsumerRecord[]
-  /** Behind the last of them, or behind the batch. */
+  /** The offset after the last record, or after the batch if it is fully decoded. */
   readonly nextOffset: number
   readonly highWatermark: number
 }
@@ -153,7 +153,7 @@ export class LogConsumer implements Consumer {
       if (opened === undefined) return undefined
       const { taken, unpacking } = opened
       const { from, epoch, highWatermark } = taken
-      // A seek or a pause meanwhile.
+      // A seek or pause has invalidated the batch.
       if (from.epoch !== epoch) {
         this.opened = undefined
         continue
@@ -180,7 +180,7 @@ export class LogConsumer implements Consumer {
     try {
       taken = await this.feed.take()
     } catch (error) {
-      // What failed stays failed; its consumer is of no more use.
+      // Feed failures are permanent, so deregister the consumer.
       this.onClosed()
       throw error
     }
@@ -225,7 +225,7 @@ export class LogConsumer implements Consumer {
     }
   }
 
-  /** One after another, should somebody call `next` again before the last has come. */
+  /** Serialises overlapping calls to `next`. */
   private inTurn<T>(run: () => Promise<T>): Promise<T> {
     this.busy = true
     const mine = this.last.then(run, run)

@@ -1,16 +1,16 @@
-// What a consumer reads from: batches of its partitions in the order in which they came, whatever happens to
-// connections and leaders meanwhile. No record is handed out twice or left out:
+// A consumer's prefetch queue. It delivers batches in arrival order, with no duplicates or gaps
+// across reconnects and leader changes.
 //
-//   fetchOffset    what the brokers have been asked for: behind the last batch that came
-//   position       behind the last record that was handed out;   position <= fetchOffset
+//   fetchOffset    the offset after the last batch received
+//   position       the offset after the last record delivered;   position <= fetchOffset
 //
-//   broker ──push──> [ queue: bounded by credit ] ──take──> reader
+//   broker ──push──> [ queue: bounded by credit ] ──take──> application
 //                     fetchOffset moves           position moves
 //
-// From whom they come is a matter of readers.ts: a partition that goes on at another broker goes on at its fetch offset, and
-// the queue stays. Seek, pause and resume drop what is queued of the
-// partition, set its fetch offset back to its position, and open the streams anew; `epoch` tells batches taken before from
-// those after. Credit is granted again for what was taken, so that at most `prefetchBytes` and one batch per broker wait.
+// When a partition switches broker (readers.ts), it resumes at its fetch offset and keeps its
+// queued batches. Seek, pause and resume invalidate them by incrementing `epoch`, reset the fetch
+// offset to the position, and reopen the streams. Credit is returned as batches are dequeued, so
+// the queue holds at most `prefetchBytes` plus one batch per broker.
 
 import type { EastGuardError } from '../../base/errors.ts'
 import { Fifo } from '../../base/fifo.ts'
@@ -28,17 +28,17 @@ import { startOffsets } from './start.ts'
 export interface FeedPartition extends ReadPartition {
   position: number
   fetchOffset: number
-  /** Where it stops: the end when the consumer began, or Infinity. */
+  /** The offset to stop at with `stopAtEnd`, otherwise Infinity. */
   readonly end: number
   paused: boolean
-  /** Raised by all that makes batches taken earlier void. */
+  /** Incremented to invalidate batches received earlier. */
   epoch: number
 }
 
 export interface Taken {
   readonly from: FeedPartition
   readonly epoch: number
-  /** Undefined: the partition only moved on (batches that its key span leaves out, or a reset). */
+  /** Undefined if only the position advances: after key span filtering or an offset reset. */
   readonly batch: Uint8Array | undefined
   /** Set when the records before `nextOffset` were lost. */
   readonly lost?: EastGuardError
@@ -54,7 +54,7 @@ export class Feed implements Abortable {
   readonly partitions: Map<number, FeedPartition> = new Map()
   private readonly cluster: Cluster
   private readonly settings: ConsumerSettings
-  /** Bounded by credit, not by count. A ring: what was taken must not be kept, however far the brokers run ahead. */
+  /** Bounded by credit, not by count. A ring buffer, so dequeued batches are released at once. */
   private queue: Fifo<Taken> = unbounded()
   private readonly readers: Readers<FeedPartition>
   private starting: Promise<void> | undefined
@@ -63,7 +63,7 @@ export class Feed implements Abortable {
   private pausedAll = false
   private failure: EastGuardError | undefined
   private closed = false
-  /** Whoever closes a consumer need not wait until its start has been looked up. */
+  /** Aborts the lookup of start offsets on close. */
   private readonly over = new AbortController()
   private wake: (() => void) | undefined
 
@@ -83,7 +83,7 @@ export class Feed implements Abortable {
 
   aborted(signal: AbortSignal): void {
     this.queue = unbounded()
-    // What was taken and is being read is void too.
+    // Also invalidate batches that were dequeued but not fully delivered.
     for (const state of this.partitions.values()) state.epoch++
     this.fail(aborted(signal, `consuming '${this.settings.topic}'`))
   }
@@ -104,7 +104,7 @@ export class Feed implements Abortable {
     }
   }
 
-  /** Resolves when something has changed, at `idleAtMs` at the latest: that ends the feed. */
+  /** Waits for a state change. Ends the feed if there is none by `idleAtMs`. */
   private news(idleAtMs: number): Promise<void> {
     const { clock } = this.cluster.ports
     return new Promise((resolve) => {
@@ -117,7 +117,7 @@ export class Feed implements Abortable {
     })
   }
 
-  /** That nothing has come is a success only where all that there was has been read. */
+  /** The idle timeout is an error unless every partition has been read to its end. */
   private idle(): void {
     const unread = this.readers.unread()
     if (unread === undefined) this.close()
@@ -170,7 +170,7 @@ export class Feed implements Abortable {
     this.wakeUp()
   }
 
-  /** Nothing more comes; `take` rejects with this once what is queued has been taken. */
+  /** Stops fetching. `take` rejects with the error once the queue is empty. */
   fail(error: EastGuardError): void {
     if (this.failure !== undefined || this.closed) return
     this.failure = error
@@ -205,7 +205,7 @@ export class Feed implements Abortable {
     const route = await cluster.freshRoute(settings.topic, deadline)
     const starts = await startOffsets(cluster, route, settings, deadline, this.seeks)
     for (const { partition, offset, end } of starts) {
-      // Once more: it may have come while the others were looked up.
+      // Check again: `seek` may have been called during the lookup.
       const position = this.seeks.get(partition) ?? offset
       this.partitions.set(partition, {
         partition,
@@ -219,7 +219,7 @@ export class Feed implements Abortable {
     if (!this.closed) this.readers.start(route, this.partitions.values())
   }
 
-  /** What was taken or queued of the partition before is void. */
+  /** Invalidates the partition's prefetched batches and rewinds fetching to its position. */
   private restart(state: FeedPartition): void {
     state.epoch++
     state.fetchOffset = state.position
@@ -255,7 +255,7 @@ export class Feed implements Abortable {
     this.readers.restart(from)
   }
 
-  /** The next offset does not exist: an error, or on from the start or the end, as the caller chose. */
+  /** Applies `onOffsetOutOfRange`: fails, or resets to the earliest or latest offset. */
   private outOfRange(state: FeedPartition, range: LogRange): void {
     const { partition, fetchOffset } = state
     const { topic, onOffsetOutOfRange } = this.settings

@@ -1,13 +1,13 @@
-// From whom each partition is read. Any replica will do, so a partition whose broker fails, knows too little or sends us
-// elsewhere goes on at another one, where it stood, and the others do not notice. One stream per broker carries all that
-// begin together, up to a thousand.
+// The consumer's fetcher: assigns partitions to replicas and handles fail-over. If a broker fails,
+// lags or redirects, the partition resumes at the same offset on another replica. Partitions that
+// start on one broker together share a stream, up to the request limit.
 //
-//   chosen ──opened──> read ──failed──> another replica is left: at once ──> chosen
-//     ^                             └─> none is, or we were sent around:     rest, look the topic up, try all again
-//     └────────────────────────────────────────────────────────────────────────┘
+//   chosen ──opened──> reading ──failed──> another replica is left: switch immediately
+//     ^                                └─> none left, or too many hops: back off, reload the route
+//     └──────────────────────────────────────────────────────────────────┘
 //
-// OFFSET_OUT_OF_RANGE is a matter of the leader alone: a replica that lags would send a reader back to the start. So where
-// the log begins and ends is asked of the leader, and only what lies outside of that is out of range.
+// OFFSET_OUT_OF_RANGE is confirmed with the leader, so that a lagging replica cannot cause an
+// offset reset.
 
 import { Backoff } from '../../base/backoff.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -36,23 +36,23 @@ import type { ConsumerSettings } from './settings.ts'
 
 interface ReadersEvents<P> {
   pushed(state: P, data: ConsumeData): void
-  /** The leader says that its next offset lies outside of this. */
+  /** The leader confirmed that the fetch offset is outside `range`. */
   outOfRange(state: P, range: LogRange): void
   /** The records from its fetch offset up to `nextOffset` were lost. */
   lost(state: P, nextOffset: number, error: EastGuardError): void
-  /** Trying on cannot help. */
+  /** A non-retriable error occurred, or retries timed out. */
   failed(error: EastGuardError): void
 }
 
-/** So many moves are made at once; then, as when brokers send us in a circle, with pauses. */
+/** Broker switches allowed before backing off, which slows down redirect loops. */
 const HOPS_AT_ONCE = 4
-/** A broker that failed is not asked again for so long while there are others. */
+/** How long a failed broker is skipped while other replicas are available. */
 const AVOID_MS = 10_000
-/** A stream that lasted this long was a good one: what ends it is new trouble. */
+/** A stream that stayed open this long resets the partition's retry state. */
 const STEADY_MS = 5000
-/** Between two looks at trouble that may have lasted long enough to be told of. */
+/** Interval between checks for stalled partitions to log. */
 const TROUBLE_LOOK_MS = 1000
-/** How often partitions that were driven away from the nearest replica look whether they can go back. */
+/** Interval between attempts to return partitions to their preferred replica. */
 const HOME_MS = 30_000
 
 export class Readers<P extends ReadPartition> {
@@ -69,7 +69,7 @@ export class Readers<P extends ReadPartition> {
   private retryTimer: Timer | undefined
   private homeTimer: Timer | undefined
   private troubleTimer: Timer | undefined
-  /** Raised by all that makes what was asked before void. */
+  /** Incremented when all streams are closed, to invalidate pending lookups. */
   private openings = 0
   private closed = false
 
@@ -88,7 +88,7 @@ export class Readers<P extends ReadPartition> {
     this.read(this.readings.values())
   }
 
-  /** Closes all streams, and opens them anew at the end of this turn, where the partitions then stand. */
+  /** Closes all streams and reopens them in a microtask at the current fetch offsets. */
   reopen(): void {
     if (this.reopenQueued || this.closed) return
     this.reopenQueued = true
@@ -97,13 +97,13 @@ export class Readers<P extends ReadPartition> {
       this.reopenQueued = false
       if (this.closed) return
       this.closeSessions()
-      // Places of another offset.
+      // Earlier redirects applied to the old offsets.
       for (const reading of this.readings.values()) reading.sentTo = []
       this.lookUp([...this.readings.values()])
     })
   }
 
-  /** This partition alone goes on from elsewhere. */
+  /** Reopens one partition after its fetch offset has changed. */
   restart(state: P): void {
     const reading = this.readings.get(state.partition)
     if (reading === undefined) return
@@ -111,7 +111,7 @@ export class Readers<P extends ReadPartition> {
     this.move(reading)
   }
 
-  /** The reader has taken so many bytes of what was pushed. */
+  /** Returns flow-control credit for dequeued bytes. */
   taken(state: P, bytes: number): void {
     const reading = this.readings.get(state.partition)
     if (reading === undefined) return
@@ -119,7 +119,7 @@ export class Readers<P extends ReadPartition> {
     reading.session?.taken(bytes)
   }
 
-  /** Why there may be more than has come; undefined: every partition has been read to its end. */
+  /** An error for the first partition not read to its end; undefined if there is none. */
   unread(): EastGuardError | undefined {
     for (const reading of this.readings.values()) {
       if (!isBehind(reading)) continue
@@ -221,7 +221,7 @@ export class Readers<P extends ReadPartition> {
   }
 
   private pushed(reading: Reading<P> | undefined, data: ConsumeData): void {
-    // A partition never goes back, whatever a broker thinks of where it stands.
+    // Ignore a push that would move the fetch offset backwards.
     if (reading === undefined || data.nextOffset < reading.state.fetchOffset) return
     reading.queuedBytes += data.batches.length
     reading.knownEnd = data.highWatermark
@@ -261,10 +261,10 @@ export class Readers<P extends ReadPartition> {
     this.goOn(reading, error)
   }
 
-  /** To another replica at once where there is one; else after a pause. */
+  /** Retries on another replica immediately if there is one, otherwise after a back-off. */
   private goOn(reading: Reading<P>, error: EastGuardError): void {
     const other = this.route !== undefined && hasOther(this.route, reading, this.nowMs)
-    // Another copy may be whole, and a broker that is behind does not know a new topic yet: looking it up tells.
+    // Retry these too: another copy may be intact, and a lagging broker may not know a new topic.
     const elsewhere = error.code === 'DAMAGED' ? other : BEHIND.has(error.code)
     if (!error.retriable && !elsewhere) {
       this.events.failed(error)
@@ -275,7 +275,7 @@ export class Readers<P extends ReadPartition> {
     else this.rest(reading, error)
   }
 
-  /** Those that leave a broker together begin at the next one together. */
+  /** Batches moves in a microtask so that the partitions share a stream on their next broker. */
   private move(reading: Reading<P>): void {
     this.moving.add(reading)
     if (this.moveQueued) return
@@ -302,8 +302,8 @@ export class Readers<P extends ReadPartition> {
     })
     trouble.last = mostTelling(trouble.last, error)
     if (nowMs - trouble.sinceMs >= this.settings.unavailableTimeoutMs) {
-      const told = this.toldOf(reading, trouble.last)
-      this.events.failed(outOfTime(this.readingOf(reading), told))
+      const reported = this.toldOf(reading, trouble.last)
+      this.events.failed(outOfTime(this.readingOf(reading), reported))
       return
     }
     this.patience.failed(reading.state.partition, this.toldOf(reading, error))
@@ -316,7 +316,7 @@ export class Readers<P extends ReadPartition> {
     this.armRetry()
   }
 
-  /** Where no broker answers, nothing fails for as long as a request may take: people should be told before. */
+  /** Reports stalls on a timer, because requests to unresponsive brokers are slow to fail. */
   private watchTrouble(): void {
     this.troubleTimer ??= this.cluster.ports.clock.after(TROUBLE_LOOK_MS, () => {
       this.troubleTimer = undefined
@@ -330,7 +330,7 @@ export class Readers<P extends ReadPartition> {
     })
   }
 
-  /** For people, who know partitions and brokers. */
+  /** Rewords a routing error to name the partition's brokers. */
   private toldOf({ state: { partition } }: Reading<P>, error: EastGuardError): EastGuardError {
     return this.route === undefined ? error : outOfReach(this.route, partition, error)
   }
@@ -365,7 +365,7 @@ export class Readers<P extends ReadPartition> {
     if (due.length > 0) this.lookUp(due)
   }
 
-  /** Reads them again by a route that holds now. */
+  /** Obtains a current route and resumes the partitions. */
   private lookUp(readings: readonly Reading<P>[]): void {
     const opening = this.openings
     const { nowMs } = this
@@ -380,9 +380,9 @@ export class Readers<P extends ReadPartition> {
       },
       (error: unknown) => {
         if (opening !== this.openings) return
-        const told = asError(error)
-        if (told.retriable) for (const reading of readings) this.rest(reading, told)
-        else this.events.failed(told)
+        const reported = asError(error)
+        if (reported.retriable) for (const reading of readings) this.rest(reading, reported)
+        else this.events.failed(reported)
       },
     )
   }
@@ -397,12 +397,12 @@ export class Readers<P extends ReadPartition> {
     this.route = route
   }
 
-  /** The route is out of date, or may be: the next choice should know better. */
+  /** Reloads the route in the background for the next replica selection. */
   private refresh(): void {
     if (this.route !== undefined) this.cluster.forgetRoute(this.route)
     this.routed(this.cluster.settings.requestTimeoutMs).catch((error: unknown) => {
-      const told = asError(error)
-      if (!told.retriable && !this.closed) this.events.failed(told)
+      const reported = asError(error)
+      if (!reported.retriable && !this.closed) this.events.failed(reported)
     })
   }
 
@@ -442,7 +442,7 @@ export class Readers<P extends ReadPartition> {
     })
   }
 
-  /** Partitions that had to leave the nearest replica try it again, and with them all that share a stream with them. */
+  /** Returns partitions to their preferred replica, reopening all partitions on their streams. */
   private goHome(): void {
     const opening = this.openings
     if (this.route !== undefined) this.cluster.forgetRoute(this.route)
@@ -467,13 +467,13 @@ export class Readers<P extends ReadPartition> {
         for (const session of left) this.sessions.delete(session)
         this.read(moved)
       },
-      // It is well read where it is; another time.
+      // The current replica still works, so try again later.
       () => this.armHome(),
     )
   }
 }
 
-/** What a broker says that has not heard of a topic or partition yet, as well as one that knows that it is gone. */
+/** Errors that mean either a deleted topic or a broker with stale metadata. */
 const BEHIND: ReadonlySet<string> = new Set(['UNKNOWN_TOPIC', 'UNKNOWN_PARTITION'])
 
 export function asError(error: unknown): EastGuardError {

@@ -1,5 +1,5 @@
-// A partition that is read, and which replica it is read from next: one that a broker has named, else the nearest of those
-// that hold the open segment, without those that failed lately.
+// Per-partition fetch state and the choice of the next replica: a redirect target if any, otherwise
+// the nearest replica of the open segment. Recently failed brokers are skipped.
 
 import type { Backoff } from '../../base/backoff.ts'
 import type { EastGuardError } from '../../base/errors.ts'
@@ -9,7 +9,7 @@ import { addressName, type Replica, routeTo, type TopicRoute } from '../route.ts
 import { Avoided, byNearness } from './choice.ts'
 import type { Session } from './session.ts'
 
-/** What the reader's side knows of a partition that is read. */
+/** The partition state that Feed shares with the fetcher. */
 export interface ReadPartition {
   readonly partition: number
   readonly position: number
@@ -21,20 +21,20 @@ export interface ReadPartition {
 
 export interface Reading<P extends ReadPartition> {
   readonly state: P
-  /** Decides among equally near replicas. */
+  /** Round-robin index that breaks ties between equally near replicas. */
   readonly turn: number
   readonly avoided: Avoided
   session: Session | undefined
-  /** Pushed and not yet taken by the reader. */
+  /** Bytes received but not yet dequeued. */
   queuedBytes: number
   openedAtMs: number
-  /** Where the partition ends, as whoever it is read from tells; Infinity: it has not told yet. */
+  /** The high watermark reported by the current replica; Infinity until it reports one. */
   knownEnd: number
-  /** Where a broker sent us; asked before the replicas of the open segment. */
+  /** Redirect targets, tried before the replicas of the open segment. */
   sentTo: readonly Replica[]
-  /** Moves from broker to broker since something was read. */
+  /** Broker switches since data was last received. */
   hops: number
-  /** It is not read from where it would be read best, as far as is known. */
+  /** The current replica may not be the preferred one. */
   away: boolean
   trouble: Trouble | undefined
 }
@@ -42,7 +42,7 @@ export interface Reading<P extends ReadPartition> {
 interface Trouble {
   readonly sinceMs: number
   readonly backoff: Backoff
-  /** Of what its attempts ended with, what says most. */
+  /** The most informative error so far. */
   last: EastGuardError
   notBeforeMs: number
   resting: boolean
@@ -66,14 +66,14 @@ export function readingOf<P extends ReadPartition>(state: P, firstTurn: number):
 
 type AnyReading = Reading<ReadPartition>
 
-/** It may have records that have not come. */
+/** Whether the partition may have records that have not been fetched. */
 export function isBehind({ state, session, knownEnd }: AnyReading): boolean {
   if (state.paused) return false
   if (state.end !== Infinity) return state.fetchOffset < state.end
   return session === undefined || state.fetchOffset < knownEnd
 }
 
-/** Undefined: nobody is known; any broker says more. */
+/** Picks the next replica. Undefined if none is known; any broker can then redirect. */
 export function choose(
   route: TopicRoute,
   reading: AnyReading,
@@ -95,7 +95,7 @@ export function choose(
   return chosen
 }
 
-/** The name of the broker that the partition is read from when nothing is amiss, unless it failed lately. */
+/** The address of the preferred replica; undefined if it failed recently. */
 export function home(
   route: TopicRoute,
   { state: { partition }, turn, avoided }: AnyReading,
@@ -106,13 +106,13 @@ export function home(
   return best === undefined || avoided.has(best, nowMs) ? undefined : addressName(best.address)
 }
 
-/** Whether somebody is left to ask. */
+/** Whether any replica has not failed recently. */
 export function hasOther(route: TopicRoute, reading: AnyReading, nowMs: number): boolean {
   const replicas = [...reading.sentTo, ...routeTo(route, reading.state.partition).replicas]
   return replicas.some((replica) => !reading.avoided.has(replica, nowMs))
 }
 
-/** Those that a broker names instead of itself, unless it is behind what we know. */
+/** The redirect targets in `error`. Ignores a NOT_LEADER that is older than the route. */
 export function sentBy(
   route: TopicRoute,
   reading: AnyReading,

@@ -1,5 +1,5 @@
-// One stream of one consumer from one broker: CONSUME with a first credit, pushes as they come, credit granted anew as
-// the reader takes what was pushed. Grants are gathered, so that a small batch does not cost a frame of its own.
+// One CONSUME stream from one broker, with credit-based flow control. Credit is returned in bulk,
+// so that small batches do not cost a frame each.
 
 import { EastGuardError, ERRORS } from '../../base/errors.ts'
 import type { TopicId } from '../../model/ids.ts'
@@ -19,12 +19,12 @@ export interface SessionPartition {
 }
 
 export interface SessionEvents {
-  /** This partition is being streamed, and ends there for now. */
+  /** The broker has started streaming the partition. */
   opened(partition: number, highWatermark: number): void
   pushed(partition: number, data: ConsumeData): void
-  /** This partition is not streamed (any more); the others are. */
+  /** One partition failed; the rest of the stream continues. */
   partitionFailed(partition: number, error: EastGuardError): void
-  /** The whole stream is over. */
+  /** The whole stream failed. */
   lost(error: EastGuardError): void
 }
 
@@ -37,7 +37,7 @@ export class Session implements StreamHandler {
   private requestId = 0
   private owedBytes = 0
   private over = false
-  /** Still streamed, or to be. */
+  /** Partitions that still use this stream. */
   private readonly live: Set<number>
 
   constructor(
@@ -55,12 +55,12 @@ export class Session implements StreamHandler {
     this.live = new Set(partitions.map(({ partition }) => partition))
   }
 
-  /** Of the broker. */
+  /** The broker's `host:port`. */
   get name(): string {
     return this.connection.name
   }
 
-  /** `queuedBytes`: what streams before this one have pushed and nobody has taken yet. */
+  /** `queuedBytes`, still queued from earlier streams, is deducted from the initial credit. */
   open(
     topicId: TopicId,
     keySpan: KeySpan | undefined,
@@ -85,11 +85,11 @@ export class Session implements StreamHandler {
     try {
       const response = readResponse(consume, payload)
       for (const [i, { partition }] of this.partitions.entries()) {
-        const told = response.partitions[i]
-        if (told === undefined)
+        const reported = response.partitions[i]
+        if (reported === undefined)
           throw new EastGuardError('DECODE_FAILED', `partition ${partition} has no answer`)
-        if (told.error === undefined) this.events.opened(partition, told.highWatermark)
-        else this.events.partitionFailed(partition, this.errorOf(told, partition))
+        if (reported.error === undefined) this.events.opened(partition, reported.highWatermark)
+        else this.events.partitionFailed(partition, this.errorOf(reported, partition))
       }
     } catch (error) {
       this.lost(asError(error))
@@ -118,7 +118,7 @@ export class Session implements StreamHandler {
     this.events.lost(error)
   }
 
-  /** The reader has taken so many bytes: the broker may push as many more. */
+  /** Returns credit to the broker once a quarter of the window has been consumed. */
   taken(bytes: number): void {
     if (this.over) return
     this.owedBytes += bytes
@@ -128,7 +128,7 @@ export class Session implements StreamHandler {
     this.connection.tell(requestFrame(consumeCredit, VERSION_MAX, this.requestId, grant))
   }
 
-  /** The broker streams this partition no more. */
+  /** Removes a partition, and closes the stream if it was the last. */
   leave(partition: number): void {
     this.live.delete(partition)
     if (this.live.size === 0) this.close()
@@ -142,7 +142,7 @@ export class Session implements StreamHandler {
     this.connection.tell(requestFrame(consumeClose, VERSION_MAX, this.requestId, {}))
   }
 
-  /** `nextOffset` is where reading can go on, where that is known. */
+  /** `nextOffset` is the next readable offset, or -1 if unknown. */
   private errorOf(
     { error, redirect }: Redirecting,
     partition: number,

@@ -15,13 +15,13 @@ export interface ConsumerSettings {
   readonly onOffsetOutOfRange: 'error' | 'earliest' | 'latest'
   readonly onUnreadable: NonNullable<ConsumerOptions['onUnreadable']>
   readonly unavailableTimeoutMs: number
-  /** Infinity: it waits on. */
+  /** Infinity disables the timeout. */
   readonly idleTimeoutMs: number
   readonly signal?: AbortSignal | undefined
 }
 
 const HASH_MAX = 0xffff_ffff
-/** Credit is a u32, and grants come on top of what is left. */
+/** Leaves headroom in the u32 credit counter, to which grants are added. */
 const PREFETCH_BYTES_MOST: number = 1024 * MIB
 
 const hash = whole(0, HASH_MAX)

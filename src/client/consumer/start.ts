@@ -1,4 +1,4 @@
-// Where a consumer begins in each of its partitions, and where it ends if it is to end.
+// Resolves a consumer's start offsets and, with `stopAtEnd`, its end offsets.
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { OffsetAt, PartitionOffset } from '../api.ts'
@@ -11,7 +11,7 @@ import type { ConsumerSettings } from './settings.ts'
 export interface Start {
   readonly partition: number
   readonly offset: number
-  /** Infinity: it goes on as records come. */
+  /** The offset to stop at; Infinity without `stopAtEnd`. */
   readonly end: number
 }
 
@@ -31,7 +31,7 @@ export async function startOffsets(
   }
   const list = (of: readonly number[], at: OffsetAt): Promise<PartitionOffset[]> =>
     of.length === 0 ? Promise.resolve([]) : offsetsAt(cluster, route, of, at, deadline)
-  // The end first: records that come in between must not lie before the start.
+  // Resolve the end offsets first. Start offsets that are looked up later are clamped to them.
   const ends = settings.stopAtEnd ? byPartition(await list(partitions, 'latest')) : undefined
   const { from } = settings
   let named: Readonly<Record<number, number>> = {}
@@ -53,7 +53,7 @@ export async function startOffsets(
   })
   return Promise.all(starts.map((start) => within(start)))
 
-  /** Past the end that it is to stop at: no broker would be asked, and the reader would end as if it had read all. */
+  /** Applies `onOffsetOutOfRange` to a start past the end, which no fetch would detect. */
   async function within(start: Start): Promise<Start> {
     const { partition, offset, end } = start
     const { onOffsetOutOfRange } = settings

@@ -1,4 +1,4 @@
-// From a batch as it came to the records that its reader asked for.
+// Decodes a batch and filters its records by offset and key span.
 
 import { xxh32 } from '../../base/checksum.ts'
 import type { DecompressionBudget } from '../../base/compression/budget.ts'
@@ -8,22 +8,22 @@ import { baseOffset, batchCodec, batchCrcMatches } from '../../model/batch/heade
 import type { Compute } from '../../ports/compute.ts'
 import type { ConsumerRecord, KeySpan } from '../api.ts'
 
-/** Enough that a call costs nothing beside its records. */
+/** Records decoded per call; enough to make the call overhead negligible. */
 const PART_RECORDS_MAX = 4096
 
 export interface Wanted {
   readonly topic: string
   readonly partition: number
-  /** Records in [from, end) ... */
+  /** Selects offsets in [from, end). */
   readonly from: number
   readonly end: number
-  /** ... whose key's hash lies in it. */
+  /** Selects records whose key hash is in this span. */
   readonly keySpan: KeySpan | undefined
 }
 
 /**
- * The wanted records of one batch, a bounded number at a time: a record is a few objects beside its bytes, and those of
- * a whole batch would live long enough to be taken for old by the garbage collector, which lets old ones pile up.
+ * Decodes a batch incrementally. The record objects of a whole batch would live long enough to be
+ * promoted to the old generation, where garbage accumulates.
  */
 export class Unpacking {
   private readonly reader: RecordReader
@@ -34,12 +34,11 @@ export class Unpacking {
     this.wanted = wanted
   }
 
-  /** Nothing is left of the batch. */
   get done(): boolean {
     return this.reader.left === 0
   }
 
-  /** Empty when none of those that it looked at is wanted. Throws DECODE_FAILED. */
+  /** Decodes the next records; empty if all were filtered out. Throws DECODE_FAILED. */
   next(): ConsumerRecord[] {
     const { topic, partition, from, end, keySpan } = this.wanted
     const { reader } = this
@@ -52,13 +51,13 @@ export class Unpacking {
       if (keySpan !== undefined && (key === null || !within(keySpan, xxh32(key)))) continue
       records.push({ topic, partition, offset, timestamp, key, value, headers })
     }
-    // Behind the last record it looks whether bytes are left over.
+    // Reading past the last record checks for trailing bytes.
     if (reader.left === 0) reader.next()
     return records
   }
 }
 
-/** A promise only where something must be decompressed. Fails with DECODE_FAILED. */
+/** Synchronous unless the batch is compressed. Fails with DECODE_FAILED. */
 export function unpack(
   batch: Uint8Array,
   wanted: Wanted,

@@ -1,12 +1,11 @@
-// One batch on its way: the records' bytes as they gather, and who waits for them. A record costs its promise, a slot
-// in two arrays and nothing else; everything further happens once per batch.
+// A producer batch: encoded records and their completion callbacks.
 //
-//   open ──seal──> sealed ──(compress)──> ready ──take──> in flight ──> settled
-//                                           ^                │ refused, or the answer was lost
-//                                           └────────────────┘
+//   open ──close──> closed ──(compress)──> ready ──take──> in flight ──> settled
+//                                            ^                │ rejected, or response lost
+//                                            └────────────────┘
 //
-// `doubt` is the word that decides what may be done after a failure: an attempt was sent and its answer never came,
-// so that the batch may be stored. It is never sent under other sequence numbers (see partition-queue.ts).
+// A batch is in doubt if an attempt may have been stored. It must then keep its sequence numbers
+// (see partition-queue.ts).
 
 import { putI64, putU16, putU32 } from '../../base/bytes.ts'
 import type { Codec } from '../../base/codec.ts'
@@ -16,7 +15,7 @@ import { NO_PRODUCER, setBatchCrc } from '../../model/batch/header.ts'
 import type { RecordPlace } from '../api.ts'
 import type { Generation } from './generations.ts'
 
-/** Who waits for one record. Either is called, once. */
+/** Callbacks for the outcome of one record. Exactly one is called, once. */
 export interface Completion {
   readonly timestamp: number
   readonly generation: Generation
@@ -24,7 +23,7 @@ export interface Completion {
   failed(error: EastGuardError): void
 }
 
-/** Under which name and number a batch is stored at most once (PROTOCOLS §8). */
+/** Identifies an idempotent producer (docs/internals/protocols.md). */
 export interface ProducerIdentity {
   readonly producerId: number
   readonly epoch: number
@@ -39,24 +38,24 @@ const FULL_SPAN = 0xffff_ffff
 export class ProducerBatch {
   readonly builder: BatchBuilder
   readonly codec: Codec
-  /** On the monotonic clock: when its first record must have settled. */
+  /** Delivery deadline, on the monotonic clock. */
   readonly deadlineMs: number
-  /** ... and when it goes though it is not full. */
+  /** End of the linger time, on the monotonic clock. */
   readonly dueMs: number
   readonly completions: Completion[] = []
-  /** What it holds of the producer's buffer. */
+  /** Bytes counted against the producer's `bufferBytes`. */
   reservedBytes = 0
   leastKeyHash: number = FULL_SPAN
   greatestKeyHash = 0
-  /** The linger is over, or somebody flushes: it may be sealed though it is not full. */
+  /** The batch may be closed before it is full: the linger time ended or a flush was requested. */
   due = false
   /** Position among the batches of its partition; never changes. */
   order = -1
   sequence: number = NO_SEQUENCE
   doubt = false
-  /** Its records have been told; only its place in the sequence still matters. */
+  /** The callbacks have run. The batch may still occupy its sequence numbers. */
   settled = false
-  /** What its last attempt came to. */
+  /** The error of the last attempt. */
   trouble: EastGuardError | undefined = undefined
   /** How often it was renumbered under a new epoch. */
   restarts = 0
@@ -90,7 +89,7 @@ export class ProducerBatch {
   /** The batch's bytes; the first call makes them final. */
   bytes(identity: ProducerIdentity | undefined): Uint8Array {
     if (this.encoded === undefined) {
-      // A codec that makes it larger is not worth its time at the reader.
+      // Send uncompressed if compression did not shrink the records.
       const packed =
         this.compressed !== undefined && this.compressed.length < this.builder.recordsSize
           ? this.compressed
@@ -106,7 +105,7 @@ export class ProducerBatch {
     return this.encoded
   }
 
-  /** Takes its numbers away; the next `bytes` carries `identity` and the sequence given then. */
+  /** Clears the sequence number so that the batch can be renumbered under a new epoch. */
   unnumber(): void {
     this.sequence = NO_SEQUENCE
     this.restarts++
@@ -115,7 +114,7 @@ export class ProducerBatch {
   number(identity: ProducerIdentity, sequence: number): void {
     this.sequence = sequence
     if (this.encoded === undefined) return
-    // Copied, because the earlier attempt's bytes may still be on their way.
+    // Copy, because a socket may still be writing the earlier attempt's buffer.
     const bytes = this.encoded.slice()
     putI64(bytes, PRODUCER_ID_AT, identity.producerId)
     putU16(bytes, EPOCH_AT, identity.epoch)
@@ -124,7 +123,7 @@ export class ProducerBatch {
     this.encoded = bytes
   }
 
-  /** Tells every record; a second call does nothing. */
+  /** Resolves every record, unless the batch has already settled. */
   stored(partition: number, baseOffset: number): void {
     if (this.settled) return
     this.settled = true

@@ -1,5 +1,6 @@
-// How flush() knows when it is done. Every accepted record counts in the generation that is current; flush() closes
-// that one and waits until it and all before it have none left. A count, not a list: flushing costs nothing per record.
+// Tracks completion for flush(). Each record is counted in the current generation. A flush starts a
+// new generation and waits until all earlier ones are empty. Only counters are kept, so there is no
+// allocation per record.
 
 export interface Generation {
   /** Accepted and not yet settled. */
@@ -13,12 +14,11 @@ interface Waiter {
 
 export class Generations {
   current: Generation = { live: 0 }
-  /** Closed ones that still have records, oldest first, and the current one last. */
+  /** Unfinished generations, oldest first, ending with the current one. */
   private open: Generation[] = [this.current]
   private first = 0
   private waiters: Waiter[] = []
 
-  /** Records have settled. */
   settle(generation: Generation, count: number): void {
     generation.live -= count
     if (generation.live === 0 && this.waiters.length > 0) this.wake()

@@ -1,10 +1,9 @@
-// PRODUCE frames without an answer yet, and what becomes of those that wait for a broker that leads no more. A dead machine
-// does not say that it is dead: a connection to it opens for seconds, or stands and is silent. So a frame that has waited for
-// a while has its topics looked up again, and whoever leads elsewhere by then is taken out of it and goes there:
+// Tracks in-flight PRODUCE requests and reroutes them after a leader change. A dead broker takes
+// seconds to detect, so a slow request triggers a route refresh. If a batch's leader has changed:
 //
-//   not yet sent                     taken back, as if it had never been given
-//   sent, the lane is idempotent     its answer is waited for no more: sent again, it is stored once
-//   sent, the lane is not            stays; only the end of the connection tells that no answer comes
+//   not yet written            cancel the request and send to the new leader
+//   written, idempotent        resend to the new leader, which deduplicates
+//   written, not idempotent    keep waiting until the request completes or fails
 
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { BrokerConnection } from '../connection.ts'
@@ -15,9 +14,9 @@ import { hasMoved, targetOf } from './target.ts'
 export interface Part {
   readonly lane: Lane
   readonly batch: ProducerBatch
-  /** The segment whose leader it went to. */
+  /** The segment to whose leader the batch was sent. */
   readonly segment: number
-  /** Went elsewhere meanwhile: what this frame comes to no longer matters to it. */
+  /** The batch was rerouted, so this request's outcome is ignored for it. */
   moved: boolean
 }
 
@@ -29,15 +28,15 @@ export interface Flight {
 }
 
 interface FlightHooks {
-  /** Has the topic looked up; `reroute` tells what comes of it. */
+  /** Reloads the topic's route, which leads to a call of `reroute`. */
   refresh(topic: ProducerTopic): void
-  /** The part is to be sent again. `maybeArrived`: it may have reached the broker. */
+  /** Requeues the batch. `maybeArrived` is true if the broker may have received it. */
   again(part: Part, maybeArrived: boolean): void
 }
 
 /** How long a frame waits for its answer before its topics are looked up again. */
 const STALLED_MS = 1000
-/** How long one waits that has no connection: its broker may be gone, and another lead soon. */
+/** Like STALLED_MS while not connected. Shorter, because a fail-over is likely. */
 const UNCONNECTED_MS = 250
 
 export class InFlightRequests {
@@ -56,7 +55,7 @@ export class InFlightRequests {
     this.timer ??= this.clock.after(UNCONNECTED_MS, () => this.look())
   }
 
-  /** It has its outcome. */
+  /** Stops tracking a completed request. */
   end(flight: Flight): void {
     this.flying.delete(flight)
     if (this.flying.size > 0) return
@@ -75,7 +74,7 @@ export class InFlightRequests {
     for (const topic of topics) this.hooks.refresh(topic)
   }
 
-  /** Its route is another: those that wait for brokers that lead no more leave them. */
+  /** After a route refresh, reroutes the batches whose leader has changed. */
   reroute(topic: ProducerTopic): void {
     for (const flight of this.flying) {
       if (flight.parts.some((part) => part.lane.topic === topic && leadsElsewhere(flight, part))) {

@@ -1,5 +1,5 @@
-// When a batch that is not full has waited long enough. Every batch of a producer lingers equally long, so one timer serves
-// all: it is due no later than any batch that is begun while it runs.
+// The linger timer. All batches of a producer have the same linger time, so one timer suffices: a
+// new batch is never due before the running timer fires.
 
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { ProducerBatch } from './batch.ts'
@@ -8,7 +8,7 @@ import type { Lane } from './sender.ts'
 export class Linger {
   private readonly clock: Clock
   private readonly onDue: (lane: Lane, batch: ProducerBatch) => void
-  /** Lanes with an open batch that is not yet due; each once. */
+  /** Lanes whose open batch is still lingering, without duplicates. */
   private lanes: Lane[] = []
   private timer: Timer | undefined
   private nextTurn = false
@@ -18,7 +18,7 @@ export class Linger {
     this.onDue = onDue
   }
 
-  /** The lane has begun a batch, due at `dueMs` on the monotonic clock. */
+  /** Registers the lane's new batch, due at `dueMs` on the monotonic clock. */
   watch(lane: Lane, dueMs: number): void {
     if (!lane.lingering) {
       lane.lingering = true

@@ -1,7 +1,6 @@
-// A record from send() to its outcome: who waits for it. One of these lives as long as the record's batch does, and that
-// is what a record costs: at a million a second, what outlives a turn is what the garbage collector must copy. So the
-// record's bytes are apart, and gone once they are in a batch; only a record that must wait for room or for its topic
-// keeps both together.
+// The completion state of records, from send() to their outcome. It lives as long as the batch, so
+// it is kept apart from the record's bytes, which can be collected once they are copied into the
+// batch. Only records waiting for buffer space or metadata hold both.
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { RecordHeaderBytes } from '../../model/batch/encode.ts'
@@ -16,7 +15,7 @@ export interface RecordBytes {
   readonly value: Uint8Array | null
   readonly headers: readonly RecordHeaderBytes[]
   readonly timestamp: number
-  /** As the caller chose it; undefined: by key, or any. */
+  /** The explicit partition; undefined to choose by key or use the sticky partition. */
   readonly partition: number | undefined
   /** Some of the bytes may be the caller's, which can change once `send` has returned. */
   readonly shared: boolean
@@ -27,14 +26,14 @@ export interface Waiting {
   readonly record: RecordBytes
   readonly outgoing: Outgoing
   readonly sizeBytes: number
-  /** On the monotonic clock. */
+  /** Delivery deadline, on the monotonic clock. */
   readonly deadlineMs: number
 }
 
 export class Outgoing implements Completion, Abortable {
   readonly timestamp: number
   readonly generation: Generation
-  /** Its bytes are in a batch: an abort no longer keeps it from being sent. */
+  /** The record is in a batch, so aborting no longer prevents sending it. */
   batched = false
   done = false
   private signal: AbortSignal | undefined
@@ -54,7 +53,7 @@ export class Outgoing implements Completion, Abortable {
     this.reject = reject
   }
 
-  /** An abort ends the wait at once; whether the record is sent all the same depends on how far it has come. */
+  /** Aborting rejects immediately, but a record that is already in a batch is still sent. */
   watch(signal: AbortSignal): void {
     this.signal = signal
     watchAbort(signal, this)
@@ -84,7 +83,9 @@ export class Outgoing implements Completion, Abortable {
   }
 }
 
-/** One promise for many records: resolves with all their places, or rejects with the first failure once all have settled. */
+/**
+ * The result of `sendBatch`. Waits for all records, then rejects with the first failure, if any.
+ */
 export class Group {
   private readonly places: RecordPlace[]
   private readonly errors: (EastGuardError | undefined)[] = []

@@ -1,35 +1,34 @@
-// The batches of one partition on their way to its leader, in order, each stored once. No IO: it is asked for the next
-// batch and told what became of it.
+// The send queue of one partition: ordering, retries and idempotent sequence numbers. Sans-IO.
 //
-//      open ──> sealed ──> in flight (up to 5) ──> stored
+//      open ──> closed ──> in flight (up to 5) ──> stored
 //                 ^            │
-//              retries <───────┘ refused, or the answer was lost
+//              retries <───────┘ rejected, or response lost
 //
-// Order. A failure stops the line: nothing more is sent until all that is in flight has an outcome; then what failed goes
-// first, in its old order, and the rest follows. The leader takes only the sequence it expects next (PROTOCOLS §8), so
-// batches behind a refused one are refused too (OUT_OF_ORDER_SEQUENCE) and simply join the retries.
+// Ordering. After a failure nothing is sent until every in-flight batch has an outcome. Failed
+// batches are then resent first, in their original order. The leader accepts only the next sequence
+// number (docs/internals/protocols.md), so batches after a rejected one get OUT_OF_ORDER_SEQUENCE
+// and are retried too.
 //
-// Once. A batch keeps its producer id, epoch and sequence through all retries, and the leader recognises it. Two things leave a
-// hole in the sequence: a batch that is given up, and a leader that lost its memory of us. Then the line is *broken*: it goes on
-// under the next epoch, counting from 0. A batch may be renumbered only if every attempt of it was *answered* with a
-// refusal, for then no copy of it exists or can still arrive. One whose answer was lost (`doubt`) may be stored under its old number, where
-// no renumbered copy would be recognised: it fails, and its caller learns `maybeStored: true`. Rejected: sending it again and
-// hoping, as a client that must choose between losing and doubling would; only the caller knows which is worse.
-// A copy of it that still lies in some dead connection is fenced as soon as the new epoch has reached the leader.
+// Idempotence. A batch keeps its producer id, epoch and sequence across retries, so the leader can
+// deduplicate it. A sequence gap arises when a batch fails permanently or the leader loses the
+// producer's state. The queue then bumps the epoch and restarts at sequence 0. A batch is
+// renumbered only if every attempt was definitely rejected. A batch in doubt may be stored under
+// its old number, so it fails with `maybeStored: true`: only the caller knows whether a loss or a
+// duplicate is worse. Delayed copies are fenced once the leader has seen the new epoch.
 //
-// Epochs are counted per partition, because the leader's table is: a hole in one partition troubles no other.
+// Epochs are per partition, like the leader's producer state, so a gap affects no other partition.
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { ProducerBatch, ProducerIdentity } from './batch.ts'
 
 const SEQUENCES = 2 ** 31
 const EPOCH_MAX = 0x7fff
-/** A batch that meets a hole under this many fresh epochs in a row is given up: something else is wrong. */
+/** A batch fails if it still hits a sequence gap after this many epoch bumps. */
 const RESTARTS_MAX = 3
 
 /**
- * After these answers the batch is not stored, and no copy that was answered so will be. NOT_ENOUGH_REPLICAS is none of them: it is
- * also told of an entry in flight, which stays and may commit when brokers return.
+ * Errors that guarantee that the attempt was not stored. NOT_ENOUGH_REPLICAS is excluded: it is
+ * also returned for an appended entry, which may commit when brokers return.
  */
 const REFUSED_FOR_SURE: ReadonlySet<string> = new Set([
   'BATCH_TOO_LARGE',
@@ -54,7 +53,7 @@ export interface PartitionQueueOptions {
   readonly topic: string
   readonly partition: number
   readonly idempotent: boolean
-  /** Batches in flight at once. */
+  /** Maximum batches in flight. */
   readonly window: number
   /** A batch has its outcome and leaves the queue. Called once for each. */
   settled(batch: ProducerBatch): void
@@ -63,9 +62,9 @@ export interface PartitionQueueOptions {
 export class PartitionQueue {
   readonly topic: string
   readonly partition: number
-  /** Gathers records; not yet in line. */
+  /** The batch that accepts new records. */
   open: ProducerBatch | undefined
-  /** After a failure, until its pause is over. */
+  /** True during the back-off after a failure. */
   resting = false
   private readonly options: PartitionQueueOptions
   private readonly sealed: ProducerBatch[] = []
@@ -83,7 +82,6 @@ export class PartitionQueue {
     this.options = options
   }
 
-  /** Its batches are numbered: sent again, they are stored once. */
   get idempotent(): boolean {
     return this.options.idempotent
   }
@@ -95,7 +93,9 @@ export class PartitionQueue {
     )
   }
 
-  /** It has no producer id, or none that still has epochs: `identify` must be called before `take` gives anything. */
+  /**
+   * The producer id is missing, fenced or out of epochs. `take` yields nothing until `identify`.
+   */
   get needsIdentity(): boolean {
     return this.options.idempotent && this.identity === undefined
   }
@@ -105,7 +105,7 @@ export class PartitionQueue {
     this.nextSequence = 0
   }
 
-  /** Puts the open batch in line, and gives it back so that it can be compressed. */
+  /** Closes and queues the open batch, and returns it for compression. */
   seal(): ProducerBatch | undefined {
     const batch = this.open
     if (batch === undefined) return undefined
@@ -115,7 +115,7 @@ export class PartitionQueue {
     return batch
   }
 
-  /** Whether another batch could go now: then the open one may be sealed before it is full. */
+  /** Whether another batch could be sent now, so that the open one may be closed early. */
   get hasRoom(): boolean {
     return (
       !this.resting &&
@@ -147,8 +147,8 @@ export class PartitionQueue {
   }
 
   /**
-   * The leader remembers the last batches only: one that is refused again and again while later ones pass must not
-   * fall out of its memory, or its offset would be lost.
+   * The leader remembers only a producer's latest batches. Running too far ahead of an
+   * unacknowledged batch would evict it, and a retry could not learn its offset.
    */
   private withinWindow(batch: ProducerBatch): boolean {
     for (const other of this.inFlight) {
@@ -167,7 +167,7 @@ export class PartitionQueue {
     this.options.settled(batch)
   }
 
-  /** Answered with an error. True when it will be tried again: then the line should rest a little. */
+  /** Handles an error response. Returns true if the sender should back off and retry. */
   refused(batch: ProducerBatch, error: EastGuardError): boolean {
     if (error.code === 'DUPLICATE_SEQUENCE') {
       this.stored(batch, -1)
@@ -186,7 +186,7 @@ export class PartitionQueue {
     return error.retriable ? this.again(batch) : this.giveUp(batch, error)
   }
 
-  /** No answer came. `maybeArrived`: the request may have reached the broker. */
+  /** Handles a request without a response. `maybeArrived`: the broker may have received it. */
   lost(batch: ProducerBatch, error: EastGuardError, maybeArrived: boolean): boolean {
     if (maybeArrived) batch.doubt = true
     batch.trouble = error
@@ -194,7 +194,7 @@ export class PartitionQueue {
     return error.retriable ? this.again(batch) : this.giveUp(batch, error)
   }
 
-  /** Gives up every batch whose deadline has passed. One in flight keeps its place until its outcome is known. */
+  /** Fails batches past their deadline. In-flight ones stay tracked until their request ends. */
   expire(nowMs: number, why: (batch: ProducerBatch) => EastGuardError): void {
     for (const batch of this.inFlight) {
       if (batch.deadlineMs <= nowMs && !batch.settled) batch.failed(tell(why(batch), true))
@@ -212,7 +212,7 @@ export class PartitionQueue {
     }
   }
 
-  /** Everything fails: the topic is gone, or the producer is. */
+  /** Fails every batch, for example because the topic was deleted. */
   failAll(error: EastGuardError): void {
     const all = [...this.inFlight, ...this.retries, ...this.sealed]
     if (this.open !== undefined) all.push(this.open)
@@ -227,7 +227,7 @@ export class PartitionQueue {
     }
   }
 
-  /** False when it left before, with everything else (failAll): a late answer changes nothing. */
+  /** Returns false if `failAll` has already removed the batch; its response is then ignored. */
   private leaveFlight(batch: ProducerBatch): boolean {
     const at = this.inFlight.indexOf(batch)
     if (at < 0) return false
@@ -235,7 +235,7 @@ export class PartitionQueue {
     return true
   }
 
-  /** No batch before it is without an outcome. */
+  /** Whether no earlier batch is in flight or awaiting a retry. */
   private isFirst(batch: ProducerBatch): boolean {
     for (const other of this.inFlight) if (other.order < batch.order) return false
     return this.retries.length === 0 || (this.retries[0] as ProducerBatch).order > batch.order
@@ -244,7 +244,7 @@ export class PartitionQueue {
   private again(batch: ProducerBatch): boolean {
     this.recovering = true
     if (batch.settled) {
-      // Told its callers already; what is left is the hole that it leaves.
+      // The batch has already timed out. Drop it, which leaves a sequence gap.
       this.broken = true
       this.options.settled(batch)
       return true
@@ -265,7 +265,7 @@ export class PartitionQueue {
     return false
   }
 
-  /** On from a hole, under the next epoch. Nothing is in flight. */
+  /** Bumps the epoch after a sequence gap. No batch may be in flight. */
   private restart(): void {
     this.broken = false
     if (!this.options.idempotent) return

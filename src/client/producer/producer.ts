@@ -1,12 +1,11 @@
-// The producer: takes records, finds each its partition, gathers them in batches and sees to it that every one gets its
-// outcome. The way of a record:
+// The producer: partitions records, accumulates them in batches and enforces delivery timeouts.
 //
-//   send() ──room?──> topic known? ──> partition ──> open batch ──full, or due──> queue ──> sender
-//             │ no         │ no
-//          waiting       topic's own queue                (partition-queue.ts, sender.ts)
+//   send() ──> buffer space? ──> route known? ──> open batch ──full or due──> queue ──> sender
+//                 │ no              │ no
+//              waiting         lookup queue                     (partition-queue.ts, sender.ts)
 //
-// Three bounds hold memory: `bufferBytes` for all records that were taken and have no outcome, WAITING_MAX for those
-// that wait to be taken, and the window of each partition. Whoever is in a queue leaves it by its deadline.
+// Memory is bounded by `bufferBytes` for accepted records, WAITING_MAX for records that wait for
+// buffer space, and the in-flight window of each partition.
 
 import { xxh32 } from '../../base/checksum.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -30,13 +29,13 @@ import { type Lane, Sender } from './sender.ts'
 import { BATCH_OVERHEAD_BYTES, type ProducerSettings } from './settings.ts'
 import { laneOf, type Topic, topicOf } from './topic.ts'
 
-/** Records that wait for room in the buffer. */
+/** Maximum records waiting for buffer space. */
 const WAITING_MAX = 1_000_000
-/** How often deadlines are looked at: a twentieth of the time allowed, within these. */
+/** Bounds of the deadline check interval, which is a twentieth of the delivery timeout. */
 const SWEEP_MS_LEAST = 10
 const SWEEP_MS_MOST = 1000
 
-/** A producer that writes to more topics than this asks now and then whether they are still there. */
+/** Above this many topics, the producer checks for deleted ones to evict. */
 const TOPICS_UNASKED = 256
 
 const SEND_OPTIONS: readonly (keyof SendOptions)[] = ['signal']
@@ -57,7 +56,7 @@ export class BatchingProducer implements Producer {
   private readonly topics = new Map<string, Topic>()
   private readonly lookups = new Map<string, Lookup>()
   private readonly waiting = new Fifo<Waiting>(WAITING_MAX)
-  /** Records that were waiting are being brought to their topic: none may overtake them. */
+  /** True while a lookup's queued records are appended, so that later ones cannot overtake them. */
   private ordering = false
   private readonly generations = new Generations()
   private readonly linger: Linger
@@ -176,7 +175,7 @@ export class BatchingProducer implements Producer {
   }
 
   private fits(sizeBytes: number): boolean {
-    // An empty buffer takes a record of any size, or it would wait for ever.
+    // An empty buffer accepts a record of any size; otherwise it would never be sent.
     return this.reservedBytes === 0 || this.reservedBytes + sizeBytes <= this.settings.bufferBytes
   }
 
@@ -199,7 +198,7 @@ export class BatchingProducer implements Producer {
         },
         (error: unknown) => {
           const known = error instanceof EastGuardError ? error : invalid(String(error))
-          // Those whose time is over have left; the others have some left, and the trouble may pass.
+          // Expired records have been removed. Keep retrying for the rest.
           if (known.retriable && lookup.waiting.length > 0) {
             attempt()
             return
@@ -223,8 +222,8 @@ export class BatchingProducer implements Producer {
   }
 
   /**
-   * Two topics that were not asked after for longest are looked up again, for each that is new: those that were deleted
-   * leave, so a producer keeps no more of them than it writes to and this many.
+   * Refreshes the two least recently checked topics for each new one. This evicts deleted topics
+   * faster than they can accumulate.
    */
   private askAfterOldest(): void {
     for (const [name, topic] of Array.from(take(this.topics, 2))) {
@@ -249,7 +248,7 @@ export class BatchingProducer implements Producer {
     const { name } = topic.route.view
     await this.sender.refresh(topic)
     if ((record.partition ?? 0) >= topic.route.view.policy.partitions) {
-      // That answer may be older than the question: it was under way, or somebody else's.
+      // The refresh may have joined a lookup that started before the partition was added.
       this.cluster.forgetTopic(name)
       await this.sender.refresh(topic)
     }
@@ -300,7 +299,7 @@ export class BatchingProducer implements Producer {
     if (batch.count >= this.settings.maxBatchRecords || batch.builder.size >= sizeMax) {
       this.seal(lane)
     } else if (outgoing.generation !== this.generations.current && !batch.due) {
-      // Somebody flushed while it waited.
+      // flush() was called while the record was waiting.
       this.makeDue(lane, batch)
     }
   }
@@ -318,7 +317,7 @@ export class BatchingProducer implements Producer {
     )
     lane.queue.open = batch
     this.linger.watch(lane, dueMs)
-    // Partitions may have been added meanwhile; a batch is often enough to look.
+    // Check once per batch whether the route has expired, to pick up added partitions.
     if (this.cluster.routeIfKnown(lane.queue.topic) === undefined) {
       void this.sender.refresh(lane.topic)
     }
@@ -330,12 +329,12 @@ export class BatchingProducer implements Producer {
     this.sender.ready(lane)
   }
 
-  /** The lane's open batch goes in line. */
+  /** Closes the lane's open batch and queues it for sending. */
   private seal(lane: Lane): void {
     const topic = lane.topic as Topic
     const batch = lane.queue.seal()
     if (batch === undefined) return
-    // The next will be about as large: then it need not be copied as it grows.
+    // Preallocate the next batch at this size, to avoid copying as it grows.
     lane.sizeHint = batch.builder.size
     if (topic.sticky % topic.route.view.policy.partitions === lane.queue.partition) topic.sticky++
     if (batch.codec !== 'none') this.compress(lane, batch)
@@ -351,7 +350,7 @@ export class BatchingProducer implements Producer {
         this.sender.ready(lane)
       },
       (error: unknown) => {
-        // The records are whole without it.
+        // Send the batch uncompressed.
         this.cluster.ports.log.warn('a batch could not be compressed', { err: error })
         batch.compressing = false
         this.sender.ready(lane)
@@ -372,7 +371,7 @@ export class BatchingProducer implements Producer {
     for (const lane of topic.lanes) lane?.queue.failAll(error)
   }
 
-  /** A record that never reached a batch has failed. */
+  /** Fails a record that is not in a batch. */
   private fail(outgoing: Outgoing, sizeBytes: number, error: EastGuardError): void {
     outgoing.failed(error)
     this.release(outgoing, sizeBytes)
@@ -392,7 +391,7 @@ export class BatchingProducer implements Producer {
     this.takeWaiting()
   }
 
-  /** Those at the head of the queue for which there is room, or for which nobody waits any more. */
+  /** Admits waiting records in order while the buffer has space, and drops aborted ones. */
   private takeWaiting(): void {
     if (this.ordering) return
     for (let next = this.waiting.peek(); next !== undefined; next = this.waiting.peek()) {
@@ -421,7 +420,7 @@ export class BatchingProducer implements Producer {
     this.sweepTimer = this.cluster.ports.clock.after(everyMs, () => this.sweep())
   }
 
-  /** Tells everything whose time is over. */
+  /** Fails records that are past their delivery deadline. */
   private sweep(): void {
     this.armSweep()
     const nowMs = this.cluster.ports.clock.monotonic()

@@ -1,6 +1,6 @@
-// Brings batches to their leaders. A lane is one partition's queue and what sending from it needs; lanes that may have
-// something to send are listed, and once per turn everything sendable leaves: one PRODUCE frame per broker with a batch of
-// each ready partition, then another while partitions have more. So a busy turn costs few frames, and a quiet one no wait.
+// Sends batches to partition leaders. A lane is one partition's queue plus its routing and retry
+// state. Ready lanes are drained in a microtask, in rounds: each round sends one PRODUCE request
+// per broker with one batch per partition. This combines batches under load and adds no delay.
 
 import { Backoff } from '../../base/backoff.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -27,16 +27,16 @@ import { type Flight, InFlightRequests, type Part } from './in-flight-requests.t
 import type { PartitionQueue } from './partition-queue.ts'
 import { follow, hasMoved, type Redirected, type Target, targetOf } from './target.ts'
 
-/** A topic as the producer writes it. */
+/** The sender's state for one topic. */
 export interface ProducerTopic {
   route: TopicRoute
   readonly acks: Acks
-  /** While its route is looked up. */
+  /** The pending route refresh, if any. */
   refreshing: Promise<void> | undefined
-  /** Deleted, or deleted and made anew: nothing goes there any more. */
+  /** The topic was deleted, and possibly recreated under a new id. */
   gone: boolean
   readonly patience: StallReporter
-  /** Lanes that pause before their next attempt, and where they would have gone. */
+  /** Lanes in back-off, each with its target when the back-off began. */
   readonly resting: Map<Lane, { readonly target: Target; readonly timer: Timer }>
 }
 
@@ -47,9 +47,9 @@ export interface Lane {
   listed: boolean
   /** In the producer's list of lanes whose open batch lingers. */
   lingering: boolean
-  /** How large the last batch was. */
+  /** The size of the previous batch in bytes. */
   sizeHint: number
-  /** A producer id has been asked for. */
+  /** A producer id request is in flight. */
   identifying: boolean
   identifiedBefore: boolean
   redirect: Redirected | undefined
@@ -58,15 +58,15 @@ export interface Lane {
 }
 
 export interface SenderHooks {
-  /** The open batch of a lane may go though it is not full: put it in line. */
+  /** Closes and queues the lane's open batch. */
   seal(lane: Lane): void
-  /** The topic no longer exists: fail everything that is on its way there. */
+  /** Fails all pending batches of a deleted topic. */
   topicGone(topic: ProducerTopic, error: EastGuardError): void
 }
 
-/** Frames are closed at this size; a larger batch goes alone. */
+/** Size limit for combining batches in a request. A larger batch is sent alone. */
 const FRAME_BYTES_TARGET: number = 4 * 1024 * 1024
-/** How often a lane that rests looks who leads. */
+/** Interval between route refreshes during a back-off. */
 const LOOK_MS = 250
 
 interface Draft extends Flight {
@@ -82,7 +82,7 @@ export class Sender {
   private listed: Lane[] = []
   private scheduled = false
   private identity: Promise<ProducerIdentity> | undefined
-  /** Why none could be had until now. */
+  /** The last error of the producer id request. */
   private identityTrouble: EastGuardError | undefined
   private readonly flights: InFlightRequests
 
@@ -99,7 +99,7 @@ export class Sender {
     })
   }
 
-  /** The lane may have something to send. */
+  /** Schedules the lane for the next drain. */
   ready(lane: Lane): void {
     if (!lane.listed) {
       lane.listed = true
@@ -162,7 +162,7 @@ export class Sender {
     const slots = draft.parts.map(({ lane: { queue, topic }, batch }) => ({
       topicId: topic.route.view.topicId,
       partition: queue.partition,
-      // A batch without keys holds no record that a key span could select, but says so as "any".
+      // A batch without keys declares the full hash range.
       leastKeyHash: batch.leastKeyHash <= batch.greatestKeyHash ? batch.leastKeyHash : 0,
       greatestKeyHash:
         batch.leastKeyHash <= batch.greatestKeyHash ? batch.greatestKeyHash : 0xffff_ffff,
@@ -176,7 +176,7 @@ export class Sender {
         this.failed(draft, error, maybeArrived),
     }
     draft.sentAtMs = ports.clock.monotonic()
-    // Before the call, which may fail at once.
+    // Register first, because `call` may fail synchronously.
     this.flights.add(draft)
     const onWritten = draft.acks === '0' ? () => this.written(draft) : undefined
     draft.requestId = draft.connection.call(frame, requestTimeoutMs, reply, onWritten)
@@ -245,7 +245,7 @@ export class Sender {
     }
   }
 
-  /** A pause before the next attempt; several failures of one window make one pause. */
+  /** Starts a back-off. Failures of other in-flight batches do not extend it. */
   private rest(lane: Lane, error: EastGuardError): void {
     const { queue } = lane
     const { patience, route } = lane.topic
@@ -255,18 +255,18 @@ export class Sender {
     const { address, segment } = targetOf(lane)
     // A redirect may not say which segment it is about.
     const known = Math.max(segment, routeTo(lane.topic.route, queue.partition).segment)
-    // A full disk is no reason to look: who no longer leads for it says so itself.
-    const looks = error.code !== 'STORAGE_FULL'
-    this.restFor(lane, { address, segment: known }, lane.backoff.next(), looks)
+    // STORAGE_FULL needs no polling: the broker redirects if it loses leadership.
+    const pollRoute = error.code !== 'STORAGE_FULL'
+    this.restFor(lane, { address, segment: known }, lane.backoff.next(), pollRoute)
   }
 
-  /** Less when another broker leads before; nobody tells that it does, so that is looked up now and then. */
-  private restFor(lane: Lane, target: Target, ms: number, looks: boolean): void {
+  /** Waits out the back-off while polling the route. A leader change ends it early. */
+  private restFor(lane: Lane, target: Target, ms: number, pollRoute: boolean): void {
     const { topic } = lane
     const timer = this.cluster.ports.clock.after(Math.min(ms, LOOK_MS), () => {
-      if (looks) void this.refresh(topic)
+      if (pollRoute) void this.refresh(topic)
       if (ms <= LOOK_MS) this.awake(lane)
-      else this.restFor(lane, target, ms - LOOK_MS, looks)
+      else this.restFor(lane, target, ms - LOOK_MS, pollRoute)
     })
     topic.resting.set(lane, { target, timer })
   }
@@ -278,7 +278,7 @@ export class Sender {
     this.ready(lane)
   }
 
-  /** Looks the topic up again: its leaders may have changed, or it may be gone. Resolves when that is known, or late. */
+  /** Reloads the route to detect new leaders or deletion. Also resolves if the lookup fails. */
   refresh(topic: ProducerTopic): Promise<void> {
     if (topic.gone) return Promise.resolve()
     topic.refreshing ??= this.lookUp(topic).finally(() => {
@@ -301,7 +301,7 @@ export class Sender {
         }
       })
       .catch((error: unknown) => {
-        // Anything else shows itself to the batches, which have deadlines of their own.
+        // Other errors surface through the batches' own retries and deadlines.
         if (error instanceof EastGuardError && error.code === 'UNKNOWN_TOPIC') {
           this.hooks.topicGone(topic, error)
         }
@@ -316,7 +316,7 @@ export class Sender {
     }
   }
 
-  /** Why it has no producer id yet, where it needs one. */
+  /** The error that keeps the lane waiting for a producer id, if any. */
   troubleOf(lane: Lane): EastGuardError | undefined {
     return lane.identifying ? this.identityTrouble : undefined
   }
@@ -324,7 +324,7 @@ export class Sender {
   private identify(lane: Lane): void {
     if (lane.identifying) return
     lane.identifying = true
-    // All lanes begin under one producer id; one whose epochs are used up gets another.
+    // Lanes share one producer id. A lane that is fenced or out of epochs requests a new one.
     if (this.identity === undefined || lane.identifiedBefore) {
       const deadline = deadlineIn(this.cluster.ports.clock, this.cluster.settings.requestTimeoutMs)
       const what = 'getting a producer id'
@@ -362,7 +362,7 @@ function errorOf({ error, message, redirect }: ProduceResult): EastGuardError {
     : new EastGuardError(code, message)
 }
 
-/** A broker that is behind does not know a new topic or partition yet: whether it is really gone, looking it up tells. */
+/** An unknown topic is retriable, as the broker may lag. The route refresh detects deletion. */
 function unlessBehind(error: EastGuardError): EastGuardError {
   const { code, message } = error
   if (code !== 'UNKNOWN_TOPIC' && code !== 'UNKNOWN_PARTITION') return error

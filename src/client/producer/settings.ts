@@ -10,19 +10,18 @@ import type { ProducerOptions } from '../api.ts'
 import { checkOptions, flag, milliseconds, oneOf, whole } from '../options.ts'
 
 export interface ProducerSettings {
-  /** Undefined: as each topic says. */
+  /** Undefined: use each topic's default. */
   readonly acks?: Acks | undefined
   readonly codec: Codec
   readonly maxBatchBytes: number
   readonly maxBatchRecords: number
   readonly lingerMs: number
-  /** Undefined: wherever acks is 'all'. */
+  /** Undefined: enabled when acks is 'all'. */
   readonly idempotent?: boolean | undefined
   readonly bufferBytes: number
   readonly deliveryTimeoutMs: number
 }
 
-/** What a batch has besides its records. */
 export const BATCH_OVERHEAD_BYTES: number = BATCH_HEADER_BYTES
 
 const OPTIONS = z.object({

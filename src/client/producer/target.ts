@@ -1,9 +1,9 @@
-// Where the batches of a partition go: to the leader that the topic's route names, or to the one that a broker has sent us
-// to, whichever is of the later segment. Segment numbers only grow, so that two brokers of which one lags cannot send us
-// back and forth, and a route that was looked up from one that lags does not undo what we were told.
+// Leader selection for a partition: the leader in the cached route or the target of a redirect,
+// whichever has the higher segment number. Segment numbers only increase, like leader epochs, so a
+// lagging broker can neither cause a redirect loop nor undo a redirect.
 //
-//   route: 7 at A ──batch──> A: "NOT_LEADER, 8 is at B" ──batch, at once──> B
-//                                                       ──look up──> route: 7 at A (lags: 8 > 7, we stay with B), or 9 at C
+//   route: 7 at A ──batch──> A: "NOT_LEADER, 8 is at B" ──batch, immediately──> B
+//   refreshed route: 7 at A is stale, so stay with B; 9 at C is newer, so switch to C
 
 import type { EastGuardError } from '../../base/errors.ts'
 import { redirectIn, SEGMENT_UNKNOWN } from '../../model/redirect.ts'
@@ -12,20 +12,20 @@ import { addressName, routeTo, type TopicRoute } from '../route.ts'
 import type { Lane } from './sender.ts'
 
 export interface Target {
-  /** Undefined: not known; any broker says more. */
+  /** Undefined if the leader is unknown; any broker can then redirect. */
   readonly address: Address | undefined
   readonly segment: number
 }
 
-/** Where a NOT_LEADER answer sent us. */
+/** The target of a NOT_LEADER redirect. */
 export interface Redirected {
   readonly address: Address
   readonly segment: number
-  /** The route that was wrong. */
+  /** The route that the redirect overrides. */
   readonly insteadOf: TopicRoute
 }
 
-/** So many redirects are followed at once; then, as when brokers send us in a circle, with pauses. */
+/** Redirects followed before backing off, which slows down redirect loops. */
 const HOPS_AT_ONCE = 3
 
 export function targetOf({ topic, queue, redirect }: Lane): Target {
@@ -36,22 +36,22 @@ export function targetOf({ topic, queue, redirect }: Lane): Target {
   return equal && redirect.insteadOf === topic.route ? redirect : route
 }
 
-/** Whether a later segment than the one that was meant is led by another broker. */
+/** Whether `now` is a later segment with a different leader. */
 export function hasMoved(now: Target, before: Target): boolean {
   if (now.segment <= before.segment || now.address === undefined) return false
   return before.address === undefined || addressName(now.address) !== addressName(before.address)
 }
 
-/** After NOT_LEADER from `from`: true when the lane may go on at once, false when it should rest a little. */
+/** Applies a NOT_LEADER redirect. Returns true to retry immediately, false to back off. */
 export function follow(lane: Lane, error: EastGuardError, from: Address): boolean {
   const { segment, brokers } = redirectIn(error)
   const address = brokers[0]?.address
   const now = targetOf(lane)
-  // It knows nobody, or is behind what we know: the new leader may not have heard yet that it leads.
+  // The redirect is empty or stale. A new leader may not know of its leadership yet.
   if (address === undefined || isOlder(segment, now.segment)) return false
   const to = addressName(address)
   if (to === addressName(from)) return false
-  // The batches behind the first that was refused are told the same.
+  // An earlier in-flight batch has already received the same redirect.
   if (now.address !== undefined && to === addressName(now.address)) return true
   lane.redirect = { address, segment, insteadOf: lane.topic.route }
   lane.hops++

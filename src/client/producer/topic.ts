@@ -1,4 +1,4 @@
-// A topic as one producer writes it: how it is acknowledged, and a lane for each partition that was written to.
+// A producer's per-topic state: the acks setting and a lane (sender.ts) for each partition in use.
 
 import { Backoff } from '../../base/backoff.ts'
 import { PRODUCER_WINDOW } from '../../model/limits.ts'
@@ -13,9 +13,9 @@ import type { ProducerSettings } from './settings.ts'
 
 export interface Topic extends ProducerTopic {
   readonly idempotent: boolean
-  /** By partition; made when first written to. */
+  /** Indexed by partition and created on first use. */
   readonly lanes: (Lane | undefined)[]
-  /** Where records without a key go until the batch there is full. */
+  /** The sticky partition for records without a key. Advances when its batch is closed. */
   sticky: number
 }
 
@@ -69,6 +69,6 @@ export function laneOf(
 
 function windowOf(topic: Topic): number {
   if (topic.acks === '0') return Number.MAX_SAFE_INTEGER
-  // Without sequence numbers only one at a time keeps the order when it must be sent again.
+  // Without sequence numbers, retries preserve order only with one batch in flight.
   return topic.idempotent ? PRODUCER_WINDOW : 1
 }

@@ -11,13 +11,13 @@ export const PORT_KEYS = {
     kind: 'port',
     default: '2922',
     section: 'Ports',
-    what: 'The port on which brokers find one another and keep metadata (UDP and TCP). 0 chooses a free one.',
+    what: "The port for membership and metadata traffic between brokers (UDP and TCP). 0 chooses a free one.",
   },
   data_port: {
     kind: 'port',
     default: '2923',
     section: 'Ports',
-    what: 'The port on which brokers send one another records (TCP). 0 chooses a free one.',
+    what: "The port for replication between brokers (TCP). 0 chooses a free one.",
   },
   http_port: {
     kind: 'port',

@@ -7,10 +7,9 @@ export const REPLICATION_KEYS = {
     least: 10,
     most: 600_000,
     section: 'Replication',
-    what: 'A replica that has records to acknowledge and does not for so long is taken out: the segment is sealed and goes on elsewhere. A leader whose disk is stuck for so long is replaced likewise. Less than lease_ttl_ms.',
+    what: "If a follower does not acknowledge records within this time, the segment is sealed and the next one opens without it. A leader whose disk stalls this long is also replaced. Must be less than lease_ttl_ms.",
     raising: 'tolerates slower disks and networks; writers wait longer when a broker fails',
-    lowering:
-      'writers wait less when a broker fails; a disk that is slow for a moment costs a replica',
+    lowering: "producers wait less when a broker fails; a brief disk stall can evict a replica",
   },
   lease_sync_ms: {
     kind: 'duration',
@@ -18,9 +17,9 @@ export const REPLICATION_KEYS = {
     least: 5,
     most: 60_000,
     section: 'Replication',
-    what: 'How often a broker has the leases of what it leads renewed. Less than a quarter of lease_ttl_ms.',
-    raising: 'costs less; fewer lost packets in a row stop writing',
-    lowering: 'rides out more lost packets; costs a little processor and network all the time',
+    what: "The interval between leader lease renewals. Must be less than a quarter of lease_ttl_ms.",
+    raising: "reduces overhead; leases tolerate fewer lost packets",
+    lowering: "tolerates more lost packets; uses more CPU and network",
   },
   lease_ttl_ms: {
     kind: 'duration',
@@ -28,10 +27,9 @@ export const REPLICATION_KEYS = {
     least: 50,
     most: 600_000,
     section: 'Replication',
-    what: 'How long a broker may lead on without a renewal of its lease. Another takes over from one that is out of reach after a tenth more. The same on all brokers.',
-    raising: 'rides out longer interruptions; what a lost broker led is not writable for longer',
-    lowering:
-      'what a lost broker led is writable again sooner; short interruptions and pauses stop writing',
+    what: "The duration of a leader lease. An unreachable leader is replaced after this time plus 10%. Must be the same on all brokers.",
+    raising: "tolerates longer interruptions; fail-over takes longer",
+    lowering: "speeds up fail-over; short interruptions and pauses block writes",
   },
   fence_wait_ms: {
     kind: 'duration',
@@ -39,9 +37,9 @@ export const REPLICATION_KEYS = {
     least: 0,
     most: 600_000,
     section: 'Replication',
-    what: 'When a leader is lost, how long the replicas that live may take to say how far they have come, after the first of them has.',
-    raising: 'leaves less to be copied afterwards; a slow replica delays the takeover for longer',
-    lowering: 'takes over sooner; a replica that answers late has to be repaired',
+    what: "During fail-over, how long to wait for the remaining replicas to report their log ends after the first has responded.",
+    raising: "leaves less to repair afterwards; a slow replica delays fail-over longer",
+    lowering: "speeds up fail-over; a replica that responds late has to be repaired",
   },
   hw_stale_ms: {
     kind: 'duration',
@@ -49,11 +47,9 @@ export const REPLICATION_KEYS = {
     least: 10,
     most: 600_000,
     section: 'Replication',
-    what: 'A replica that has heard nothing of its leader for so long sends readers elsewhere.',
-    raising:
-      'keeps readers where they are in short interruptions; they may lag for longer unnoticed',
-    lowering:
-      'moves readers away from a replica that lags sooner; short interruptions move them too',
+    what: "A follower redirects consumers after this long without contact with its leader.",
+    raising: "avoids redirects during short interruptions; consumers may lag unnoticed for longer",
+    lowering: "moves consumers off a lagging replica sooner, but also during short interruptions",
   },
   repair_delay_ms: {
     kind: 'duration',
@@ -61,8 +57,8 @@ export const REPLICATION_KEYS = {
     least: 0,
     most: 2_592_000_000,
     section: 'Replication',
-    what: 'A broker that is gone for longer is replaced in what it held: others copy it. A broker that comes back sooner only catches up.',
-    raising: 'copies less when brokers restart; there are fewer copies for longer when one is lost',
+    what: "How long a broker may be down before its segments are re-replicated to other brokers. A broker that returns sooner only catches up.",
+    raising: "copies less when brokers restart; segments stay under-replicated longer after a failure",
     lowering: 'restores the number of copies sooner; a restart may cause needless copying',
   },
 } as const
