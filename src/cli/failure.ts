@@ -16,11 +16,11 @@ export const EXIT_PIPE_CLOSED = 141
 
 /** Replaces the usual hint, because a blind retry could duplicate the record. */
 const MAYBE_STORED_HINT =
-  'it may have been stored all the same: consume the topic before you send it again'
+  'the record may have been stored: consume the topic before you send it again'
 
 /** Replaces the SDK's hint, which names a producer option that the CLI does not have. */
 const TOO_LARGE_HINT =
-  'make it smaller, or let the topic take more: alter-topic <topic> --config max_message_bytes=<size>, at most 64MiB'
+  'send a smaller record, or raise the topic limit: alter-topic <topic> --config max_message_bytes=<size>, at most 64MiB'
 
 /** An invalid command line. The message should give the correct form. */
 export class UsageError extends Error {

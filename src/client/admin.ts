@@ -84,7 +84,7 @@ export class ClusterAdmin implements Admin {
     this.cluster.forgetTopic(name)
     const view = await this.describe(name, deadline)
     if (view.topicId !== topicId) {
-      const message = `topic '${name}' was made, and deleted again by somebody else since`
+      const message = `topic '${name}' was created, but another client has since deleted it`
       throw new EastGuardError('UNKNOWN_TOPIC', message, { detail: { topicId } })
     }
     return { ...view, created }

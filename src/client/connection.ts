@@ -249,7 +249,7 @@ export class BrokerConnection {
   }
 
   private unanswered(): void {
-    const message = `the connection to ${this.name} was given up: the broker does not answer`
+    const message = `the connection to ${this.name} was closed: the broker does not answer`
     if (this.stream !== undefined) {
       this.drop(this.stream, new EastGuardError('CONNECTION_LOST', message))
     }
@@ -391,14 +391,14 @@ export class BrokerConnection {
     // The broker rejected the handshake: pass its error on.
     if (opening && answered && cause instanceof EastGuardError) return cause
     if (opening) return this.noBroker(cause)
-    const message = `${this.name} sent something that is not our protocol`
+    const message = `${this.name} sent an invalid frame`
     return new EastGuardError('CONNECTION_LOST', message, { cause })
   }
 
   /** The error for a peer that accepts the connection but does not complete the handshake. */
   private noBroker(cause: unknown): EastGuardError {
     const silent = cause instanceof EastGuardError && cause.code === 'TIMEOUT'
-    const why = silent ? 'it does not answer' : 'what listens there is no EastGuard broker'
+    const why = silent ? 'it does not answer' : 'the peer is not an EastGuard broker'
     return new EastGuardError('CONNECTION_FAILED', `no connection to ${this.name}: ${why}`, {
       cause,
     })
@@ -428,7 +428,7 @@ export class BrokerConnection {
     const greeted = this.state === 'ready'
     const message = greeted
       ? `the connection to ${this.name} was lost: ${why}`
-      : `no connection to ${this.name}: ${why} before it said hello; it may be starting or stopping, or the port is another one than its client_port`
+      : `no connection to ${this.name}: ${why} before the handshake; it may be starting or stopping, or the port is not its client_port`
     const code = greeted ? 'CONNECTION_LOST' : 'CONNECTION_FAILED'
     this.restAfter(new EastGuardError(code, message, { cause }))
   }

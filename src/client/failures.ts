@@ -30,7 +30,7 @@ function weight({ code }: EastGuardError): number {
 export function outOfTime(what: string, last: EastGuardError): EastGuardError {
   if (last.code === 'TIMEOUT') return last
   // Keep the last error's code: it is more informative than TIMEOUT, and also retriable.
-  const message = `${what} failed for as long as was allowed: ${last.message}`
+  const message = `${what} timed out: ${last.message}`
   const { code, hint, detail } = last
   // The caller cannot act on a redirect, so report that no leader was reached.
   if (redirects(code)) return new EastGuardError('METADATA_UNAVAILABLE', message, { cause: last })

@@ -153,7 +153,7 @@ async function askOn(
     asking.left = again
     if (further) {
       if (ports.clock.monotonic() < deadline.atMs) continue
-      throw new EastGuardError('TIMEOUT', `${what}: the search was not done in time`)
+      throw new EastGuardError('TIMEOUT', `${what}: the search timed out`)
     }
     asking.trouble = mostTelling(asking.trouble, failure)
     const restMs = backoff.next()
@@ -162,7 +162,7 @@ async function askOn(
     cluster.forgetRoute(route)
     asking.route = await cluster.route(name, deadline, route)
     if (asking.route.view.topicId !== topicId) {
-      throw new EastGuardError('UNKNOWN_TOPIC', `the topic '${name}' was deleted and made anew`)
+      throw new EastGuardError('UNKNOWN_TOPIC', `the topic '${name}' was deleted and recreated`)
     }
   }
 }

@@ -40,7 +40,7 @@ export function milliseconds(least: number): z.ZodType<number> {
 }
 
 export function text(): z.ZodType<string> {
-  return z.string('a text is needed')
+  return z.string('a string is needed')
 }
 
 export function flag(): z.ZodType<boolean> {

@@ -37,26 +37,26 @@ function plightOf(route: TopicRoute, partition: number, last: EastGuardError): P
   const [only] = brokers
   const why = unavailable === undefined ? '' : ` (${unavailable})`
   if (only === undefined) {
-    return { message: `nobody is known to keep ${where}${why}`, hint: SEE }
+    return { message: `no broker is known to store ${where}${why}`, hint: SEE }
   }
   if (down.length === 0) {
     const which = brokers.length === 1 ? 'which does not serve' : 'none of which serves'
     // An error without a redirect target describes the actual cause.
     const sent = redirectIn(last).brokers.length > 0
     const how = sent ? `, ${which} it now` : `: ${last.message}`
-    const message = `${where} is kept by ${list(brokers)}${how}${why}`
+    const message = `${where} is stored on ${list(brokers)}${how}${why}`
     return {
       message,
-      hint: `see that ${list(brokers)} can be reached, from here and by the others`,
+      hint: `check that ${list(brokers)} can be reached from this client and from the other brokers`,
     }
   }
   const hint = `start ${list(down)}`
   if (brokers.length === 1) {
-    return { message: `${where} is kept by ${list(brokers)} alone, which is down`, hint }
+    return { message: `${where} is stored on ${list(brokers)} alone, which is down`, hint }
   }
   const which = down.length === brokers.length ? 'all' : list(down)
   const are = down.length === 1 ? 'is' : 'are'
-  const message = `${where} is kept by ${list(brokers)}, of which ${which} ${are} down${why}`
+  const message = `${where} is stored on ${list(brokers)}, of which ${which} ${are} down${why}`
   return { message, hint }
 }
 

@@ -42,7 +42,7 @@ export class StallReporter {
     const seconds = Math.round((nowMs - since) / 1000)
     const { code, message } = error
     this.log.warn(
-      `${which} of '${this.topic}' could not be ${this.done} for ${seconds} s, and the client tries again: ${message}`,
+      `${which} of '${this.topic}' could not be ${this.done} for ${seconds} s, still retrying: ${message}`,
       { code },
     )
   }
@@ -51,6 +51,6 @@ export class StallReporter {
     if (!this.sinceMs.delete(partition) || !this.reported.delete(partition)) return
     if (this.reported.size > 0) return
     this.toldMs = undefined
-    this.log.info(`it works again: '${this.topic}' is ${this.done}`)
+    this.log.info(`recovered: '${this.topic}' can be ${this.done} again`)
   }
 }

@@ -69,7 +69,7 @@ export function within<T>(
     }
     const timer = clock.after(Math.max(0, deadline.atMs - clock.monotonic()), () => {
       settle()
-      reject(new EastGuardError('TIMEOUT', `${what} took longer than allowed`))
+      reject(new EastGuardError('TIMEOUT', `${what} timed out`))
     })
     work.then(
       (value) => {

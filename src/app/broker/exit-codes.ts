@@ -52,7 +52,7 @@ export function startFailure(error: unknown): { readonly code: number; readonly 
     const used = error.message.includes('EADDRINUSE')
     const hint = used
       ? 'another program uses the port: stop it, or choose another'
-      : 'check host and port: the address must be one of this machine, and allowed'
+      : 'check host and port: the address must be local, and this process must be allowed to bind it'
     return { code: EXIT_LISTEN, hint }
   }
   return { code: EXIT_INTERNAL, hint: '' }

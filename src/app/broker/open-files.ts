@@ -57,7 +57,7 @@ export function toldOfMissed(clock: Clock, log: Log): (path: string) => void {
   return (path) => {
     if (limiter.next('', clock.monotonic()) === undefined) return
     log.warn(
-      `a file waits to be opened: this process, or the machine, has as many files and connections open as it may. Lower connections_max, or ${HOW_TO_RAISE}`,
+      `waiting to open a file: the process or system has run out of file descriptors. Lower connections_max, or ${HOW_TO_RAISE}`,
       { path },
     )
   }

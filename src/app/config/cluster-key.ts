@@ -17,12 +17,12 @@ export function readClusterKeys(
   const path = config.clusterKeyFile
   if (path === '') return key === '' ? [] : checked('cluster_key', [key], faults)
   if (key !== '') {
-    faults.push('cluster_key and cluster_key_file are both set: one of them is enough')
+    faults.push('cluster_key and cluster_key_file are both set: set only one')
     return []
   }
   const where = `the file ${path} (cluster_key_file)`
   if (readFile === undefined) {
-    faults.push(`${where} is not read inside a program: give it the key itself, as cluster_key`)
+    faults.push(`${where} is not read by an embedded broker: set cluster_key instead`)
     return []
   }
   let text: string | undefined
@@ -48,7 +48,7 @@ export function readClusterKeys(
 function checked(where: string, keys: readonly string[], faults: string[]): readonly Uint8Array[] {
   if (keys.some((key) => key.length < CHARACTERS_MIN)) {
     faults.push(
-      `${where} has a key of less than ${CHARACTERS_MIN} characters: 'openssl rand -base64 32' makes a good one`,
+      `${where} has a key of less than ${CHARACTERS_MIN} characters: 'openssl rand -base64 32' generates a suitable key`,
     )
   }
   return keys.map(utf8)

@@ -263,7 +263,7 @@ function relationFaults(config: ResolvedConfig): string[] {
   try {
     checkPolicy(defaultPolicy(config, config.defaultReplicationFactor))
   } catch (error) {
-    faults.push(`the defaults of new topics do not fit together: ${(error as Error).message}`)
+    faults.push(`the topic defaults are inconsistent: ${(error as Error).message}`)
   }
   return faults
 }
@@ -299,7 +299,7 @@ function warningsOf(config: ResolvedConfig, hasClusterKey: boolean): string[] {
   ]
   if (!hasClusterKey) {
     warnings.push(
-      `host is ${config.host}, and there is no cluster key: whoever reaches cluster_port or data_port can pose as a broker, and what brokers say to one another can be read. Set cluster_key_file on all brokers.`,
+      `host is ${config.host}, and there is no cluster key: anyone who can reach cluster_port or data_port can pose as a broker, and traffic between brokers is unencrypted. Set cluster_key_file on all brokers.`,
     )
   }
   return warnings

@@ -84,7 +84,7 @@ function typeText(spec: KeySpec): string {
     case 'duration':
       return `duration in milliseconds${range}${extra}`
     case 'list':
-      return 'list of texts'
+      return 'list of strings'
     case 'choice':
       return (spec.choices ?? []).map((choice) => `\`${choice}\``).join(', ')
   }

@@ -40,7 +40,7 @@ function choiceOf(spec: KeySpec, raw: unknown): unknown {
 function schemaOf(spec: KeySpec): z.ZodType {
   switch (spec.kind) {
     case 'text':
-      return z.string('a text (in YAML, put a number in quotes)').min(1, 'a text that is not empty')
+      return z.string('a string (in YAML, put a number in quotes)').min(1, 'a non-empty string')
     case 'integer':
       return numberSchema(spec, parseInteger, 'a whole number')
     case 'port':
@@ -56,7 +56,7 @@ function schemaOf(spec: KeySpec): z.ZodType {
     case 'list':
       return z.preprocess(
         listOf,
-        z.array(z.string('a list of texts').min(1, 'a list without empty texts'), 'a list'),
+        z.array(z.string('a list of strings').min(1, 'a list without empty strings'), 'a list'),
       )
     case 'choice': {
       const choices = spec.choices ?? []

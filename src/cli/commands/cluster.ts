@@ -40,16 +40,18 @@ export function addClusterCommands(program: Command, context: () => CommandConte
     .command('remove-broker')
     .description('remove a broker permanently; its node id can never rejoin')
     .argument('<broker>', 'its number, name or node id, as describe-cluster shows them')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(async (broker: string, { yes }: { readonly yes?: true }) => {
       const { confirm, signal, out } = context()
       if (yes !== true && confirm === undefined) {
-        throw new UsageError(`remove-broker ${broker}: nobody can be asked here; add --yes`)
+        throw new UsageError(
+          `remove-broker ${broker}: cannot ask for confirmation without a terminal; add --yes`,
+        )
       }
       for (const loss of await lossesOf(context(), broker)) {
         out.warn(loss)
       }
-      if (yes !== true && !(await confirm?.(`remove broker ${broker} for good?`, signal))) {
+      if (yes !== true && !(await confirm?.(`remove broker ${broker} permanently?`, signal))) {
         throw new Error(`broker ${broker} was not removed`)
       }
       await setRole(context(), broker, 'removed')
@@ -59,8 +61,7 @@ export function addClusterCommands(program: Command, context: () => CommandConte
 const DONE: Readonly<Record<NodeRole, string>> = {
   member: 'is a member again',
   draining: 'is draining: describe-cluster shows what it still holds',
-  removed:
-    'is removed for good: what it holds goes to others; when it holds nothing it stops by itself, if it runs',
+  removed: 'is permanently removed: it shuts down once its replicas have moved to other brokers',
 }
 
 /** Warnings about data that removing the broker could lose. */
@@ -70,14 +71,16 @@ async function lossesOf(context: CommandContext, named: string): Promise<readonl
   const { nodeId, nodeNumber, state, role } = brokerNamed(named, brokers)
   const losses: string[] = []
   if (state === 'alive' && role === 'member') {
-    losses.push(`broker ${nodeNumber} is alive and was not drained; drain-broker comes first`)
+    losses.push(`broker ${nodeNumber} is alive and was not drained; run drain-broker first`)
   }
   const alone = await keptAlone(context, nodeId)
   if (alone === undefined) {
-    losses.push('too little of the metadata can be read to say which records only it keeps')
+    losses.push(
+      'metadata is unavailable, so records stored only on this broker cannot be identified',
+    )
   } else if (alone > 0) {
     losses.push(
-      `the records of ${plural(alone, 'topic')} are kept by broker ${nodeNumber} alone, and are lost with it`,
+      `the records of ${plural(alone, 'topic')} are stored on broker ${nodeNumber} alone, and are lost with it`,
     )
   }
   return losses
@@ -237,7 +240,7 @@ async function show({ out }: CommandContext, info: ClusterInfo): Promise<void> {
   if (info.shardsLed < info.shards) {
     const which = leaderless(info.shards - info.shardsLed, info.shards)
     out.warn(
-      `${which}: requests for their topics fail with METADATA_UNAVAILABLE until most brokers that keep them run`,
+      `${which}: requests for their topics fail with METADATA_UNAVAILABLE until a majority of their replicas is up`,
     )
   }
   for (const { topic, range, segment, kind, why } of info.issues) {

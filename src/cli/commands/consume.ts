@@ -116,7 +116,7 @@ async function consume(
   if (endless) {
     throw new EastGuardError(
       'TIMEOUT',
-      `${done} of ${count} records came from ${topic} before ${options.timeoutMs} ms passed without one`,
+      `${done} of ${count} records were read from ${topic}; timed out after ${options.timeoutMs} ms without a record`,
     )
   }
   out.note(`reached the end after ${done} of ${count} records; --follow waits for more`)
@@ -133,7 +133,7 @@ function startOf(out: Output, from: string, options: ConsumeOptions): ConsumeFro
     if (warning !== undefined) out.warn(warning)
     return { timestampMs }
   }
-  throw new UsageError(`'${from}' is none of earliest, latest and @TIMESTAMP`)
+  throw new UsageError(`'${from}' is not earliest, latest or @TIMESTAMP`)
 }
 
 async function writeRecords(

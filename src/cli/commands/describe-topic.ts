@@ -137,7 +137,7 @@ function numberOf(node: string, brokers: Brokers): string {
 function outOfReach(name: string, cause: unknown): EastGuardError {
   return new EastGuardError(
     'CONNECTION_FAILED',
-    `the brokers that lead '${name}' cannot be reached, or not all of them, so its offsets are not known`,
+    `a leader of '${name}' cannot be reached, so its offsets are not known`,
     { cause, hint: 'describe-cluster shows which brokers are missing' },
   )
 }

@@ -38,7 +38,7 @@ export function addForceEndCommand(program: Command, context: () => CommandConte
       'number of entries to keep; default: the most that any reachable replica has',
       wholeNumber(0),
     )
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action((topic: string, range: number, options: Options) =>
       forceEnd(context(), topic, range, options),
     )
@@ -59,13 +59,13 @@ async function forceEnd(
   const what = `segment ${segment} of topic ${topic}, range ${number}`
   if (known.answers.length === 0) {
     const missing = known.silent.map((node) => nameOf(node, brokers)).join(', ')
-    throw new Error(`${what} cannot be ended: one of its replicas must run, ${missing}`)
+    throw new Error(`${what} cannot be ended: start one of its replicas: ${missing}`)
   }
   const most = Math.max(...known.answers.map((one) => one.end))
   const end = asked ?? most
   if (end > most) {
     throw new UsageError(
-      `--end ${end}: no broker that is there has so many entries of ${what}; at most ${most} can be kept`,
+      `--end ${end}: no reachable broker has that many entries of ${what}; at most ${most} can be kept`,
     )
   }
   const losses = lossesOf(known, end, brokers)
@@ -78,11 +78,13 @@ async function forceEnd(
   for (const loss of losses) out.warn(loss, 'lost')
   out.note(`kept: ${keptOf(range, end)}`)
   if (yes !== true && confirm === undefined) {
-    throw new UsageError(`force-end ${topic} ${number}: nobody can be asked here; add --yes`)
+    throw new UsageError(
+      `force-end ${topic} ${number}: cannot ask for confirmation without a terminal; add --yes`,
+    )
   }
   if (
     yes !== true &&
-    !(await confirm?.(`end ${what} behind ${plural(end, 'entry', 'entries')}?`, signal))
+    !(await confirm?.(`end ${what} after ${plural(end, 'entry', 'entries')}?`, signal))
   ) {
     throw new Error(`${what} was not ended`)
   }
@@ -92,7 +94,7 @@ async function forceEnd(
 
 function adviceOf(silent: readonly NodeId[], brokers: readonly BrokerView[]): string {
   const missing = silent.map((node) => nameOf(node, brokers)).join(', ')
-  return `first start ${missing}: if a whole copy comes back, the range goes on by itself and nothing is lost`
+  return `first start ${missing}: if a complete replica returns, the range recovers automatically without data loss`
 }
 
 function answersOf(
@@ -116,7 +118,7 @@ function lossesOf(
   const losses: string[] = []
   if (highWatermark > end) {
     losses.push(
-      `${entriesFrom(end, highWatermark)}: readers had them, and producers may have been told that they are safe`,
+      `${entriesFrom(end, highWatermark)}: committed, visible to consumers and possibly acknowledged to producers`,
     )
   }
   for (const { node, end: held } of answers) {
@@ -128,7 +130,7 @@ function lossesOf(
   const others = [...silent, ...unsure].map((node) => nameOf(node, brokers)).join(', ')
   if (others !== '') {
     losses.push(
-      `whatever else ${others} had from entry ${Math.max(end, highWatermark)} on, acknowledged or not: how much nobody can say`,
+      `whatever else ${others} had from entry ${Math.max(end, highWatermark)} on, acknowledged or not: the amount is unknown`,
     )
   }
   return losses
@@ -143,8 +145,8 @@ function keptOf({ firstPartition, segments }: RangeView, end: number): string {
   const earlier = starts.some((offset) => offset > 0)
   if (end === 0) return `no entry of this segment${earlier ? `; all below ${shown}` : ''}`
   const entries = end === 1 ? '1 entry (0)' : `${end} entries (0 to ${end - 1})`
-  const before = earlier ? ', and all before that' : ''
-  return `${entries}: records from ${shown} on${before}; up to which offset shows when the segment has ended`
+  const before = earlier ? ', and all earlier segments' : ''
+  return `${entries}: records from ${shown} on${before}; the end offsets are shown once the segment is sealed`
 }
 
 function entriesFrom(from: number, end: number): string {
@@ -188,16 +190,16 @@ async function report(context: CommandContext, forced: Forced): Promise<void> {
   }
   if (next === undefined) {
     await out.line(
-      `decided, and its successor is not open yet: describe-topic ${topic} shows when it is, describe-cluster what it waits for`,
+      `force-end was accepted, but the next segment is not open yet: check describe-topic ${topic} and describe-cluster`,
     )
     return
   }
-  await out.line(`segment ${segment} has ended behind ${plural(end, 'entry', 'entries')}`)
+  await out.line(`segment ${segment} has ended after ${plural(end, 'entry', 'entries')}`)
   await out.table(
     ['partition', 'lost from offset'],
     kept.map(({ partition, offset }) => [partition, offset]),
   )
-  await out.line('records below these offsets are kept; new ones get the offsets from there on')
+  await out.line('records below these offsets are kept; new records reuse the lost offsets')
 }
 
 /** Waits for the next segment to open and returns the range; undefined on timeout. */

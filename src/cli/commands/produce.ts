@@ -94,7 +94,7 @@ async function produce(
     await feeder.settled()
   } catch (error) {
     await Promise.allSettled([producer.close()])
-    out.note(`${plural(feeder.stored, 'record')} stored before this`)
+    out.note(`${plural(feeder.stored, 'record')} stored before the failure`)
     // Report the interrupt rather than the stream error that it caused.
     throwIfInterrupted(signal)
     throw error

@@ -63,7 +63,7 @@ function addCreate(program: Command, context: () => CommandContext): void {
     )
     .option('--if-not-exists', 'succeed when the topic exists with an equal policy')
     .option('--config <name=value>', CONFIG_HELP, collect)
-    .addOption(misplacedReplicas((count) => `behind the name: create-topic <topic> ${count}`))
+    .addOption(misplacedReplicas((count) => `after the name: create-topic <topic> ${count}`))
     .addHelpText(
       'after',
       `
@@ -114,7 +114,7 @@ async function noteLoneReplica(
   const where =
     holder === undefined ? 'one broker for each range' : `broker ${holder.nodeNumber} alone`
   out.note(
-    `its records are kept by ${where}: while it is down they can be neither read nor written`,
+    `its records are stored on ${where}: while it is down they can be neither read nor written`,
   )
 }
 
@@ -128,12 +128,14 @@ function addDelete(program: Command, context: () => CommandContext): void {
     .command('delete-topic')
     .description('delete a topic and all its records')
     .argument('<topic>')
-    .option('--yes', 'do not ask')
+    .option('--yes', 'skip the confirmation prompt')
     .action(async (name: string, options: { readonly yes?: true }) => {
       const { out, client, call, signal, confirm } = context()
       if (options.yes !== true) {
         if (confirm === undefined) {
-          throw new UsageError(`delete-topic ${name}: nobody can be asked here; add --yes`)
+          throw new UsageError(
+            `delete-topic ${name}: cannot ask for confirmation without a terminal; add --yes`,
+          )
         }
         if (!(await confirm(`delete ${name} and all its records?`, signal))) {
           throw new Error(`${name} was not deleted`)

@@ -21,7 +21,7 @@ export function addInspectCommand(program: Command, output: () => Output): void 
       const found = await inspectFile(path, options.digest === true)
       if (found.kind === 'unreadable') {
         throw new EastGuardError('DAMAGED', `${path}: ${found.fault}`, {
-          hint: 'is it one of ours? Segment files (.log) lie under topics/, log files (.wal) under wal/ and journal/',
+          hint: 'expected a segment file (.log) from topics/, or a log file (.wal) from wal/ or journal/',
         })
       }
       if (found.kind === 'log') {
@@ -107,7 +107,7 @@ async function showLog(out: Output, path: string, log: Log): Promise<void> {
   )
   if (log.runs.length > 1) {
     await out.line(
-      'between these runs something cannot be read: the torn end of the last group, or damage. The broker decides with all files at hand.',
+      'the data between these runs is unreadable: a torn final write, or corruption. Broker recovery uses all log files to decide which.',
     )
   }
 }

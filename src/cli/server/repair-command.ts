@@ -44,16 +44,16 @@ async function repair(
   if (report === undefined) return
   if (out.json) await out.document(documentOf(config.dataDir, report, repaired))
   if (repaired) {
-    if (!out.json) await out.line('repaired: the next start of the broker serves the rest')
+    if (!out.json) await out.line('repaired: start the broker to serve the remaining data')
     return
   }
   const losses = report.losses.length
   const whole = report.whole.length
   if (losses === 0 && whole === 0) return
   const what =
-    losses === 0 ? `nothing is lost, but ${whole} segments are to be put right` : lossesOf(losses)
+    losses === 0 ? `nothing is lost, but ${whole} segments need repair` : lossesOf(losses)
   throw new EastGuardError('DAMAGED', `${what}, and nothing was changed`, {
-    hint: 'copy the directory away, and run again with --accept-loss to go on without what is lost',
+    hint: 'back up the directory, then run again with --accept-loss to discard the damaged data',
     detail: { losses, whole },
   })
 }
@@ -67,7 +67,7 @@ async function show(out: Output, dataDir: string, report: RepairReport): Promise
   if (losses.length === 0) {
     await out.line(`${dataDir}: nothing is lost`)
   } else {
-    await out.line(`${dataDir}: this is lost`)
+    await out.line(`${dataDir}: the following data is lost`)
     await out.table(
       ['topic', 'range', 'segment', 'byte', 'entries', 'partition: offsets', 'records'],
       losses.map(rowOf),
@@ -80,17 +80,17 @@ async function show(out: Output, dataDir: string, report: RepairReport): Promise
     await out.line(
       unknown === 0
         ? `${records} records in all`
-        : `${records} records in all, and what nothing tells of (?)`,
+        : `${records} records in all, plus losses of unknown size (?)`,
     )
   }
   if (whole.length > 0) {
-    await out.line('damaged, or marked so, but every entry is whole: --accept-loss puts it right')
+    await out.line(
+      'damaged or marked as damaged, with all entries intact: --accept-loss repairs these files',
+    )
     for (const file of whole) await out.line(`  ${file}`)
   }
   if (derived.length > 0) {
-    await out.line(
-      'wrong as well, and nothing is lost by it: the broker makes it anew, or removes it',
-    )
+    await out.line('invalid files that the broker rebuilds or deletes without data loss:')
     for (const file of derived) await out.line(`  ${file}`)
   }
 }

@@ -264,7 +264,7 @@ export class Feed implements Abortable {
       return
     }
     const to = range[onOffsetOutOfRange]
-    this.cluster.ports.log.warn('a consumer went on elsewhere: its offset was out of range', {
+    this.cluster.ports.log.warn('the consumer offset was out of range and has been reset', {
       topic,
       partition,
       offset: fetchOffset,

@@ -127,8 +127,8 @@ export class Readers<P extends ReadPartition> {
       if (reading.trouble !== undefined)
         return outOfTime(what, this.toldOf(reading, reading.trouble.last))
       const from =
-        reading.session === undefined ? '' : `: nothing comes from ${reading.session.name}`
-      return new EastGuardError('TIMEOUT', `${what} took longer than allowed${from}`)
+        reading.session === undefined ? '' : `: no data received from ${reading.session.name}`
+      return new EastGuardError('TIMEOUT', `${what} timed out${from}`)
     }
     return undefined
   }
@@ -391,7 +391,7 @@ export class Readers<P extends ReadPartition> {
     const { topic } = this.settings
     const route = await this.cluster.route(topic, deadlineIn(this.cluster.ports.clock, ms))
     if (this.route !== undefined && route.view.topicId !== this.route.view.topicId) {
-      const message = `the topic '${topic}' was deleted and made anew`
+      const message = `the topic '${topic}' was deleted and recreated`
       throw new EastGuardError('UNKNOWN_TOPIC', message)
     }
     this.route = route

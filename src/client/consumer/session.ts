@@ -102,7 +102,10 @@ export class Session implements StreamHandler {
       const data = readConsumeData(payload)
       const place = this.partitions[data.index]
       if (place === undefined) {
-        throw new EastGuardError('DECODE_FAILED', `a push for partition index ${data.index}`)
+        throw new EastGuardError(
+          'DECODE_FAILED',
+          `received data for unknown partition index ${data.index}`,
+        )
       }
       const { partition } = place
       if (data.error === undefined) this.events.pushed(partition, data)
@@ -163,5 +166,5 @@ export class Session implements StreamHandler {
 
 function asError(error: unknown): EastGuardError {
   if (error instanceof EastGuardError) return error
-  return new EastGuardError('DECODE_FAILED', 'a push is malformed', { cause: error })
+  return new EastGuardError('DECODE_FAILED', 'received a malformed consume frame', { cause: error })
 }

@@ -25,7 +25,8 @@ export function deliveryTimeout(
     const message = `a record for '${topic}' got no answer${from} ${within}`
     return new EastGuardError('TIMEOUT', message, { detail })
   }
-  const reported = lane === undefined ? last : outOfReach(lane.topic.route, lane.queue.partition, last)
+  const reported =
+    lane === undefined ? last : outOfReach(lane.topic.route, lane.queue.partition, last)
   const how = reported === last ? `the last attempt ended with ${last.code}: ` : ''
   const message = `a record for '${topic}' was not stored ${within}; ${how}${reported.message}`
   return new EastGuardError('TIMEOUT', message, { cause: last, hint: reported.hint, detail })

@@ -296,8 +296,11 @@ export class PartitionQueue {
         : `; the last attempt ended with ${trouble.code}: ${trouble.message}`
     const error = new EastGuardError(
       'OUT_OF_ORDER_SEQUENCE',
-      `a batch for ${this.topic}/${this.partition} may or may not be stored: its answer was lost, and one before it is missing${why}`,
-      { cause: trouble, hint: 'read the topic, or send again where a double does no harm' },
+      `a batch for ${this.topic}/${this.partition} may or may not be stored: its response was lost and an earlier batch is missing${why}`,
+      {
+        cause: trouble,
+        hint: 'check the topic for the records, or resend them if duplicates are acceptable',
+      },
     )
     batch.failed(tell(error, true))
     this.options.settled(batch)

@@ -92,7 +92,7 @@ export class Sender {
     this.flights = new InFlightRequests(cluster.ports.clock, {
       refresh: (topic) => void this.refresh(topic),
       again: ({ lane, batch }, maybeArrived) => {
-        const error = new EastGuardError('CONNECTION_LOST', 'another broker leads here by now')
+        const error = new EastGuardError('CONNECTION_LOST', 'the partition leader has changed')
         lane.queue.lost(batch, error, maybeArrived)
         this.ready(lane)
       },
@@ -296,7 +296,7 @@ export class Sender {
       .then((route) => {
         if (route.view.topicId === view.topicId) this.rerouted(topic, route)
         else {
-          const message = `the topic '${view.name}' was deleted and made anew`
+          const message = `the topic '${view.name}' was deleted and recreated`
           this.hooks.topicGone(topic, new EastGuardError('UNKNOWN_TOPIC', message))
         }
       })
@@ -347,7 +347,7 @@ export class Sender {
         if (this.identity === asked) this.identity = undefined
         if (error instanceof EastGuardError && error.retriable) this.rest(lane, error)
         else {
-          const message = 'no producer id could be had'
+          const message = 'could not obtain a producer id'
           lane.queue.failAll(new EastGuardError('INTERNAL', message, { cause: error }))
         }
       },

@@ -7,7 +7,7 @@ export const MAINTENANCE_KEYS = {
     least: 100,
     most: 86_400_000,
     section: 'Maintenance',
-    what: "The interval between checks for segments past their retention.",
+    what: 'The interval between checks for segments past their retention.',
     raising: 'costs less on brokers with many segments; disk is freed later',
     lowering: 'frees disk sooner; costs more on brokers with many segments',
   },
@@ -17,8 +17,8 @@ export const MAINTENANCE_KEYS = {
     least: 1000,
     most: 31_536_000_000,
     section: 'Maintenance',
-    what: "A partition drops the state of an idempotent producer that has not written to it for this long.",
-    raising: "deduplicates later retries; keeps state for more producers, up to 500,000 per range",
+    what: 'A partition drops the state of an idempotent producer that has not written to it for this long.',
+    raising: 'deduplicates later retries; keeps state for more producers, up to 500,000 per range',
     lowering: 'keeps less state; a producer idle for longer must begin a new epoch',
   },
   scrub_interval_ms: {
@@ -57,6 +57,6 @@ export const MAINTENANCE_KEYS = {
     choices: ['debug', 'info', 'warn', 'error'],
     aliases: { trace: 'debug', warning: 'warn', fatal: 'error', critical: 'error' },
     section: 'Maintenance',
-    what: "The minimum level that is logged to standard error.",
+    what: 'The minimum level that is logged to standard error.',
   },
 } as const

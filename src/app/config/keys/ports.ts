@@ -11,13 +11,13 @@ export const PORT_KEYS = {
     kind: 'port',
     default: '2922',
     section: 'Ports',
-    what: "The port for membership and metadata traffic between brokers (UDP and TCP). 0 chooses a free one.",
+    what: 'The port for membership and metadata traffic between brokers (UDP and TCP). 0 chooses a free one.',
   },
   data_port: {
     kind: 'port',
     default: '2923',
     section: 'Ports',
-    what: "The port for replication between brokers (TCP). 0 chooses a free one.",
+    what: 'The port for replication between brokers (TCP). 0 chooses a free one.',
   },
   http_port: {
     kind: 'port',
