@@ -86,7 +86,7 @@ test('who writes a value or an option in another form is shown the right one', a
   )
   assert.match(
     await told('create-topic', 'x', '--replication-factor', '3'),
-    /the number of replicas is given behind the name: create-topic <topic> 3/,
+    /the number of replicas is given after the name: create-topic <topic> 3/,
   )
   assert.match(
     await told('alter-topic', 'x', '--replication-factor=3'),
@@ -142,7 +142,7 @@ test('who publishes is told to look first when the record may have been stored a
     rig.client.refusal = new EastGuardError(code, 'no answer', { detail: { maybeStored } })
     return (await rig.run(['publish', 't', 'k', 'one', ...more])).err
   }
-  const advice = 'it may have been stored all the same: consume the topic before you send it again'
+  const advice = 'the record may have been stored: consume the topic before you send it again'
   const warning = 'the client tries again\n'
   assert.equal(await told('TIMEOUT', true), `${warning}TIMEOUT: no answer\n  ${advice}\n`)
   assert.equal(await told('ABORTED', true), `${warning}interrupted\n  ${advice}\n`)
@@ -228,7 +228,7 @@ test('a topic is described as far as it is known while the broker that keeps its
   const { code, out, err } = await rig.run(['describe-topic', 't'])
   assert.equal(code, 1)
   assert.match(out, /retention_ms/)
-  assert.match(err, /^CONNECTION_FAILED: the brokers that lead 't' cannot be reached/)
+  assert.match(err, /^CONNECTION_FAILED: a leader of 't' cannot be reached/)
 })
 
 test('failures say what, to what and what to do; as JSON for programs; codes tell them apart', async () => {
@@ -297,7 +297,7 @@ test('whoever removes a broker is told what goes with it', async () => {
   }
   rig.client.topics.set('t', { ...topic, ranges: [range] })
   const full = await rig.run(['remove-broker', '7', '--yes'])
-  assert.match(full.err, /records of 1 topic are kept by broker 7 alone/)
+  assert.match(full.err, /records of 1 topic are stored on broker 7 alone/)
   assert.equal((await rig.run(['remove-broker', '7'])).code, 2)
   assert.deepEqual(rig.client.roles, ['removed', 'removed'])
 })

@@ -60,16 +60,16 @@ test('nothing is done before somebody has agreed, and it is shown what would be 
   assert.match(out, /segment 4 of topic t, range 2: partitions 6 to 7/)
   assert.match(out, /broker 1 \(b1\) .* 9 .* no: its log is damaged/)
   assert.match(out, /broker 3 \(b3\) .* \? .* does not answer/)
-  assert.match(err, /lost: 2 entries, 10 to 11: readers had them, and producers may have been told/)
+  assert.match(err, /lost: 2 entries, 10 to 11: committed, visible to consumers and possibly acknowledged/)
   assert.match(err, /lost: 2 entries, 12 to 13, which broker 2 \(b2\) has/)
   assert.match(err, /lost: whatever else broker 3 \(b3\), .* had from entry 12 on/)
   assert.match(
     err,
-    /^first start broker 3 \(b3\): if a whole copy comes back, .* nothing is lost\n/,
+    /^first start broker 3 \(b3\): if a complete replica returns, .* without data loss\n/,
   )
   assert.match(
     err,
-    /kept: 10 entries \(0 to 9\): records from offset 30 of partition 6, 50 of partition 7 on, and all before/,
+    /kept: 10 entries \(0 to 9\): records from offset 30 of partition 6, 50 of partition 7 on, and all earlier segments/,
   )
   assert.match(err, /add --yes/)
 })
@@ -87,7 +87,7 @@ test('all that one broker has is kept unless told otherwise, and from which offs
   assert.equal(code, 0)
   assert.deepEqual(rig.client.forced, ['t/2/4 at 14'])
   assert.doesNotMatch(err, /readers had them/)
-  assert.match(out, /segment 4 has ended behind 14 entries/)
+  assert.match(out, /segment 4 has ended after 14 entries/)
   assert.match(out, /6 .* 44/)
   assert.match(out, /7 .* 64/)
 })
@@ -117,6 +117,6 @@ test('when no end has to be forced, or nobody is there to hand anything on, it i
   rig.client.forceable = { ...forceable, answers: [], silent: [ONE, TWO, THREE] }
   const nobody = await rig.run(['force-end', 't', '2', '--yes'])
   assert.equal(nobody.code, 1)
-  assert.match(nobody.err, /one of its replicas must run, broker 1 \(b1\), broker 2/)
+  assert.match(nobody.err, /start one of its replicas: broker 1 \(b1\), broker 2/)
   assert.deepEqual(rig.client.forced, [])
 })

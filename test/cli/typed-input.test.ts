@@ -116,7 +116,7 @@ test('produce names the cause when input does not split as intended', async () =
 test('a failed produce counts the stored part of a batch', async () => {
   const rig = await rigWithTopic()
   rig.client.refusal = new EastGuardError('TIMEOUT', 'no answer', { detail: { storedCount: 2 } })
-  assert.match((await produce(rig, 'a\nb\nc\n')).err, /2 records stored before this/)
+  assert.match((await produce(rig, 'a\nb\nc\n')).err, /2 records stored before the failure/)
 })
 
 test('at the prompt a count stops at the end, unless waiting was requested', async () => {

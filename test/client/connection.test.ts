@@ -106,7 +106,7 @@ test('a peer that answers with something else is told apart from one that is awa
   })
   const described = w.client.admin().describeTopic('t', { timeoutMs: 300 })
   await assert.rejects(w.until(described), (error: EastGuardError) =>
-    /no EastGuard broker/.test(error.message),
+    /not an EastGuard broker/.test(error.message),
   )
   await listener.close()
   await w.until(w.client.close())

@@ -84,7 +84,7 @@ test('who keeps a partition and is down is told, whether its end is looked up or
   await w.pass(1000)
   await w.cluster.down(1)
   const alone = (error: EastGuardError): boolean => {
-    assert.match(error.message, /partition 1 of 't' is kept by broker 2 alone, which is down$/)
+    assert.match(error.message, /partition 1 of 't' is stored on broker 2 alone, which is down$/)
     assert.equal(error.hint, 'start broker 2')
     return code('CONNECTION_FAILED')(error)
   }
@@ -104,7 +104,7 @@ test('that another broker leads or holds a partition is never the last word', as
   await w.cluster.down(2)
   const listed = w.client.admin().listOffsets('t', 'latest', { partitions: [1], timeoutMs: 5000 })
   await assert.rejects(w.until(listed), (error: EastGuardError) => {
-    assert.match(error.message, /kept by brokers 2 and 3, of which broker 3 is down$/)
+    assert.match(error.message, /stored on brokers 2 and 3, of which broker 3 is down$/)
     return code('CONNECTION_FAILED')(error)
   })
   await w.until(w.client.close())
@@ -116,7 +116,7 @@ test('a leader that leads no more and knows nobody else is quoted', async () => 
   const producer = w.client.producer({ lingerMs: 0, deliveryTimeoutMs: 5000 })
   await assert.rejects(
     w.until(producer.send({ topic: 't', value: 'x' })),
-    /kept by brokers 1, 2 and 3: refused: NOT_LEADER/,
+    /stored on brokers 1, 2 and 3: refused: NOT_LEADER/,
   )
   await w.until(w.client.close())
 })

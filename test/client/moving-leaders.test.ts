@@ -106,7 +106,7 @@ test('brokers that send a producer in a circle are asked with growing pauses, un
     w.until(producer.send({ topic: 't', value: '0' })),
     (error: Error) =>
       code('TIMEOUT')(error as never) &&
-      /kept by brokers 1 and 2, none of which serves/.test(error.message),
+      /stored on brokers 1 and 2, none of which serves/.test(error.message),
   )
   const frames = members.reduce((sum, { broker }) => sum + broker.produceFrames, 0)
   assert.ok(frames < 60, `${frames} frames in 10 s`)

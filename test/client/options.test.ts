@@ -20,7 +20,7 @@ function refusal(message: string): (error: EastGuardError) => boolean {
 test('options of a client are checked when it is made, and what is allowed is told', async () => {
   const groups: [object, string][] = [
     [{ seeds: 'a:1' }, "seeds is 'a:1'; a list such as ['127.0.0.1:2921'] is needed"],
-    [{ seeds: [1] }, 'seeds.0 is 1; a text is needed'],
+    [{ seeds: [1] }, 'seeds.0 is 1; a string is needed'],
     [
       { log: () => {} },
       'log is [Function: log]; an object with the methods debug, info, warn, error',

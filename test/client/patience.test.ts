@@ -24,19 +24,19 @@ test('trouble of many partitions at once is told in a line or two, and its end i
   assert.deepEqual(told(), [], 'a fail-over is over before that')
   await failing(0, 64, 2000)
   assert.deepEqual(told(), [
-    "warn 64 partitions of 'orders' could not be written for 5 s, and the client tries again: the connection was lost",
+    "warn 64 partitions of 'orders' could not be written for 5 s, still retrying: the connection was lost",
   ])
   await failing(0, 66, 6000)
   assert.deepEqual(told(), [
-    "warn 2 more partitions of 'orders' could not be written for 5 s, and the client tries again: the connection was lost",
+    "warn 2 more partitions of 'orders' could not be written for 5 s, still retrying: the connection was lost",
   ])
   for (let one = 0; one < 65; one++) patience.well(one)
   assert.deepEqual(told(), [], 'one is still in trouble')
   patience.well(65)
-  assert.deepEqual(told(), ["info it works again: 'orders' is written"])
+  assert.deepEqual(told(), ["info recovered: 'orders' can be written again"])
 
   await failing(7, 8, 6000)
   assert.deepEqual(told(), [
-    "warn partition 7 of 'orders' could not be written for 5 s, and the client tries again: the connection was lost",
+    "warn partition 7 of 'orders' could not be written for 5 s, still retrying: the connection was lost",
   ])
 })

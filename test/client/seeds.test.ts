@@ -63,7 +63,7 @@ test('a lone seed that is no broker is told of as such', async (t) => {
     (error) =>
       error instanceof EastGuardError &&
       error.code === 'CONNECTION_FAILED' &&
-      /no EastGuard broker/.test(error.message),
+      /not an EastGuard broker/.test(error.message),
   )
 })
 
@@ -75,7 +75,7 @@ test('a lone seed that hangs up may be another port of a broker, and that is sai
     (error) =>
       error instanceof EastGuardError &&
       error.code === 'CONNECTION_FAILED' &&
-      /starting or stopping, or the port is another one than its client_port/.test(error.message),
+      /starting or stopping, or the port is not its client_port/.test(error.message),
   )
 })
 

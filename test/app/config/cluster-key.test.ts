@@ -55,7 +55,7 @@ test('what is wrong with a key is said without it', () => {
 
 test('a file of keys must be there, readable, and hold keys', () => {
   assert.match(faultOf({ flags: FILE, readFile: () => undefined }), /the file key .* not exist/)
-  assert.match(faultOf({ flags: FILE }), /give it the key itself/)
+  assert.match(faultOf({ flags: FILE }), /set cluster_key instead/)
   assert.match(faultOf({ flags: FILE, ...holding(' \n\n') }), /0 lines with keys/)
   const five = Array.from({ length: 5 }, () => KEY).join('\n')
   assert.match(faultOf({ flags: FILE, ...holding(five) }), /5 lines with keys/)
