@@ -14,7 +14,7 @@ test('a path that cannot be is told of the path, not of a failing disk', () => {
 test('only a port in use is blamed on another program', () => {
   const of = (code: string): string => startFailure(new Error(`cannot listen on x: (${code})`)).hint
   assert.match(of('EADDRINUSE'), /another program/)
-  assert.match(of('EADDRNOTAVAIL'), /of this machine/)
+  assert.match(of('EADDRNOTAVAIL'), /must be local/)
 })
 
 test('who was refused as an older copy, or founded a cluster by mistake, is not told that the disk failed', () => {

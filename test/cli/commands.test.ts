@@ -117,7 +117,7 @@ test('help of a command inside another is its own page', async () => {
 test('help says that the number is replicas and what users of Kafka want', async () => {
   const { code, out } = await new Rig().run(['help', 'create-topic'])
   assert.equal(code, 0)
-  assert.match(out, /Users of Kafka .* --partitions 3/s)
+  assert.match(out, /For three partitions.* --partitions 3/s)
 })
 
 test('what is published is consumed; --raw writes values and newlines only', async () => {
@@ -147,8 +147,8 @@ test('who publishes is told to look first when the record may have been stored a
   assert.equal(await told('TIMEOUT', true), `${warning}TIMEOUT: no answer\n  ${advice}\n`)
   assert.equal(await told('ABORTED', true), `${warning}interrupted\n  ${advice}\n`)
   assert.match(await told('TIMEOUT', true, '--json'), new RegExp(`"hint":"${advice}"`))
-  assert.doesNotMatch(await told('TIMEOUT', false), /all the same/)
-  assert.doesNotMatch(await told('ABORTED', false), /all the same/)
+  assert.doesNotMatch(await told('TIMEOUT', false), /may have been stored/)
+  assert.doesNotMatch(await told('ABORTED', false), /may have been stored/)
 })
 
 test('--json gives bytes that are not UTF-8 as base64, and records cannot steer a terminal', async () => {

@@ -60,7 +60,10 @@ test('nothing is done before somebody has agreed, and it is shown what would be 
   assert.match(out, /segment 4 of topic t, range 2: partitions 6 to 7/)
   assert.match(out, /broker 1 \(b1\) .* 9 .* no: its log is damaged/)
   assert.match(out, /broker 3 \(b3\) .* \? .* does not answer/)
-  assert.match(err, /lost: 2 entries, 10 to 11: committed, visible to consumers and possibly acknowledged/)
+  assert.match(
+    err,
+    /lost: 2 entries, 10 to 11: committed, visible to consumers and possibly acknowledged/,
+  )
   assert.match(err, /lost: 2 entries, 12 to 13, which broker 2 \(b2\) has/)
   assert.match(err, /lost: whatever else broker 3 \(b3\), .* had from entry 12 on/)
   assert.match(
@@ -78,7 +81,7 @@ test('an end that no broker has is refused before anything is said of losses', a
   const rig = await stuck()
   const { code, out, err } = await rig.run(['force-end', 't', '2', '--end', '15', '--yes'])
   assert.deepEqual([code, out, rig.client.forced], [2, '', []])
-  assert.match(err, /^USAGE: --end 15: no broker .* at most 14 can be kept\n/)
+  assert.match(err, /^USAGE: --end 15: no reachable broker .* at most 14 can be kept\n/)
 })
 
 test('all that one broker has is kept unless told otherwise, and from which offsets on it is lost is told', async () => {
@@ -86,7 +89,7 @@ test('all that one broker has is kept unless told otherwise, and from which offs
   const { code, out, err } = await rig.run(['force-end', 't', '2', '--yes'])
   assert.equal(code, 0)
   assert.deepEqual(rig.client.forced, ['t/2/4 at 14'])
-  assert.doesNotMatch(err, /readers had them/)
+  assert.doesNotMatch(err, /committed, visible to consumers/)
   assert.match(out, /segment 4 has ended after 14 entries/)
   assert.match(out, /6 .* 44/)
   assert.match(out, /7 .* 64/)
@@ -98,7 +101,7 @@ test('programs are told the same', async () => {
   assert.equal(code, 0)
   const told = JSON.parse(out)
   assert.equal(told.end_entry, 0)
-  assert.match(told.lost[0], /^12 entries, 0 to 11: readers had them/)
+  assert.match(told.lost[0], /^12 entries, 0 to 11: committed, visible to consumers/)
   assert.deepEqual(told.silent, [THREE])
   assert.deepEqual(told.next_offsets, [
     { partition: 6, offset: 30 },

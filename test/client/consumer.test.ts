@@ -376,10 +376,7 @@ test('who waits for records that cannot be read is told after some seconds, thou
   assert.deepEqual(told, [])
   await w.pass(4000)
   assert.equal(told.length, 1)
-  assert.match(
-    told[0] ?? '',
-    /^partition 0 of 't' could not be read for [56] s, still retrying/,
-  )
+  assert.match(told[0] ?? '', /^partition 0 of 't' could not be read for [56] s, still retrying/)
   await w.until(w.client.close())
 })
 

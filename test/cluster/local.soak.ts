@@ -98,7 +98,7 @@ test('a fourth broker takes its part, gives it back when drained, and is gone wh
   )
   await cluster.start(removed)
   assert.equal(await removed.ended(), EXIT_REMOVED, 'and says so when it is started again')
-  assert.match(removed.process?.log() ?? '', /was removed from its cluster for good/)
+  assert.match(removed.process?.log() ?? '', /was removed from its cluster permanently/)
 })
 
 test('a broker that waits for the others says so, and stops when it is told to', async () => {
