@@ -1,11 +1,11 @@
-// Where something is to be reached, and how people write it.
+// Network addresses and their `host:port` notation.
 
 export interface Address {
   readonly host: string
   readonly port: number
 }
 
-/** For people who wrote something else. */
+/** The expected format, for error messages. */
 export const ADDRESS_FORM = 'host:port with a port from 1 to 65535'
 
 const ADDRESS = /^(?:\[([^\]]+)\]|([^:[\]]+))(?::(\d{1,5}))?$/

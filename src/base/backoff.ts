@@ -1,25 +1,25 @@
-// How long to wait before trying again.
+// Exponential back-off with jitter.
 
 interface Chance {
   /** In [0, 1). */
   float(): number
 }
 
-/** Pauses that double from `leastMs` to `mostMs`, each drawn from its upper half so that many who fail together do not march in step. */
+/** The delay doubles up to a maximum. Each wait is a random 50-100% of it, to spread retries. */
 export class Backoff {
   private failures = 0
   private readonly random: Chance
-  private readonly leastMs: number
-  private readonly mostMs: number
+  private readonly minMs: number
+  private readonly maxMs: number
 
-  constructor(random: Chance, leastMs: number, mostMs: number) {
+  constructor(random: Chance, minMs: number, maxMs: number) {
     this.random = random
-    this.leastMs = leastMs
-    this.mostMs = mostMs
+    this.minMs = minMs
+    this.maxMs = maxMs
   }
 
   next(): number {
-    const whole = Math.min(this.mostMs, this.leastMs * 2 ** Math.min(this.failures++, 30))
+    const whole = Math.min(this.maxMs, this.minMs * 2 ** Math.min(this.failures++, 30))
     return whole * (0.5 + this.random.float() / 2)
   }
 

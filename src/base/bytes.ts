@@ -56,7 +56,7 @@ export function putI64(b: Uint8Array, at: number, value: number): void {
 const encoder = new TextEncoder()
 const decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 
-/** Texts that are longer gain nothing by being written byte by byte. */
+/** Above this length, encoding a string by hand is no faster than TextEncoder. */
 const SHORT_TEXT = 128
 
 export function utf8(text: string): Uint8Array<ArrayBuffer> {
@@ -65,12 +65,12 @@ export function utf8(text: string): Uint8Array<ArrayBuffer> {
   return putAscii(bytes, 0, text) ? bytes : encoder.encode(text)
 }
 
-/** The engine has many kinds of strings. Where all of them come by, it looks `text.charCodeAt` up anew for each character. */
+/** Avoids a megamorphic lookup of `charCodeAt` per character: V8 has many string types. */
 function codeAt(text: string, at: number): number {
   return String.prototype.charCodeAt.call(text, at)
 }
 
-/** Writes a text of ASCII only, as names nearly always are, without the engine's encoder, which costs ten times as much. False if it is another. */
+/** Writes an ASCII string, ten times faster than TextEncoder. False if it is not ASCII. */
 export function putAscii(b: Uint8Array, at: number, text: string): boolean {
   const { length } = text
   for (let i = 0; i < length; i++) {
@@ -81,7 +81,7 @@ export function putAscii(b: Uint8Array, at: number, text: string): boolean {
   return true
 }
 
-/** The other way round, of bytes [from, to), which must be few. Undefined if they are not all ASCII. */
+/** Decodes the short span [from, to). Undefined if it is not all ASCII. */
 export function getAscii(b: Uint8Array, from: number, to: number): string | undefined {
   const codes: number[] = []
   for (let at = from; at < to; at++) {
@@ -125,7 +125,7 @@ for (let digit = 0; digit < 16; digit++) {
   DIGITS[text.toUpperCase().charCodeAt(0)] = digit
 }
 
-/** Of few bytes, such as an id. Made in one piece: a text that was added up is slow to compare and to look up. */
+/** For short inputs such as ids. Builds a flat string: concatenated ones are slow to compare. */
 export function toHex(bytes: Uint8Array): string {
   const codes: number[] = []
   for (let i = 0; i < bytes.length; i++) {
@@ -142,7 +142,7 @@ export function fromHex(text: string): Uint8Array {
   return bytes
 }
 
-/** As `fromHex`, in place. */
+/** Like `fromHex`, but writes into `b`. */
 export function putHex(b: Uint8Array, at: number, text: string): void {
   const { length } = text
   if (length % 2 !== 0) throw new RangeError('not hexadecimal')

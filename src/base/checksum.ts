@@ -1,9 +1,9 @@
-// Checksums and hashes from @node-rs (kept by the napi-rs team; native, no download of its own).
+// CRC32C and xxHash, using the native @node-rs packages.
 
 import { crc32c as native } from '@node-rs/crc32'
 import { xxh32 as nativeXxh32 } from '@node-rs/xxhash'
 
-/** A call into native code and the view it needs cost more than so many bytes by table (measured: even at 256). */
+/** Up to this size, a table lookup in JavaScript is faster than a native call (measured). */
 const BY_TABLE_BYTES = 256
 
 /** CRC32C (Castagnoli), RFC 3720; `seed` continues an earlier checksum. */
@@ -11,14 +11,14 @@ export function crc32c(bytes: Uint8Array, seed: number = 0): number {
   return crc32cOf(bytes, 0, bytes.length, seed)
 }
 
-/** The same over bytes [from, to), without making a view of them. */
+/** CRC32C of bytes [from, to). Avoids allocating a view for short spans. */
 export function crc32cOf(bytes: Uint8Array, from: number, to: number, seed: number = 0): number {
   if (to - from > BY_TABLE_BYTES) return native(bytes.subarray(from, to), seed)
   return byTable(bytes, from, to, seed)
 }
 
-// Eight tables take eight bytes a step ("slicing by 8", Kounavis and Berry 2005). T0 is the plain table; T[k][b] is
-// what byte b does to the checksum when k more bytes follow it.
+// "Slicing by 8" (Kounavis and Berry, 2005) processes eight bytes per step. T0 is the standard
+// table; Tk[b] is the contribution of byte b when k more bytes follow it.
 const POLYNOMIAL = 0x82f63b78
 const [T0, T1, T2, T3, T4, T5, T6, T7] = tables()
 

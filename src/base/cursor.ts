@@ -1,5 +1,5 @@
-// A reader and a writer over bytes for codecs off the hot path. The reader never trusts a length: every
-// read is checked against what is left, and counts are bounded before anything is allocated.
+// Byte reader and writer for codecs off the hot path. Every read is bounds-checked, and counts are
+// validated before anything is allocated.
 
 import {
   fromUtf8,
@@ -16,10 +16,10 @@ import {
 } from './bytes.ts'
 import { fewBytes } from './slab.ts'
 
-/** Texts that are longer gain nothing by being read or written byte by byte. */
+/** Above this length, converting a string byte by byte is no faster than the built-in codec. */
 const SHORT_TEXT = 64
 
-/** Thrown by ByteReader; the caller turns it into the error its protocol has for bad bytes. */
+/** ByteReader found short or invalid input. Callers map this to their protocol's error. */
 export class Truncated extends Error {
   override readonly name: string = 'Truncated'
 }
@@ -41,7 +41,7 @@ export class ByteReader {
 
   private take(length: number): number {
     if (length > this.end - this.at) {
-      throw new Truncated(`${length} bytes wanted at ${this.at}, ${this.end - this.at} left`)
+      throw new Truncated(`need ${length} bytes at position ${this.at}, ${this.end - this.at} left`)
     }
     const at = this.at
     this.at += length
@@ -53,7 +53,7 @@ export class ByteReader {
   }
   bool(): boolean {
     const value = this.u8()
-    if (value > 1) throw new Truncated(`a boolean is ${value}`)
+    if (value > 1) throw new Truncated(`invalid boolean value ${value}`)
     return value === 1
   }
   u16(): number {
@@ -67,7 +67,7 @@ export class ByteReader {
   }
   i64(): number {
     const value = getI64(this.bytes, this.take(8))
-    if (!Number.isSafeInteger(value)) throw new Truncated('a number is beyond 2^53')
+    if (!Number.isSafeInteger(value)) throw new Truncated('an integer exceeds 2^53')
     return value
   }
   /** Eight bytes that hold a whole number from 0 to 2^53 - 1. */
@@ -93,26 +93,26 @@ export class ByteReader {
     try {
       return ascii ?? fromUtf8(bytes.subarray(from, this.at))
     } catch (cause) {
-      throw new Truncated('a text is not UTF-8', { cause })
+      throw new Truncated('a string is not UTF-8', { cause })
     }
   }
-  /** An array count that `left` bytes can hold, each element taking at least `leastBytes`. */
-  count(leastBytes: number): number {
+  /** Reads an array length and checks that so many minimum-size elements fit the input. */
+  count(minBytes: number): number {
     const count = this.u32()
-    if (count * leastBytes > this.left) {
-      throw new Truncated(`${count} elements announced, ${this.left} bytes left`)
+    if (count * minBytes > this.left) {
+      throw new Truncated(`${count} elements declared, ${this.left} bytes left`)
     }
     return count
   }
   /** Every byte must have been read. */
   done(): void {
-    if (this.left !== 0) throw new Truncated(`${this.left} bytes too many`)
+    if (this.left !== 0) throw new Truncated(`${this.left} unexpected trailing bytes`)
   }
 }
 
-/** Nine of ten messages fit. */
+/** Initial writer capacity, enough for about 90% of messages. */
 const SMALL_BYTES = 64
-/** What outgrows that is seldom just a little larger. */
+/** Messages that outgrow the initial capacity are usually much larger. */
 const GROWN_BYTES_MIN = 512
 
 export class ByteWriter {
@@ -173,7 +173,7 @@ export class ByteWriter {
   blob(value: Uint8Array): this {
     return this.u32(value.length).raw(value)
   }
-  /** The bytes that hexadecimal digits stand for. Throws a RangeError when it is something else. */
+  /** Writes a hexadecimal string as bytes. Throws a RangeError if it is invalid. */
   hex(value: string): this {
     const at = this.grow(value.length >>> 1)
     putHex(this.bytes, at, value)
@@ -187,19 +187,19 @@ export class ByteWriter {
       this.length = at
     }
     const bytes = utf8(value)
-    if (bytes.length > 0xffff) throw new RangeError('a text is longer than 65,535 bytes')
+    if (bytes.length > 0xffff) throw new RangeError('a string is longer than 65,535 bytes')
     return this.u16(bytes.length).raw(bytes)
   }
   /** Overwrites four bytes written earlier, for lengths known at the end. */
   setU32(at: number, value: number): void {
     putU32(this.bytes, at, value)
   }
-  /** Takes back what was written from `size` on. */
+  /** Discards everything after the first `size` bytes. */
   truncate(size: number): void {
-    if (size > this.length) throw new RangeError(`${size} bytes of ${this.length} cannot stay`)
+    if (size > this.length) throw new RangeError(`cannot truncate ${this.length} bytes to ${size}`)
     this.length = size
   }
-  /** What was written: a view that later writes may outgrow, so take it last. */
+  /** A view of the bytes written. Call it last: later writes may reallocate the buffer. */
   finish(): Uint8Array {
     return this.bytes.subarray(0, this.length)
   }
@@ -215,16 +215,16 @@ export function writeList<T>(
   for (const item of items) write(w, item)
 }
 
-/** `leastBytes` is the size of the smallest element: it bounds the count before anything is allocated. */
+/** Reads a u32 count and the items. `minBytes`, the smallest item size, bounds the count. */
 export function readList<T>(
   r: ByteReader,
-  leastBytes: number,
+  minBytes: number,
   read: (r: ByteReader) => T,
 ): readonly T[] {
-  return readItems(r, r.count(leastBytes), read)
+  return readItems(r, r.count(minBytes), read)
 }
 
-/** As many items as were announced; the caller has bounded `count`. A loop, since `Array.from` costs eight times as much. */
+/** The caller must bound `count`. Uses a loop because `Array.from` is eight times slower. */
 export function readItems<T>(
   r: ByteReader,
   count: number,

@@ -1,12 +1,12 @@
-// Every error that a client can be told, once. The number travels in the native protocol and never
-// changes its meaning; the text is what people read; `retriable` says that the same request may
-// succeed later. docs/reference/errors.md lists them all (a tidy test compares).
+// The error catalogue. `number` is sent in the native protocol and never changes meaning.
+// `retriable` means that the same request may succeed later. docs/reference/errors.md is generated
+// from this file.
 
 export interface ErrorKind {
   readonly number: number
   readonly retriable: boolean
   readonly meaning: string
-  /** What to do about it. */
+  /** How the user can resolve the error. */
   readonly hint: string
 }
 
@@ -15,26 +15,26 @@ export const ERRORS = {
   FRAME_TOO_LARGE: {
     number: 1,
     retriable: false,
-    meaning: 'a frame is larger than the broker takes',
+    meaning: 'the frame exceeds the size limit of the broker',
     hint: 'send smaller batches, or raise max_frame_bytes',
   },
   MALFORMED_REQUEST: {
     number: 2,
     retriable: false,
     meaning: 'a request could not be decoded',
-    hint: 'the client and the protocol reference disagree',
+    hint: 'check the client against the protocol reference',
   },
   UNSUPPORTED_VERSION: {
     number: 3,
     retriable: false,
-    meaning: 'no protocol version is spoken by both sides',
+    meaning: 'the client and the broker have no protocol version in common',
     hint: 'upgrade the older side',
   },
   UNKNOWN_OPERATION: {
     number: 4,
     retriable: false,
     meaning: 'the broker does not know this operation',
-    hint: 'upgrade the broker, or do not use it',
+    hint: 'upgrade the broker to use this operation',
   },
   HELLO_REQUIRED: {
     number: 5,
@@ -52,37 +52,37 @@ export const ERRORS = {
     number: 7,
     retriable: true,
     meaning: 'too many requests are in flight on one connection',
-    hint: 'wait for answers before sending more',
+    hint: 'wait for responses before sending more requests',
   },
   // Topics.
   TOPIC_EXISTS: {
     number: 20,
     retriable: false,
-    meaning: 'a topic of this name exists',
-    hint: 'use another name, or --if-not-exists for an equal policy',
+    meaning: 'a topic with this name already exists',
+    hint: 'use another name, or --if-not-exists if the policy is the same',
   },
   UNKNOWN_TOPIC: {
     number: 21,
     retriable: false,
-    meaning: 'there is no topic of this name or id',
+    meaning: 'no topic has this name or id',
     hint: 'create it first, or check the name',
   },
   INVALID_TOPIC_NAME: {
     number: 22,
     retriable: false,
-    meaning: 'the topic name is not allowed',
-    hint: 'use 1 to 249 of A-Z a-z 0-9 . _ - and neither . nor ..',
+    meaning: 'the topic name is invalid',
+    hint: 'use 1 to 249 characters from A-Z a-z 0-9 . _ - (the names "." and ".." are reserved)',
   },
   INVALID_POLICY: {
     number: 23,
     retriable: false,
-    meaning: 'the topic policy is not allowed',
+    meaning: 'the topic policy is invalid',
     hint: 'see docs/reference/topics.md for the bounds',
   },
   NOT_ENOUGH_BROKERS: {
     number: 24,
     retriable: false,
-    meaning: 'the cluster has fewer brokers than replicas are asked for',
+    meaning: 'the replication factor exceeds the number of brokers',
     hint: 'ask for fewer replicas, or start more brokers',
   },
   UNKNOWN_PARTITION: {
@@ -100,20 +100,20 @@ export const ERRORS = {
   METADATA_CONFLICT: {
     number: 27,
     retriable: true,
-    meaning: 'the metadata changed in the meantime',
-    hint: 'look again and retry',
+    meaning: 'the metadata was changed concurrently',
+    hint: 'refresh the metadata and retry',
   },
   RANGE_FIXED: {
     number: 28,
     retriable: false,
-    meaning: 'a range cannot be split or merged so',
-    hint: 'only ranges of a topic in mode auto change: at a partition inside one, or two neighbours into one',
+    meaning: 'the range cannot be split or merged as requested',
+    hint: 'the topic must be in auto mode; split at a partition inside a range, or merge two adjacent ranges',
   },
   METADATA_UNAVAILABLE: {
     number: 29,
     retriable: true,
-    meaning: 'the brokers that keep a part of the metadata cannot be reached, or too few of them',
-    hint: 'see that most of the brokers run and reach one another, then try again',
+    meaning: 'a metadata shard is unreachable or has no quorum',
+    hint: 'check that a majority of the brokers are running and can reach each other, then retry',
   },
   UNKNOWN_BROKER: {
     number: 30,
@@ -124,8 +124,8 @@ export const ERRORS = {
   END_NOT_FORCED: {
     number: 31,
     retriable: false,
-    meaning: 'no end of this segment has to be forced, or none at this place',
-    hint: 'describe-cluster says which ranges cannot be written, and why; force-end asks only for those that nobody else can end',
+    meaning: 'the segment does not need force-end, or cannot end at the requested entry',
+    hint: 'describe-cluster lists unwritable ranges; force-end applies only to those that cannot recover automatically',
   },
   // Writing.
   BATCH_TOO_LARGE: {
@@ -143,7 +143,7 @@ export const ERRORS = {
   UNSUPPORTED_BATCH: {
     number: 42,
     retriable: false,
-    meaning: 'a batch has a format, codec or attribute that is not taken',
+    meaning: 'the batch uses an unsupported format, codec or attribute',
     hint: 'send record batches v2 with a known codec and no transaction',
   },
   NOT_ENOUGH_REPLICAS: {
@@ -161,13 +161,13 @@ export const ERRORS = {
   DUPLICATE_SEQUENCE: {
     number: 45,
     retriable: false,
-    meaning: 'the batch was stored earlier, too long ago to know where',
-    hint: 'it is stored; nothing to do',
+    meaning: 'the batch is a duplicate, and its original offset is no longer known',
+    hint: 'the batch is already stored; do not resend it',
   },
   OUT_OF_ORDER_SEQUENCE: {
     number: 46,
     retriable: false,
-    meaning: 'a batch before this one is missing',
+    meaning: "there is a gap in the producer's sequence numbers",
     hint: 'the producer must begin a new epoch',
   },
   UNKNOWN_PRODUCER_ID: {
@@ -185,7 +185,7 @@ export const ERRORS = {
   INVALID_ACKS: {
     number: 49,
     retriable: false,
-    meaning: 'acks is none of 0, 1 and all',
+    meaning: 'the acks value is invalid',
     hint: 'use 0, 1 or all',
   },
   // Reading.
@@ -198,21 +198,20 @@ export const ERRORS = {
   DAMAGED: {
     number: 61,
     retriable: false,
-    meaning: 'what was asked for is damaged on disk',
+    meaning: 'the requested data is damaged on disk',
     hint: 'see the broker log and docs/operate/damage.md',
   },
   RECORDS_LOST: {
     number: 62,
     retriable: false,
-    meaning: 'the records at this offset were lost, and an operator has accepted that',
-    hint: 'go on at the offset that the message names',
+    meaning: 'the records at this offset were lost, and an operator accepted the loss',
+    hint: 'resume from the offset given in the message',
   },
   NOT_REPLICA: {
     number: 63,
     retriable: true,
-    meaning:
-      'this broker does not hold what was to be read, or has not heard of its leader for too long',
-    hint: 'go to one of the addresses given',
+    meaning: 'this broker has no replica of the data, or has lost contact with the leader',
+    hint: 'read from one of the brokers listed in the error',
   },
   // Availability and time.
   NOT_READY: {
@@ -224,38 +223,38 @@ export const ERRORS = {
   NOT_LEADER: {
     number: 81,
     retriable: true,
-    meaning: 'another broker leads here',
-    hint: 'go to the address given',
+    meaning: 'this broker is not the leader',
+    hint: 'send the request to the current leader',
   },
   TIMEOUT: {
     number: 82,
     retriable: true,
-    meaning: 'the deadline passed before the answer',
+    meaning: 'the request timed out',
     hint: 'retry, or allow more time',
   },
   BROKER_STOPPED: {
     number: 83,
     retriable: true,
     meaning: 'the broker stopped',
-    hint: 'retry when it is back',
+    hint: 'retry after the broker restarts',
   },
   INTERNAL: {
     number: 84,
     retriable: false,
-    meaning: 'the broker made a mistake',
+    meaning: 'an internal error occurred in the broker',
     hint: 'please report this with the broker log',
   },
-  // The client's own.
+  // Raised by the client.
   CONNECTION_FAILED: {
     number: 100,
     retriable: true,
     meaning: 'no connection to the broker',
-    hint: 'check that it runs and that the address is right',
+    hint: 'check that the broker is running and that the address is correct',
   },
   CONNECTION_LOST: {
     number: 101,
     retriable: true,
-    meaning: 'the connection was lost before the answer',
+    meaning: 'the connection was lost before the response arrived',
     hint: 'retry',
   },
   ABORTED: { number: 102, retriable: false, meaning: 'the caller aborted', hint: '' },
@@ -263,33 +262,33 @@ export const ERRORS = {
     number: 103,
     retriable: false,
     meaning: 'the client, producer or consumer is closed',
-    hint: 'make a new one',
+    hint: 'create a new client, producer or consumer',
   },
   INVALID_ARGUMENT: {
     number: 104,
     retriable: false,
-    meaning: 'an argument is not allowed',
+    meaning: 'an argument is invalid',
     hint: '',
   },
   RECORD_TOO_LARGE: {
     number: 105,
     retriable: false,
-    meaning: 'one record is larger than a batch may be',
+    meaning: 'the record exceeds the maximum batch size',
     hint: 'make it smaller, or raise maxBatchBytes and max_message_bytes',
   },
   DECODE_FAILED: {
     number: 106,
     retriable: false,
     meaning: 'bytes could not be decoded',
-    hint: 'they were damaged, or a codec is missing',
+    hint: 'the data is corrupt, or its codec is unavailable',
   },
   BUFFER_FULL: {
     number: 107,
     retriable: true,
-    meaning: "too many records wait for the producer's buffer",
+    meaning: "too many records are waiting for space in the producer's buffer",
     hint: 'await send() more often, or raise bufferBytes',
   },
-  // The broker's own: start-up and configuration.
+  // Broker start-up and configuration.
   INVALID_CONFIG: {
     number: 120,
     retriable: false,
@@ -317,15 +316,14 @@ export const ERRORS = {
   DATA_DIR_MISMATCH: {
     number: 124,
     retriable: false,
-    meaning:
-      'parts of the data directory do not belong together, or it is an older copy of one that went on',
-    hint: 'restore all of it, or start a new broker on an empty one',
+    meaning: 'the data directory is inconsistent, or is an outdated copy',
+    hint: 'restore the whole data directory, or start a new broker on an empty one',
   },
   DISK_FAILED: {
     number: 125,
     retriable: false,
     meaning: 'the disk failed',
-    hint: 'check the disk; the broker stops rather than go on',
+    hint: 'check the disk; the broker stops to protect its data',
   },
 } as const
 
@@ -333,15 +331,15 @@ export type ErrorCode = keyof typeof ERRORS
 
 export interface ErrorOptions {
   readonly cause?: unknown
-  /** Replaces the catalogue's hint where more is known. */
+  /** Overrides the catalogue's hint with a more specific one. */
   readonly hint?: string
-  /** Replaces the catalogue's: a newer peer knows better of an error that has no code here. */
+  /** Overrides the catalogue's value, for an unknown error code from a newer peer. */
   readonly retriable?: boolean
-  /** Facts for programs: names, numbers, an address to go to. Small, and plain JSON. */
+  /** Machine-readable context, such as a redirect address. Must be small and plain JSON. */
   readonly detail?: Readonly<Record<string, unknown>>
 }
 
-/** An error that the world made. `code` is stable; `message` is for people. */
+/** An operational error. `code` is stable; the wording of `message` may change. */
 export class EastGuardError extends Error {
   override readonly name: string = 'EastGuardError'
   readonly code: ErrorCode
@@ -359,7 +357,7 @@ export class EastGuardError extends Error {
   }
 }
 
-/** Of whatever was thrown. */
+/** The message of any thrown value. */
 export function messageOf(thrown: unknown): string {
   return thrown instanceof Error ? thrown.message : String(thrown)
 }

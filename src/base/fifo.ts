@@ -1,5 +1,4 @@
-// A bounded first-in-first-out queue in a ring: no shifting, no allocation per element. The bound is part of
-// the contract: `push` says no, and the caller decides what that means.
+// A bounded FIFO queue in a ring buffer. The caller decides what to do when it is full.
 
 export class Fifo<T> {
   private ring: (T | undefined)[]

@@ -1,5 +1,5 @@
-// The pure folders compile with `types: []`, so that Node's and the DOM's globals are out of reach.
-// These few are part of every JavaScript runtime and touch neither time, chance nor IO.
+// Globals for the pure layers, which compile with `types: []` to hide Node's and the DOM's. These
+// exist in every JavaScript runtime and involve no time, randomness or IO.
 
 declare class TextEncoder {
   encode(text: string): Uint8Array<ArrayBuffer>

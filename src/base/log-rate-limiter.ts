@@ -1,11 +1,7 @@
-// What happens again and again is told once, and then now and then with how often it was not told: a log that repeats itself
-// hides what else it says, and whoever makes it happen must not be able to fill a disk.
+// Rate-limits repeated log messages, so that they cannot hide other messages or fill the disk. Each
+// name is logged at most once per `everyMs`, with the number of suppressed occurrences.
 //
-//   told: 0     not   not        │ told: 2     not  │ nothing happens │ told: 1
-//   ├──────── everyMs ───────────┼──────── everyMs ─┼─ ── ── ── ── ── ┼────
-//
-// Things are kept apart by names. Beyond `namesMax` of them in one period all others share a name: memory is bounded, and so is
-// what is told.
+// Names beyond `namesMax` in one period share one limit, which bounds both memory and output.
 
 const OTHERS = ''
 
@@ -17,7 +13,7 @@ interface Told {
 export class LogRateLimiter {
   private readonly everyMs: number
   private readonly namesMax: number
-  /** The longest told first. */
+  /** Least recently logged first. */
   private readonly told = new Map<string, Told>()
 
   constructor(everyMs: number, namesMax: number) {
@@ -25,7 +21,7 @@ export class LogRateLimiter {
     this.namesMax = namesMax
   }
 
-  /** It has happened. How often it was not told since it was told last; undefined: now it is not to be told either. */
+  /** Records an occurrence. Undefined: suppress it. Otherwise the number suppressed before it. */
   next(name: string, nowMs: number): number | undefined {
     const known = this.told.has(name) || this.hasRoom(nowMs) ? name : OTHERS
     const last = this.told.get(known)

@@ -1,4 +1,4 @@
-// What somebody meant who wrote a name that there is not: the same words in another spelling, or a slip of a letter or two.
+// "Did you mean" suggestions for misspelled names.
 
 const SLIPS_MAX = 2
 
@@ -19,7 +19,7 @@ export function nearestName<Name extends string>(
   return nearest
 }
 
-/** `min_insync_replicas`, `min-insync-replicas` and `minInsyncReplicas` are the same words. */
+/** Normalises snake_case, kebab-case and camelCase to one form. */
 function plain(name: string): string {
   return name.replace(/[_-]/g, '').toLowerCase()
 }

@@ -1,5 +1,5 @@
-// So much of one kind of work at a time; the rest waits for its turn, first come first served. For work that would take by its
-// mere number what others need, too: the few threads that do what is asked of the disk.
+// A semaphore with two priorities, FIFO within each. Keeps one kind of work from exhausting a
+// shared resource, such as the IO thread pool.
 
 type Urgency = 'urgent' | 'calm'
 
@@ -12,7 +12,7 @@ export class PrioritySemaphore {
     this.most = most
   }
 
-  /** What is calm goes when nothing urgent waits. Whoever calls bounds how much may come. */
+  /** Low-priority work starts only when no urgent work is waiting. Callers bound the queue. */
   async run<T>(work: () => Promise<T>, how: Urgency = 'urgent'): Promise<T> {
     if (this.running < this.most) this.running++
     else await new Promise<void>((resolve) => this.waiting[how].push(resolve))
@@ -20,7 +20,7 @@ export class PrioritySemaphore {
       return await work()
     } finally {
       const next = this.waiting.urgent.shift() ?? this.waiting.calm.shift()
-      // Its place is handed on, so that nobody comes in between.
+      // Pass the permit directly to the next waiter, so that a new caller cannot jump the queue.
       if (next === undefined) this.running--
       else next()
     }

@@ -1,5 +1,5 @@
-// sfc32 (Chris Doty-Humphrey's small fast counting generator): 128 bits of state, seeded by splitmix32. For
-// simulation and for choices that need no secrecy; identities come from ports/random.ts.
+// Seeded pseudo-random generator: Chris Doty-Humphrey's sfc32, seeded by splitmix32. It is not
+// cryptographically secure; ids come from ports/random.ts.
 
 export interface Prng {
   /** A whole number in [0, 2^32). */

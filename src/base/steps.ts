@@ -1,4 +1,4 @@
-// Long work in steps, so that others have their turn between them.
+// Cooperative scheduling: long computations yield to the event loop between steps.
 
 /** Each step takes no more than a few milliseconds. */
 export type Steps<T> = Generator<undefined, T, undefined>

@@ -1,16 +1,15 @@
-// Fewer, larger buffers for one vectored write.
+// Coalesces small buffers for a vectored write.
 //
 //   in    [41 B][19 B][60 KiB][19 B][230 B][1 MiB]
 //   out   [ 60 B    ][60 KiB][ 249 B     ][1 MiB]
 //
-// A buffer in a vectored write costs a native handle, a slot in the kernel's list and, past 1,024 of them, another
-// system call, which on a file opened for durable writes is another wait for the disk. Copying a few hundred bytes
-// costs less than any of these, so small neighbours are joined; large ones go as they are. The limit grows with the
-// total so that what comes out never exceeds one system call's list.
+// Each buffer costs a native handle and an iovec. More than 1,024 need another system call, which
+// on a durable file means another sync. Copying small adjacent buffers is cheaper. The size
+// threshold grows with the total, so the result always fits one system call.
 
-/** Buffers below this are copied into their neighbours. */
+/** Adjacent buffers below this size are copied into one. */
 const JOIN_BELOW_BYTES = 4096
-/** At most this many large buffers, with as many joined runs between them: within the kernel's 1,024. */
+/** Keeps the large buffers plus the merged runs between them within IOV_MAX (1,024). */
 const LARGE_BUFFERS_MAX = 500
 
 /** The same bytes in at most 1,001 buffers. May return `buffers` itself; never changes it. */

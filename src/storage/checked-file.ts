@@ -1,5 +1,5 @@
-// A small file that is either whole or not there: written beside its place, synced, renamed over it, and the
-// directory synced. For range states, snapshots and lists: whatever is rewritten as one piece.
+// A small checksummed file that is replaced atomically: write a temporary file, sync, rename, and
+// sync the directory. Used for range states, snapshots and the damage list.
 //
 //   0  u32  magic
 //   4  u32  CRC32C over byte 8 to the end
@@ -17,7 +17,7 @@ const VERSION = 1
 const HEADER_BYTES = 16
 const TEMPORARY = '.tmp'
 
-/** The directory of `path` must exist. Durable when it resolves; a crash leaves the old content or the new. */
+/** Replaces the file atomically and durably. Its directory must exist. */
 export async function writeChecked(disk: Disk, path: string, content: Uint8Array): Promise<void> {
   const header = new Uint8Array(HEADER_BYTES)
   putU32(header, 0, MAGIC)
@@ -27,7 +27,7 @@ export async function writeChecked(disk: Disk, path: string, content: Uint8Array
   await replaceFile(disk, path, [header, content])
 }
 
-/** `writeChecked` for a file of another format. */
+/** Replaces a file atomically, without adding a header or checksum. */
 export async function replaceFile(
   disk: Disk,
   path: string,
@@ -40,7 +40,7 @@ export async function replaceFile(
     await file.sync()
   } catch (error) {
     await file.close()
-    // Of a full disk it may have what was left.
+    // The temporary file may hold the disk's last free space.
     await disk.remove(temporary).catch(() => undefined)
     throw error
   }
@@ -54,27 +54,28 @@ async function openNew(disk: Disk, path: string): Promise<DiskFile> {
     return await disk.open(path, options)
   } catch (error) {
     if (!(error instanceof DiskError) || error.fault !== 'exists') throw error
-    // A leftover of a crash, which may be longer than what is written now.
+    // Left by a crash. Remove it, because it may be longer than the new content.
     await disk.remove(path)
     return await disk.open(path, options)
   }
 }
 
-/** Undefined when there is no such file. Throws DAMAGED when it is not what was written. */
+/** Undefined if the file does not exist. Throws DAMAGED if it is corrupt. */
 export async function readChecked(disk: Disk, path: string): Promise<Uint8Array | undefined> {
   const bytes = await readIfThere(disk, path)
   if (bytes === undefined) return undefined
   if (bytes.length < HEADER_BYTES || getU32(bytes, 0) !== MAGIC) {
-    throw damaged(path, `it does not begin as one of our files (${bytes.length} bytes)`)
+    throw damaged(path, `its header is invalid (${bytes.length} bytes)`)
   }
-  // First of all: a flipped bit in the version is damage, not a version. Every version has its checksum here.
+  // Verify the checksum first, so that a corrupt version field is not taken for a newer format.
+  // Every format version keeps the checksum at this position.
   if (crc32c(bytes.subarray(8)) !== getU32(bytes, 4)) {
     throw damaged(path, 'its checksum does not match')
   }
   if (getU32(bytes, 8) !== VERSION) {
     throw new EastGuardError(
       'DATA_DIR_NEWER',
-      `${path} has format ${getU32(bytes, 8)}, this version knows ${VERSION}`,
+      `${path} has format ${getU32(bytes, 8)}, this version supports ${VERSION}`,
     )
   }
   const length = getU32(bytes, 12)

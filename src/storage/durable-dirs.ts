@@ -1,5 +1,5 @@
-// Directories of topics whose names are known to be durable, each in the one above it, so that only the first file of a
-// range pays for the syncs. Kept by topic, and let go with it: topics come and go for as long as a broker runs.
+// Tracks which topic directories are durable, so that only a range's first file pays for syncing
+// its parent directories. A topic's entries are dropped when it is deleted.
 
 import type { TopicId } from '../model/ids.ts'
 import type { Disk } from '../ports/disk.ts'
@@ -9,7 +9,7 @@ import { TOPICS_DIR } from './segment/paths.ts'
 export class DurableDirs {
   private readonly disk: Disk
   private readonly byTopic = new Map<TopicId, Set<string>>()
-  /** The one directory that all topics share. */
+  /** Whether topics/ itself is durable. */
   private topicsDurable = false
 
   constructor(disk: Disk) {
@@ -21,7 +21,7 @@ export class DurableDirs {
     return this.byTopic.get(topicId)?.has(dir) === true
   }
 
-  /** `dir`, which exists, is found again after a power cut when it resolves. */
+  /** Syncs the ancestors of the existing `dir`, so that it survives a power loss. */
   async sync(topicId: TopicId, dir: string): Promise<void> {
     const synced: string[] = []
     for (let path = dir; path !== '.' && !this.has(topicId, path); ) {
@@ -29,7 +29,7 @@ export class DurableDirs {
       path = directoryOf(path)
       await this.disk.syncDir(path)
     }
-    // Only now: of a walk that failed in the middle nothing counts.
+    // Record the directories only after every sync has succeeded.
     const known = this.byTopic.get(topicId) ?? new Set()
     for (const path of synced) if (path !== TOPICS_DIR) known.add(path)
     this.byTopic.set(topicId, known)

@@ -1,14 +1,14 @@
-// The segment engine: which segment is written to its file, when. A segment's turn comes when it has a full block, before
-// its oldest entry has waited flushAgeMs, when the WAL needs its oldest file back, or when unflushed memory runs short:
+// The flusher schedules writes to segment files. A segment is flushed when it has a full block,
+// within flushAgeMs, when it pins the oldest WAL file, or when unflushed memory runs short:
 //
 //   advance ──> a full block? ──────────────┐
 //   tick ─────> old, or retry due? ─────────┼──> ready ──> two jobs at a time: blocks, then a sync ──> releaseBelow
 //   walGrew ──> holds the oldest WAL file? ─┤
 //   advance ──> memory short? the largest ──┘
 //
-// Two jobs, so that a slow file does not stop the others and the disk's threads are left to the WAL. A full disk puts a
-// segment off and tries again later: its entries are safe in WAL and memory. Any other failure is final: after a failed
-// write or sync nobody knows what the file holds.
+// With two jobs, one slow file does not block the rest and IO threads remain for the WAL. On a full
+// disk the flush is retried later; the entries are safe in the WAL. Any other failure is fatal,
+// because the file's content is unknown after a failed write or sync.
 
 import { EastGuardError } from '../base/errors.ts'
 import type { SegmentKey } from '../model/segment-key.ts'
@@ -34,7 +34,7 @@ const BLOCKS_PER_SYNC = 4
 const RETRY_MS_LEAST = 500
 const RETRY_MS_MOST = 30_000
 
-/** How much of a segment a job does. */
+/** What a flush job writes: only full blocks, everything, or everything followed by a sync. */
 type Wanted = 'blocks' | 'all' | 'synced'
 const RANK: Readonly<Record<Wanted, number>> = { blocks: 0, all: 1, synced: 2 }
 
@@ -52,13 +52,13 @@ class Flusher implements SegmentEngine, FlushRequests {
   private readonly context: SegmentContext
   private readonly env: SegmentEnv
   private readonly segments: Set<Segment> = new Set()
-  /** With entries that are not synced in a file. */
+  /** Segments with entries that are not yet synced to their file. */
   private readonly dirty: Set<Segment> = new Set()
   private readonly ready: Map<Segment, Wanted> = new Map()
   private readonly running: Map<Segment, Promise<void>> = new Map()
   private readonly putOff: Map<Segment, { until: number; ms: number }> = new Map()
   private readonly waiters: Map<Segment, Waiter[]> = new Map()
-  /** Nothing of them is written for now: their ends change. */
+  /** Segments whose flushing is paused while they are sealed and truncated. */
   private readonly held: Set<Segment> = new Set()
   private timer: Timer | undefined
   private closed = false
@@ -101,7 +101,7 @@ class Flusher implements SegmentEngine, FlushRequests {
       (error: unknown) => this.unreadable(error),
     )
     if (found.absent) {
-      // As after `create`: the file is made with the first block, if nothing is missing before it.
+      // As with a new segment, the file is created when the first block is written.
       await segment.closeFiles()
       segment.files = undefined
     } else {
@@ -120,7 +120,7 @@ class Flusher implements SegmentEngine, FlushRequests {
   private unreadable(error: unknown): OpenedFile {
     const readFailed = error instanceof DiskError && error.fault === 'io'
     if (!readFailed || !this.env.unreadableIsDamage) throw error
-    // As if absent: nothing is written to it, and what the WAL has goes beside it.
+    // Treat the file as absent, so that it is left untouched and WAL entries go to .salvage.
     return { fileBytes: 0, entryEnd: 0, entryBytes: 0, damage: error.message, absent: true }
   }
 
@@ -139,12 +139,12 @@ class Flusher implements SegmentEngine, FlushRequests {
   }
 
   synced(segment: Segment): void {
-    // At recovery nothing is dirty: the WAL that is read then is not the one that will be written.
+    // Segments are not tracked as dirty during recovery, when the new WAL does not exist yet.
     if (!this.dirty.has(segment)) return
     if (!segment.writer.dirty) this.dirty.delete(segment)
     const waiting = this.waiters.get(segment)
     if (waiting !== undefined) {
-      // Whoever waits for entries that were dropped since waits for nothing.
+      // A clean segment resolves all waiters, including those for truncated entries.
       const synced = segment.writer.dirty ? segment.writer.syncedEnd : Number.POSITIVE_INFINITY
       const left = waiting.filter((waiter) => waiter.until > synced)
       for (const waiter of waiting) if (waiter.until <= synced) waiter.resolve()
@@ -170,7 +170,7 @@ class Flusher implements SegmentEngine, FlushRequests {
     this.ready.delete(segment)
     await this.running.get(segment)
     this.ready.delete(segment)
-    // After a failed sync another one succeeds and proves nothing.
+    // A sync that succeeds after a failed one does not prove durability.
     if (this.failure !== undefined) throw this.failure
   }
 
@@ -203,7 +203,7 @@ class Flusher implements SegmentEngine, FlushRequests {
     const holding = [...this.dirty].filter((segment) => (segment.lsns.at(0) ?? below) < below)
     holding.sort((a, b) => (a.lsns.at(0) ?? 0) - (b.lsns.at(0) ?? 0))
     for (const segment of holding) this.want(segment, 'synced')
-    // None holds it: what was left in it belonged to segments that are gone.
+    // No segment pins the oldest WAL file: its remaining records belong to deleted segments.
     if (holding.length === 0) this.release()
   }
 
@@ -220,7 +220,7 @@ class Flusher implements SegmentEngine, FlushRequests {
       const waiting = this.waiters.get(segment) ?? []
       waiting.push({ until, resolve, reject })
       this.waiters.set(segment, waiting)
-      // Someone waits for the answer: a full disk is asked again now.
+      // A caller is waiting, so skip the disk-full back-off.
       const late = this.putOff.get(segment)
       if (late !== undefined) late.until = 0
       this.want(segment, 'synced')
@@ -271,7 +271,7 @@ class Flusher implements SegmentEngine, FlushRequests {
   private async job(segment: Segment, wanted: Wanted): Promise<void> {
     const { writer } = segment
     const { blockBytes } = this.env.options
-    // Entries that come while this runs wait for the next job, so that each segment gets its turn.
+    // Entries that arrive during this job wait for the next, so that no segment starves.
     const limit = segment.flushLimit
     let blocks = 0
     while (!segment.retired) {
@@ -293,7 +293,7 @@ class Flusher implements SegmentEngine, FlushRequests {
   private jobFailed(segment: Segment, error: unknown): void {
     if (segment.retired) return
     if (error instanceof TopicGone) {
-      // Nobody will ask for these entries again; the log store drops the segment.
+      // The topic was deleted, so discard the entries. The log store drops the segment.
       void segment.retire()
       return
     }
@@ -356,7 +356,7 @@ class Flusher implements SegmentEngine, FlushRequests {
     this.schedule()
   }
 
-  /** As many of the oldest as there must be for each to be in time: those that became dirty together go one after another. */
+  /** Flushes just enough of the oldest segments per tick for all to meet flushAgeMs. */
   private flushOld(): void {
     const { tickMs } = this
     const { flushAgeMs } = this.env.options
@@ -377,7 +377,7 @@ class Flusher implements SegmentEngine, FlushRequests {
   }
 }
 
-/** What is damaged, when that is why something failed: one segment's damage must not keep the others from being served. */
+/** Returns a DAMAGED error as a message, so that one bad segment does not fail the others. */
 async function damageOf(work: Promise<void>): Promise<string | undefined> {
   try {
     await work

@@ -1,12 +1,12 @@
-// The log engine as the broker has it (types.ts): one WAL, the segments, and what goes on between them.
+// The LogStore implementation (see types.ts), which connects the WAL and the segments.
 //
 //   open     recover (recovery/) ──> new WAL generation ──> ready
 //   append   room? ──> SegmentLog.append ──> WAL ──> durable
 //   remove   rename to trash/ ──> remove
 //
-// Room is three questions, asked before an entry gets its number: does the disk have space above the reserve, do the WAL's
-// files take it, is there memory for what no segment file has yet? Disk space is polled, and what was appended since the last
-// poll is taken off, so that the answer costs no system call.
+// Before an entry is numbered, `room` checks disk space above the reserve, WAL capacity, and memory
+// for unflushed entries. Free space is polled and reduced by each append, so the check needs no
+// system call.
 
 import { assert } from '../base/assert.ts'
 import { EastGuardError } from '../base/errors.ts'
@@ -59,11 +59,11 @@ import type { LogIdentity } from './wal/types.ts'
 
 export const WAL_DIR = 'wal'
 const SPACE_POLL_MS = 1000
-/** Times the reserve. */
+/** The disk stops counting as full when free space reaches this multiple of the reserve. */
 const SPACE_AGAIN = 1.1
 const FULL_HINT =
-  'free space, or let topics keep less; or drain this broker, and others take what it has'
-/** What a change of files may meet and be tried again after: space comes back, and deletion takes files from under others. */
+  'free disk space, reduce topic retention, or drain this broker to move its data elsewhere'
+/** Non-fatal faults: space can be freed, and a concurrent deletion can remove files. */
 const PASSING: ReadonlySet<DiskFault> = new Set<DiskFault>(['full', 'not-found'])
 
 export interface LogStoreEnv {
@@ -76,11 +76,11 @@ export interface LogStoreEnv {
   readonly catalog: Catalog
   readonly options: LogStoreOptions
   readonly listener: LogStoreListener
-  /** For `repair`: what the disk cannot read is marked, and the rest is recovered. */
+  /** For `repair`: mark unreadable segments as damaged and recover the rest. */
   readonly unreadableIsDamage?: boolean
 }
 
-/** Recovers what is there. Rejects with DATA_DIR_NEWER, STORAGE_FULL or what the disk said. */
+/** Opens and recovers the store. Rejects with DATA_DIR_NEWER, STORAGE_FULL or a disk error. */
 export async function openLogStore(env: LogStoreEnv): Promise<LogStore> {
   const store = new Store({ ...env, catalog: new ProvisionalCatalog(env.catalog) })
   await store.open()
@@ -97,7 +97,7 @@ class Store implements LogStore {
   private readonly stagedFiles: StagedFiles
   private readonly states: States
   private readonly tails: Tails
-  /** Of changes of the list of damaged segments, the last. */
+  /** Serialises updates of the damage list. */
   private forgetting: Promise<void> = Promise.resolve()
   private readonly trash: Trash
   private readonly inventory: InventoryWriter
@@ -146,7 +146,7 @@ class Store implements LogStore {
   }
 
   private get openWal(): DataWal {
-    if (this.wal === undefined) throw new EastGuardError('NOT_READY', 'the WAL has not begun yet')
+    if (this.wal === undefined) throw new EastGuardError('NOT_READY', 'the WAL is not open yet')
     return this.wal
   }
 
@@ -164,7 +164,7 @@ class Store implements LogStore {
     await catalog.load(disk, found, expected)
     const recovered = await recoverSegments(recovery, found)
     const unsealed = checkAgainstInventory(recovery, recovered, expected)
-    // Before the old WAL may go: the next start must not take what is missing for what never was.
+    // Persist damage before the old WAL is reused, or the next boot could not detect the loss.
     await rememberDamage(recovery, recovered)
     await this.inventory.begin(unsealed, expected.segments, found.endLsn)
     for (const segment of recovered.values()) this.segments.set(segment)
@@ -193,7 +193,7 @@ class Store implements LogStore {
     if (this.freeBytes < options.reserveBytes + bytes) return this.full()
     const wal = this.openWal
     if (!wal.hasRoom(bytes)) return wal.blocked ? this.full() : this.refused('wait')
-    // With nothing unflushed one batch is taken whatever its size: it would wait for ever otherwise.
+    // With nothing unflushed, accept any size. An oversized batch would otherwise wait forever.
     const unflushed = this.engine.unflushedBytes
     if (unflushed > 0 && unflushed + bytes > options.unflushedBytesMax) return this.refused('wait')
     this.freeBytes -= bytes
@@ -219,13 +219,13 @@ class Store implements LogStore {
     return this.refused('full')
   }
 
-  /** Around the reserve there may be room for small batches and none for large ones: that is not told each time. */
+  /** Clears the disk-full state, with hysteresis so that it does not flap around the reserve. */
   private tellSpace(): void {
     const { freeBytes } = this
     const { reserveBytes } = this.env.options
     if (!this.isFull || this.wal?.blocked === true || freeBytes < reserveBytes * SPACE_AGAIN) return
     this.isFull = false
-    this.env.log.info('the disk has space again: writes are taken', { freeBytes })
+    this.env.log.info('the disk has space again: accepting writes', { freeBytes })
   }
 
   private roomAgain(): void {
@@ -302,7 +302,7 @@ class Store implements LogStore {
     const { state, tail } = staged
     const writes = [this.states.stage(key, token, state)]
     if (tail !== undefined) writes.push(this.tails.stage(tail.of, token, tail.entries))
-    // All of them end before this does: who hears of a failure may stage anew.
+    // Wait for every write even after a failure, because the caller may then stage again.
     const ended = await Promise.allSettled(writes)
     const failed = ended.find((each) => each.status === 'rejected')
     if (failed !== undefined) await this.changing(Promise.reject(failed.reason as Error))
@@ -328,7 +328,7 @@ class Store implements LogStore {
     return this.changing(this.states.keep(key, token))
   }
 
-  /** A sync that failed is never tried again: whatever cannot pass by itself is final, here as in the WAL. */
+  /** Fails the store on a non-transient disk error. As in the WAL, a sync is never retried. */
   private async changing(work: Promise<void>): Promise<void> {
     try {
       await work
@@ -346,7 +346,7 @@ class Store implements LogStore {
     return this.changing(this.removing([key], this.removeDamaged(key)))
   }
 
-  /** What is created meanwhile has no file before all of this is over: it would be taken for what is removed. */
+  /** Tracks a removal, so that a segment recreated under the same key waits to create its file. */
   private removing(keys: readonly SegmentKey[], work: Promise<void>): Promise<void> {
     for (const text of keys.map(keyText)) {
       const over = Promise.allSettled([this.leaving.get(text), work]).then(() => {
@@ -363,7 +363,7 @@ class Store implements LogStore {
     const known = Array.from(catalog.segments()).find((each) => keyText(each.key) === text)
     assert(
       known?.endEntry !== undefined && known.elsewhere === true,
-      'only of what is sealed, and elsewhere, the copy here is given up',
+      'only a sealed segment with other replicas can be replaced',
     )
     const segment = this.segments.get(key)
     this.segments.delete(key)
@@ -372,7 +372,7 @@ class Store implements LogStore {
     if (name === undefined) return
     const base = segmentBase(name, key)
     await this.trash.remove(DATA_EXTENSIONS.map((extension) => `${base}.${extension}`))
-    // Only now: a crash before this finds the mark, or what is marked.
+    // Clear the damage mark last, so that a crash cannot leave damaged files unmarked.
     await this.forgetDamage(key)
   }
 
@@ -391,7 +391,7 @@ class Store implements LogStore {
   }
 
   private async removeSegments(keys: readonly SegmentKey[]): Promise<void> {
-    // All at once: what is created under one of these keys while others retire is not what is removed.
+    // Unregister all keys before any await, so that a recreated segment is not removed.
     const removed = keys.map((key) => this.segments.get(key))
     for (const key of keys) this.segments.delete(key)
     for (const segment of removed) await segment?.retire()
@@ -422,14 +422,14 @@ class Store implements LogStore {
       this.segments.delete(segment.key)
       await segment.retire()
     }
-    // A state that is being written would come to lie in a directory made anew.
+    // Wait for staged writes, which could otherwise recreate the directory.
     await this.stagedFiles.settled(topicId)
     const dir = name === undefined ? undefined : topicDir(name, topicId)
     await this.trash.remove(dir === undefined ? await this.dirsOf(topicId) : [dir])
     this.durableDirs.forget(topicId)
   }
 
-  /** What bears a topic's id, whatever its name is. */
+  /** Finds a topic's directories by id alone. */
   private async dirsOf(topicId: TopicId): Promise<readonly string[]> {
     const dirs = await listOrNothing(this.env.disk, TOPICS_DIR)
     const own = dirs.filter((dir) => parseTopicDir(dir.name)?.id === topicId)
@@ -453,13 +453,15 @@ class Store implements LogStore {
     this.timer?.cancel()
     try {
       if (!this.failed) {
-        // On a full disk the queue may never leave; nothing in it was acknowledged.
+        // On a full disk the WAL queue may not drain. Nothing in it was acknowledged.
         await this.openWal.drain()
         await this.engine.flush()
       }
     } catch (error) {
       // Whatever could not be flushed is in the WAL, and the next start flushes it.
-      this.env.log.warn('not everything was flushed at the end', { err: error })
+      this.env.log.warn('flush at shutdown failed; the next start will replay the WAL', {
+        err: error,
+      })
     }
     await this.engine.close()
     await this.inventory.checkpoint()
@@ -470,7 +472,7 @@ class Store implements LogStore {
   }
 }
 
-/** All entries below `end` are there, and good. */
+/** Whether all entries below `end` are present and valid. */
 async function isWholeTo(segment: SegmentLog, end: number): Promise<boolean> {
   if (segment.durableEnd < end) return false
   try {

@@ -1,4 +1,4 @@
-// One segment: its numbers, the tail in memory, and the file behind it. The numbers only grow, in this order:
+// A local segment: its watermarks, tail cache and file. The watermarks are entry numbers:
 //
 //   0 ... syncedEnd <= writtenEnd <= highWatermark <= durableEnd <= end
 //         |            |             |                |             `- appended: in memory, queued for the WAL
@@ -7,10 +7,9 @@
 //         |            `- in the file: may leave memory
 //         `- synced in the file: the WAL may forget it
 //
-// (Of a fenced segment, one that was recovered, or one of which nothing has been committed for long though there is something, the
-// file takes all that is durable: the tail above the high watermark waits there for its outcome, and does not hold the WAL. Of a
-// sealed segment there may be less than its end: it is incomplete.)
-// Writing to the file is the flusher's business; it calls the methods of segment/writer.ts on what is here.
+// A fenced, recovered or stalled segment flushes up to durableEnd instead, so that uncommitted
+// entries do not pin the WAL. A sealed segment may be incomplete, with `end` below `endEntry`. The
+// flusher writes the file through segment/writer.ts.
 
 import { assert } from '../base/assert.ts'
 import { EastGuardError } from '../base/errors.ts'
@@ -32,10 +31,10 @@ import { type BegunCut, cutSegment, SegmentWriter } from './segment/writer.ts'
 import type { SegmentListener } from './types.ts'
 import { KIND_FENCE, KIND_SEAL } from './wal/types.ts'
 
-/** Nothing has been committed for so long: a replica is gone, and there may be no successor for days. */
+/** A segment is stalled if its pending entries stay uncommitted this long. That can last days. */
 const STALLED_MS = 5000
 
-/** The files of a segment that has some. */
+/** A segment's log and index files. */
 export interface SegmentFiles {
   /** The path without its extension. */
   readonly base: string
@@ -60,9 +59,9 @@ export class Segment implements StoredSegment {
   fencedAt: number | undefined
   damage: string | undefined
   retired = false
-  /** While a cut rewrites the end of the file; rejected when it could not, until it is tried again. */
+  /** The running truncation. After a failure it stays rejected until the retry. */
   cutting: Promise<void> | undefined
-  /** One that is not done. */
+  /** A truncation that has started but not completed. */
   begunCut: BegunCut | undefined
   cuts = 0
   tail: Tail
@@ -71,7 +70,7 @@ export class Segment implements StoredSegment {
   readonly lsns: Queue<number> = new Queue()
   private readonly listener: SegmentListener | undefined
   readonly reads: SegmentReads
-  /** Found at start: no leader continues it. */
+  /** Whether the segment was found at start-up. No leader appends to such a segment. */
   private readonly recovered: boolean
   /** See OpenSegment. */
   repairable = false
@@ -79,13 +78,13 @@ export class Segment implements StoredSegment {
   pathFree: Promise<unknown> | undefined
   /** The greatest high watermark in envelopes that were recovered. */
   private heardHighWatermark = 0
-  /** The oldest entry that was not committed when that was last looked at, and since when it was the same one. */
+  /** The oldest uncommitted entry at the last stall check, unchanged since `openSinceMs`. */
   private oldestOpen: number | undefined
   private openSinceMs = 0
   private stalled = false
   private fencing: Promise<number> | undefined
   private sealing: Promise<void> | undefined
-  /** By a seal that could do no more: the room for such records is the log's last. */
+  /** Keeps a retried seal from writing a second record into the WAL's reserved space. */
   private sealRecorded = false
 
   constructor(
@@ -112,7 +111,7 @@ export class Segment implements StoredSegment {
     return Math.max(this.highWatermark, this.heardHighWatermark)
   }
 
-  /** What lies above the high watermark waits for its outcome. */
+  /** Whether uncommitted entries may wait indefinitely to be committed or truncated. */
   private get unresolved(): boolean {
     return this.recovered || this.stalled || this.fencedAt !== undefined
   }
@@ -123,13 +122,13 @@ export class Segment implements StoredSegment {
   }
 
   append(entry: Entry): void {
-    assert(!this.sealed, 'nothing is appended to a sealed segment')
+    assert(!this.sealed, 'cannot append to a sealed segment')
     this.queue(entry)
   }
 
   private queue(entry: Entry): void {
-    assert(!this.retired, 'nothing is appended to a segment that is gone')
-    assert(entry.entryNumber === this.end, 'entry numbers are dense')
+    assert(!this.retired, 'cannot append to a deleted segment')
+    assert(entry.entryNumber === this.end, 'entry numbers must be contiguous')
     this.writer.appended()
     this.accept(entry)
     this.lsns.push(this.context.wal.append(this, entry))
@@ -158,7 +157,7 @@ export class Segment implements StoredSegment {
     this.mayFlush(highWatermark)
   }
 
-  /** Every now and then while the file lacks something. */
+  /** Detects a stalled high watermark. Called periodically while the segment is dirty. */
   lookIfStalled(nowMs: number): void {
     const { highWatermark, durableEnd } = this
     if (this.unresolved || highWatermark === durableEnd) this.oldestOpen = undefined
@@ -191,19 +190,19 @@ export class Segment implements StoredSegment {
   }
 
   seal(end: number): Promise<void> {
-    // One at a time: it is under way, or done.
+    // A seal at the same end is already in flight or complete.
     if (this.sealing !== undefined && this.endEntry === end) return this.sealing
     this.sealing = this.sealAt(end)
     return this.sealing
   }
 
   private async sealAt(end: number): Promise<void> {
-    assert(end >= this.highWatermark, 'a seal keeps what was committed')
+    assert(end >= this.highWatermark, 'a seal must not truncate committed entries')
     this.sealed = true
     this.endEntry = end
     const { flusher } = this.context
     try {
-      // Entries that the seal drops may be on their way to the file.
+      // A running flush may be writing entries that the seal truncates.
       if (this.unresolved) await flusher.hold(this)
       if (discardsCommitted(this, end)) await this.context.env.quarantine(this, end)
       await this.sealHeld(end)
@@ -217,7 +216,7 @@ export class Segment implements StoredSegment {
     }
   }
 
-  /** A full disk, and what cannot be read, are told to whoever wants the seal. All else is final, as in the flusher. */
+  /** A full disk or read error fails only the seal. Any other error is fatal to the store. */
   private sealFailed(error: unknown): void {
     const final = !(error instanceof EastGuardError) || error.code === 'DISK_FAILED'
     if (final && !this.retired) this.context.flusher.fail(error)
@@ -226,7 +225,7 @@ export class Segment implements StoredSegment {
   private async sealHeld(end: number): Promise<void> {
     if (this.retired) return
     this.forgetFrom(Math.max(end, this.writer.writtenEnd))
-    // What was queued before the record is synced with it; what `install` adds meanwhile is not.
+    // The seal record's sync covers the entries queued before it, but not a later `install`.
     const kept = Math.min(end, this.end)
     if (!this.sealRecorded) await this.context.env.recordEnd(KIND_SEAL, this.key, end)
     this.sealRecorded = true
@@ -248,7 +247,10 @@ export class Segment implements StoredSegment {
 
   async install(entries: readonly Entry[]): Promise<void> {
     this.checkServed()
-    assert(this.sealed || this.unresolved, 'copies are put into a segment that has no leader')
+    assert(
+      this.sealed || this.unresolved,
+      'copied entries can only be installed in a segment that has no leader',
+    )
     checkCopies(this, this.tail, entries)
     for (const entry of entries) this.queue(entry)
     this.context.wal.commit()
@@ -264,13 +266,13 @@ export class Segment implements StoredSegment {
   async digest(moved?: () => void): Promise<string> {
     await this.sealing?.catch(() => undefined)
     if (this.end !== this.endEntry) {
-      const what = `segment ${this.key.segment} is not sealed, or not all of it is here`
+      const what = `segment ${this.key.segment} is unsealed or incomplete`
       throw new EastGuardError('NOT_READY', `${what}: it has no digest yet`)
     }
     const digest = new EntryDigest(this.place)
     for (let next = 0; next < this.end; ) {
       this.checkServed()
-      // From the file what is in it, though memory may have it too: it is the file that is proven.
+      // Read flushed entries from the file, not the cache: the digest must verify the file.
       const inFile = next < this.writer.writtenEnd
       const entries = inFile
         ? await this.reads.blockOf(next)
@@ -304,13 +306,13 @@ export class Segment implements StoredSegment {
     return this.reads.scan(fromEntry, true)
   }
 
-  /** What was lost lies at or above its end. */
+  /** Clears the damage mark once the loss is known to be beyond the segment's end. */
   acquitted(): void {
     this.verifier.fault = undefined
     this.damage = undefined
   }
 
-  /** Throws what a reader is told when there is nothing to read any more. */
+  /** Throws if the segment is damaged or deleted. */
   checkServed(): void {
     if (this.damage !== undefined) throw new EastGuardError('DAMAGED', this.damage)
     this.checkHere()
@@ -330,7 +332,7 @@ export class Segment implements StoredSegment {
     if (entry.entryNumber < this.end) return false
     if (entry.entryNumber > this.end) {
       if (this.repairable) return false
-      // Behind the gap there may be thousands: the first tells of it.
+      // Report the gap once, not for every entry after it.
       const { end, damage = '' } = this
       const one = `entry ${end} of segment ${this.key.segment} is lost`
       if (damage.includes(one) || damage.includes(`entries ${end} to `)) return false
@@ -340,7 +342,7 @@ export class Segment implements StoredSegment {
       )
       return false
     }
-    // The bytes belong to the reader of the WAL, which uses them again.
+    // Copy the batch: its buffer belongs to the WAL reader.
     this.accept({ ...entry, batch: entry.batch.slice() })
     this.lsns.push(Number.POSITIVE_INFINITY)
     this.durableEnd = this.end
@@ -366,7 +368,7 @@ export class Segment implements StoredSegment {
   }
 
   async cut(end: number): Promise<void> {
-    assert(end >= this.highWatermark, 'a seal keeps what was committed')
+    assert(end >= this.highWatermark, 'a seal must not truncate committed entries')
     this.sealed = true
     this.endEntry = end
     this.forgetFrom(Math.max(end, this.writer.writtenEnd))
@@ -389,7 +391,7 @@ export class Segment implements StoredSegment {
     if (this.retired) return
     this.retired = true
     this.reads.forgetAhead()
-    // A cut that is under way writes to the files: who removes them waits for it, or some would be there again.
+    // Wait for a running truncation, which could recreate files after the caller removes them.
     await this.sealing?.catch(() => undefined)
     await this.context.flusher.forget(this)
     this.tail.clear(this.writer.writtenEnd)
@@ -401,7 +403,7 @@ export class Segment implements StoredSegment {
     await this.files?.log.close()
   }
 
-  /** The segment's files under `base`, not touched yet. */
+  /** Sets up the segment's file objects under `base`, without any IO. */
   useFiles(base: string): SegmentFiles {
     const { openFiles, shelf, env } = this.context
     const log = new LogFile(openFiles, `${base}.log`)

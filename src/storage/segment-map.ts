@@ -1,4 +1,4 @@
-// The segments that have data here, by key and by topic: dropping one topic must not cost a walk over all.
+// Local segments indexed by topic and key, so that deleting a topic needs no full scan.
 
 import type { TopicId } from '../model/ids.ts'
 import { keyText, type SegmentKey } from '../model/segment-key.ts'
@@ -23,7 +23,7 @@ export class SegmentMap {
     if (own?.size === 0) this.byTopic.delete(key.topicId)
   }
 
-  /** A copy: it may change while it is walked. */
+  /** Returns a copy, so the caller may modify the map while iterating. */
   ofTopic(topicId: TopicId): readonly StoredSegment[] {
     return [...(this.byTopic.get(topicId)?.values() ?? [])]
   }

@@ -1,8 +1,8 @@
-// What a broker keeps for a roll until it is known what became of it: checked files under a token, beside the segments that
-// they belong to. The topic's name is asked for at each use, for its directory bears it.
+// Files staged for a segment roll, named by the attempt's token and kept until its outcome is
+// known.
 //
-// When a broker fails all ranges that it had a part in are rolled at once, and each has its files. They are written and removed a
-// few at a time: the disk has few threads, and behind hundreds of files the log would stand still, and be taken for stuck.
+// A broker failure rolls many ranges at once. Concurrency is limited so that hundreds of writes
+// cannot fill the IO thread pool and make the WAL look stuck.
 
 import { EastGuardError } from '../base/errors.ts'
 import { PrioritySemaphore } from '../base/priority-semaphore.ts'
@@ -14,14 +14,14 @@ import type { DurableDirs } from './durable-dirs.ts'
 import { rangeDir, segmentBase } from './segment/paths.ts'
 import type { Catalog } from './types.ts'
 
-/** Written or removed at a time. */
+/** Maximum concurrent writes and removals. */
 const JOBS_MAX = 4
 
 export class StagedFiles {
   readonly disk: Disk
   private readonly catalog: Catalog
   private readonly durableDirs: DurableDirs
-  /** Of each topic, the files that are being written. */
+  /** Writes in flight, by topic. */
   private readonly writing = new Map<TopicId, Set<Promise<void>>>()
   private readonly lanes = new PrioritySemaphore(JOBS_MAX)
 
@@ -72,18 +72,18 @@ export class StagedFiles {
     await writeChecked(this.disk, path, content)
   }
 
-  /** Removals, behind all that is to be written: nobody waits for them. */
+  /** Runs a removal at low priority, after any queued writes. */
   async clearing(remove: () => Promise<void>): Promise<void> {
     await this.lanes.run(remove, 'calm')
   }
 
-  /** Nothing of the topic is being written any more, and as it was deleted nothing will be. */
+  /** Waits for a deleted topic's writes in flight. No new ones can start. */
   async settled(topicId: TopicId): Promise<void> {
     const running = this.writing.get(topicId)
     if (running !== undefined) await Promise.allSettled(running)
   }
 
-  /** Rejects with DAMAGED when the file is not what was written. */
+  /** Rejects with DAMAGED if the file is corrupt. */
   read(path: string): Promise<Uint8Array | undefined> {
     return readChecked(this.disk, path)
   }

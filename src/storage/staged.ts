@@ -1,4 +1,4 @@
-// What was staged and is still here, by token: whoever knows the metadata says what of it is asked for no more.
+// Lists the staged range states and tails on disk, for garbage collection.
 
 import type { Disk } from '../ports/disk.ts'
 import { segmentFiles } from './recovery/on-disk.ts'

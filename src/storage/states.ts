@@ -1,4 +1,4 @@
-// Range states on disk: one checked file per staged state, under its token, beside the segment that it begins.
+// Staged range states: one checksummed file per token, with the state at the start of a segment.
 //
 //   topics/<name>-<id>/range-<n>/<20-digit segment>.<token>.state
 
@@ -24,14 +24,14 @@ export class States {
     await this.files.write(key, this.files.path(key, token, STATE_EXTENSION), state)
   }
 
-  /** Rejects with DAMAGED when the file is not what was written. */
+  /** Rejects with DAMAGED if the file is corrupt. */
   async load(key: SegmentKey, token: string): Promise<Uint8Array | undefined> {
     return this.files.read(this.files.path(key, token, STATE_EXTENSION))
   }
 
   /**
-   * Removes the segment's states but the one under `token`, and those of earlier segments: the range needs no more than the
-   * state at the start of its open segment.
+   * Removes the states of this and earlier segments, except this segment's state under `token`. A
+   * range needs only the state at the start of its open segment.
    */
   async keep(key: SegmentKey, token: string): Promise<void> {
     await this.files.clearing(() => this.removeOthers(key, token))

@@ -1,9 +1,9 @@
-// Tails on disk: the last entries of a segment, which every broker that was chosen for the successor stores with the range
-// state, under the same token. Whoever had more of the segment may be gone when it is sealed: then these are the only copies.
+// Staged tails: a segment's last entries, stored with the range state by every replica of the next
+// segment. If the old replicas fail before the seal, these may be the only copies.
 //
-//   topics/<name>-<id>/range-<n>/<20-digit segment>.<token>.tail    entries as everywhere (envelope, batch), in entry order
+//   <segment>.<token>.tail    entries (envelope, batch) in entry order
 //
-// They are kept until the broker is told that the segment's own replicas have all of it.
+// A tail is kept until the segment's own replicas are known to be complete.
 
 import { concatBytes } from '../base/bytes.ts'
 import { EastGuardError } from '../base/errors.ts'
@@ -33,7 +33,7 @@ export class Tails {
     await this.files.write(of, this.files.path(of, token, TAIL_EXTENSION), concatBytes(parts))
   }
 
-  /** Undefined when there is none under the token. Rejects with DAMAGED when it is not what was stored. */
+  /** Undefined if no tail has this token. Rejects with DAMAGED if the file is corrupt. */
   async load(of: SegmentKey, token: string): Promise<readonly Entry[] | undefined> {
     const path = this.files.path(of, token, TAIL_EXTENSION)
     const content = await this.files.read(path)

@@ -1,5 +1,5 @@
-// Removal in two steps: a rename into trash/, synced, takes something away as a whole; what is in trash/ is then removed at
-// leisure, by whoever comes next when a crash was faster.
+// Atomic deletion: a path is durably renamed into trash/ and then removed. After a crash, the next
+// boot empties trash/.
 
 import { type Disk, DiskError } from '../ports/disk.ts'
 import { directoryOf } from './checked-file.ts'
@@ -24,10 +24,7 @@ export class Trash {
     await this.disk.syncDir(TRASH_DIR)
   }
 
-  /**
-   * All of `paths`, which lie in one directory and need not be there, are gone for ever and their space is free when it
-   * resolves.
-   */
+  /** Durably deletes `paths`, which must share one parent directory. Ignores missing paths. */
   async remove(paths: readonly string[]): Promise<void> {
     const moved: string[] = []
     for (const path of paths) {

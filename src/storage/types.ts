@@ -1,20 +1,20 @@
-// What the log engine offers to the broker. One LogStore per data directory; one SegmentLog per segment that has data
-// here. The broker numbers entries, moves the high watermark and decides rolls; the store makes bytes durable, keeps
-// the recent tail in memory, writes segment files in the background and reads them back.
+// The storage API: one LogStore per data directory and one SegmentLog per local segment. The broker
+// numbers entries, advances the high watermark and decides when to roll. The store makes entries
+// durable, caches recent ones, and writes and reads segment files.
 //
 //   append ──> WAL group (write + sync) ──> listener.durable ──> broker: advance(highWatermark)
 //      └─────> cache (read at once below the high watermark)            │
 //                 └──── blocks below the high watermark ──> segment file ──> WAL file reusable
 //
-// The hot path has no promises: `append` queues, `commit` starts a group when none runs, and each group that was
-// synced calls `durable` once per segment that it touched, in LSN order.
+// The hot path allocates no promises. `append` queues, `commit` starts a group commit, and each
+// synced group calls `durable` once per affected segment, in LSN order.
 
 import type { Entry } from '../model/entry.ts'
 import type { TopicId } from '../model/ids.ts'
 import type { SegmentKey } from '../model/segment-key.ts'
 
 export interface SegmentListener {
-  /** `segment.durableEnd` has moved. Called once per group commit, in the turn in which the sync returned. */
+  /** `segment.durableEnd` has advanced. Called once per group commit, right after the sync. */
   durable(segment: SegmentLog): void
 }
 
@@ -45,138 +45,136 @@ export interface SegmentVerifier {
 
 export interface SegmentLog {
   readonly key: SegmentKey
-  /** The next entry number: what `append` must be given. */
+  /** The number that the next appended entry must have. */
   readonly end: number
   /** Entries below it are synced in the WAL or in the segment file. */
   readonly durableEnd: number
-  /** Entries below it may be read and go into the segment file. Moves by `advance` only, never back. */
+  /** Entries below it are committed and may be read and flushed. Only `advance` raises it. */
   readonly highWatermark: number
-  /** Bytes of all entries, envelopes included, and when the first was appended (clock.monotonic; undefined: none yet). */
+  /** Size of all entries, envelopes included. */
   readonly bytes: number
+  /** Monotonic time of the first append, if any. */
   readonly firstAppendAt: number | undefined
   readonly sealed: boolean
-  /** Where it was sealed. With `end` below it the segment is incomplete: the rest is to be copied from others, by `install`. */
+  /** The sealed end. If `end` is lower, the rest must be copied from a replica with `install`. */
   readonly endEntry: number | undefined
-  /** How many of its entries lie before its first fence; recovered, too, as long as the WAL has it. Undefined: none is known. */
+  /** The entry count at the first fence, if known. Survives a restart while it is in the WAL. */
   readonly fencedAt: number | undefined
   /**
-   * The high watermark, or, found at start, a greater one that an envelope tells: so far it moved once. `highWatermark`
-   * itself begins at 0 then, and the broker decides. Of a damaged segment it may lie above `end`: that much is lost here.
+   * The highest known high watermark, including one recovered from disk; `highWatermark` itself
+   * restarts at 0. Exceeds `end` if a damaged segment has lost committed entries.
    */
   readonly knownHighWatermark: number
-  /** Set by recovery when bytes that belong to this segment are lost: it must not be served. Says what. */
+  /** Describes the damage, if any. A damaged segment must not be served. */
   readonly damage: string | undefined
   readonly verifier: SegmentVerifier
 
   /**
-   * Queues the entry for the WAL and puts it into the cache. Room must have been asked for with LogStore.room. The batch is
-   * kept, not copied, and counts with its own length only: it must not be a view of a larger buffer that others fill again,
-   * nor keep much of one alive.
+   * Queues the entry for the WAL and caches it. Call LogStore.room first. The batch is retained
+   * without copying, so it must not be a view of a reused or much larger buffer.
    */
   append(entry: Entry): void
-  /** highWatermark <= durableEnd. */
+  /** Raises the high watermark, which must not exceed `durableEnd`. */
   advance(highWatermark: number): void
   /**
-   * Writes a fence into the WAL, in this turn; resolves when that is synced, with the entries before it in LSN order: all
-   * that was appended. Once per start; asked again, it is the same answer. What comes from the leader later is the caller's
-   * to refuse. From then on the file takes entries above the high watermark too.
+   * Synchronously queues a fence in the WAL, and resolves with the entry count once it is synced.
+   * Idempotent within a boot. The caller must reject later appends from the leader. A fenced
+   * segment also flushes uncommitted entries.
    */
   fence(): Promise<number>
   /**
-   * No more appends; entries at or above `end` are dropped. Durable when it resolves. With fewer entries here the segment is
-   * incomplete: what there is may be read. Rejects with STORAGE_FULL, and the segment is as before but for readers of its file,
-   * who may be told the same: until it is sealed by another call. A disk that failed is told to the store's listener, too.
+   * Durably seals the segment and truncates entries at or above `end`. A shorter segment is
+   * incomplete but readable. After STORAGE_FULL it stays unsealed, and file reads may fail until a
+   * retry succeeds. A disk failure is also reported to the store's listener.
    */
   seal(end: number): Promise<void>
   /**
-   * Entries that another replica has, at the end of a segment that has no leader any more: sealed and incomplete, fenced, or
-   * found at start. Durable when it resolves. Room and buffers as for `append`. Rejects with DAMAGED, and takes none, when
-   * they do not go on where the segment ends.
+   * Durably appends entries from another replica to a sealed, fenced or recovered segment. The
+   * rules of `append` apply. Rejects with DAMAGED, appending none, if they do not continue it.
    */
   install(entries: readonly Entry[]): Promise<void>
   /**
-   * What replicas of a sealed segment compare: the same for the same entries. All that is in the file is read and checked;
-   * rejects with DAMAGED, and the segment is marked, when some of it is bad, and with NOT_READY while some is missing.
-   * `moved` is called after each block.
+   * The digest that replicas of a sealed segment compare. Verifies the whole file and calls `moved`
+   * after each block. Corruption marks the segment and rejects with DAMAGED. Rejects with NOT_READY
+   * if the segment is incomplete.
    */
   digest(moved?: () => void): Promise<string>
 
   /**
-   * Entries from `fromEntry` on in entry order from memory, durable or not, as many as fit `maxBytes` with their envelopes, at
-   * least one if there is one. Undefined when memory does not reach back so far: `scan` does.
+   * Cached entries from `fromEntry`, durable or not, within `maxBytes` including envelopes. The
+   * first entry may exceed the limit. Undefined on a cache miss: use `scan`.
    */
   readEntries(fromEntry: number, maxBytes: number): readonly Entry[] | undefined
 
   /**
-   * Entries of one partition from memory: from the one that holds `offset` (or the next after it), below the high
-   * watermark, at least one if there is one, then as many as fit `maxBytes` of batch bytes. An empty array when the
-   * partition has nothing more here; undefined when memory does not reach back to `offset`, so that the file must be read.
+   * A partition's committed, cached entries from `offset`, within `maxBytes` of batches. The first
+   * entry may exceed the limit. Empty if there are no more; undefined on a cache miss.
    */
   readCached(partition: number, offset: number, maxBytes: number): readonly Entry[] | undefined
-  /** The same from wherever it is. Every entry was checked. Rejects with DAMAGED rather than serve a bad one. */
+  /** Like `readCached`, but falls back to the file. Rejects with DAMAGED on a corrupt entry. */
   read(partition: number, offset: number, maxBytes: number): Promise<readonly Entry[]>
-  /** The first entry of the partition below the high watermark whose greatest record timestamp is >= `timestamp`. */
+  /** The partition's first committed entry with a record timestamp >= `timestamp`. */
   readByTime(partition: number, timestamp: number): Promise<Entry | undefined>
-  /** All entries from `fromEntry` on in entry order, durable ones only, a chunk at a time: for folding range state. */
+  /** Yields the durable entries from `fromEntry` in order, in chunks. */
   scan(fromEntry: number): AsyncIterable<readonly Entry[]>
   /**
-   * The same of a segment that is marked as damaged: what there is of it is checked like everything else, and rejects with
-   * DAMAGED where it is bad; but nobody knows whether it is all. For who has nothing better.
+   * Like `scan`, as a last resort for a segment marked as damaged. The result may be incomplete,
+   * and a corrupt entry still rejects with DAMAGED.
    */
   salvage(fromEntry: number): AsyncIterable<readonly Entry[]>
 }
 
 /**
- * ok: append. wait: too much is unflushed; the listener's `roomAgain` says when to try again. full: the disk is full
- * (STORAGE_FULL); `roomAgain` is called when there is space again.
+ * Whether an append can proceed. `wait`: too much is unflushed. `full`: the disk is full. In both
+ * cases the store's listener is notified when to retry.
  */
 export type Room = 'ok' | 'wait' | 'full'
 
 export interface LogStoreListener {
   roomAgain(): void
-  /** How far it is with a step of its recovery, which takes long where there are many segments. */
+  /** Reports the progress of a recovery step. */
   readonly recovering?: (step: string, done: number, of: number) => void
   /** The disk failed. Nothing more is acknowledged; the process must stop. Called once. */
   failed(error: Error): void
 }
 
 export interface LogStore {
-  /** Before an entry gets its number: is there room for so many bytes in memory, WAL and disk? */
+  /** Checks that memory, WAL and disk can take `bytes`. Call it before numbering the entry. */
   room(bytes: number): Room
-  /** For want of space on the disk, since something was refused for it. */
+  /** True from a write's rejection for lack of disk space until space is available again. */
   readonly isFull: boolean
-  /** Of the disk, about a second ago at most, less what was appended since. */
+  /** Free disk space at the last poll (once a second), less the bytes appended since. */
   readonly freeBytes: number
-  /** Starts a group commit if something is queued and none runs. Call once per received chunk, not per request. */
+  /** Starts a group commit if needed. Call once per received chunk, not per request. */
   commit(): void
   /** A new, empty segment; no file is made before the first flush. */
   create(key: SegmentKey, listener: SegmentListener): SegmentLog
-  /** A segment that recovery found, or that was created since; undefined when nothing of it is here. */
+  /** A recovered or created segment. Undefined if it is not stored locally. */
   find(key: SegmentKey): SegmentLog | undefined
-  /** Every segment with data here, of one topic or of all, for comparing with the metadata. */
+  /** Keys of the local segments, optionally for one topic. */
   keys(of?: TopicId): readonly SegmentKey[]
-  /** Every topic that has anything here, if only a directory or a range state. */
+  /** Every topic with local data, even if that is only a directory or a range state. */
   topics(): Promise<ReadonlySet<TopicId>>
   /** Flushes all entries below the high watermark to segment files and syncs them. */
   flush(): Promise<void>
 
-  /** Range state at the start of a segment (PROTOCOLS §5), kept under a token until it is known which one committed. */
+  /** Stores the range state at the start of a segment, under the token of one roll attempt. */
   stageState(key: SegmentKey, token: string, state: Uint8Array): Promise<void>
-  /** The same with the tail of what comes before. Both are durable when it resolves. */
+  /** Durably stores the range state together with the previous segment's tail. */
   stagePackage(key: SegmentKey, token: string, staged: StagedPackage): Promise<void>
   loadState(key: SegmentKey, token: string): Promise<Uint8Array | undefined>
-  /** Drops all states staged for the segment but the one under `token`, and those of earlier segments. No tail. */
+  /** Keeps the state under `token` and drops the others up to this segment. Tails are kept. */
   keepState(key: SegmentKey, token: string): Promise<void>
-  /** The tail of `of` that was stored under `token`, also when it is empty; undefined: none was. Rejects with DAMAGED. */
+  /** The staged tail of segment `of`, possibly empty. Undefined if none. Rejects with DAMAGED. */
   loadTail(of: SegmentKey, token: string): Promise<readonly Entry[] | undefined>
   dropTail(of: SegmentKey, token: string): Promise<void>
-  /** What is kept under tokens, for comparing with the metadata at start: states, and tails by the segment that they end. */
+  /** Lists all staged files. A tail is keyed by the segment that its entries belong to. */
   staged(): Promise<{
     readonly states: readonly StagedFile[]
     readonly tails: readonly StagedFile[]
   }>
 
-  /** For how long the oldest write and sync of the WAL has been under way; 0: none is. */
+  /** How long the current WAL write and sync has been running; 0 if idle. */
   oldestSyncAgeMs(): number
 
   /**
@@ -184,35 +182,34 @@ export interface LogStore {
    * beyond that, its file is saved in `quarantine/`. `SegmentLog.seal` does this by itself.
    */
   quarantine(key: SegmentKey, end: number): Promise<void>
-  /** Removes segments (retention) and their files. A crash in the middle is finished by the caller's next call. */
+  /** Removes segments and their files. After a crash, call it again to finish. */
   dropSegments(keys: readonly SegmentKey[]): Promise<void>
   /**
-   * Removes what is here of a sealed segment that others have, for it is damaged: it is created anew and copied. What was
-   * known of its damage goes with it; states and tails stay. Refused by assertion while the metadata knows it as open: an
-   * empty copy of an open segment would be believed.
+   * Removes a damaged copy and its damage mark, so that the segment can be copied again. Staged
+   * files stay. It must be sealed and replicated: an empty open segment would look valid.
    */
   replaceSegment(key: SegmentKey): Promise<void>
   /**
-   * Of a segment that is marked, and of which it is known by now that it ends at `end`: all below is read, and when it is whole
-   * and there, the mark is taken away, since what was lost lay at or above the end. False: some of it is bad or missing.
+   * Clears a segment's damage mark if all entries below its final `end` are present and valid.
+   * Returns false otherwise.
    */
   acquit(key: SegmentKey, end: number): Promise<boolean>
   /**
-   * Removes everything of a topic, which the catalog has no more. Queued entries of it are dropped; its disk space is free
-   * when it resolves. Without its name all directories are looked through.
+   * Removes a deleted topic's files and queued entries. Without `name`, it has to search all topic
+   * directories.
    */
   dropTopic(topicId: TopicId, name?: string): Promise<void>
 
-  /** The broker stops: seals, fences and removals that wait for space in the WAL reject with STORAGE_FULL, now and from now on. */
+  /** For shutdown: current and future waits for WAL space reject with STORAGE_FULL. */
   hurry(): void
   /** Commits and flushes all, then closes. Appends after this are refused by assertion. */
   close(): Promise<void>
 }
 
-/** What a broker that was chosen for a segment stores before it is opened. */
+/** The data that a replica stores before a new segment opens. */
 export interface StagedPackage {
   readonly state: Uint8Array
-  /** The last entries of the predecessor, in entry order; perhaps none. Absent: there is no predecessor. */
+  /** The previous segment's last entries, possibly empty. Absent if there is no such segment. */
   readonly tail?: { readonly of: SegmentKey; readonly entries: readonly Entry[] }
 }
 
@@ -225,25 +222,25 @@ export interface LogStoreOptions {
   readonly walFileBytes: number
   /** Memory for the recent tail of all segments, unflushed bytes included. */
   readonly cacheBytes: number
-  /** At this many unflushed bytes `room` says wait. Less than cacheBytes. */
+  /** Unflushed bytes at which appends must wait. Less than cacheBytes. */
   readonly unflushedBytesMax: number
-  /** A segment file grows by blocks of about this size; smaller ones when entries wait longer than flushAgeMs. */
+  /** Target block size. A flush triggered by flushAgeMs may write a smaller block. */
   readonly blockBytes: number
   readonly flushAgeMs: number
-  /** WAL files in use at most, before segments are flushed to free the oldest. */
+  /** Above this many WAL files, segments are flushed to free the oldest. */
   readonly walFilesMax: number
-  /** Free bytes on the disk below which `room` says full. */
+  /** The disk counts as full below this many free bytes. */
   readonly reserveBytes: number
   /** Lowers the number of segment and index files that are open at once. */
   readonly openFilesMax?: number | undefined
 }
 
 export interface Catalog {
-  /** The directory of a topic bears its name. Undefined: the topic was deleted, and entries of it are dropped. */
+  /** The name for the topic's directory. Undefined for a deleted topic: its entries are dropped. */
   topicName(topicId: TopicId): string | undefined
   /**
-   * Every segment that the metadata knows to be here. Asked at recovery, to tell what was dropped from what is missing, and
-   * segments that are whole from those that a loss in the WAL may have touched.
+   * The segments that the metadata assigns to this broker. Recovery uses them to distinguish
+   * deleted from missing segments, and to find those that a WAL loss may affect.
    */
   segments(): Iterable<CatalogSegment>
   /** Set if the metadata of some topics is unavailable at start-up. The members above omit them. */
@@ -252,8 +249,8 @@ export interface Catalog {
 
 export interface CatalogSegment {
   readonly key: SegmentKey
-  /** Absent while it is open. */
+  /** The sealed end. Absent while the segment is open. */
   readonly endEntry?: number
-  /** Others hold it too: what is missing here of a sealed segment is no loss. */
+  /** The segment has other replicas, which can supply missing entries once it is sealed. */
   readonly elsewhere?: boolean
 }

@@ -1,11 +1,11 @@
-// How large an LZ4 frame is inside, without decompressing it (LZ4 frame format 1.6, block format).
+// Bounds an LZ4 frame's decompressed size without decompressing it (frame format 1.6).
 //
 //   magic │ flags │ block size │ [content size 8] [dictionary 4] │ header check │ blocks ... │ 0 │ [content check 4]
 //   block     u32 length (top bit: stored as it is) │ bytes │ [block check 4]
 //   bytes     sequences: token (4 bits literals, 4 bits match, 15 = more follows) │ literals │ u16 distance
 //
-// A first look takes every block for full. When that is too much (small blocks are legal) the sequences are
-// walked, which gives the exact length.
+// The first pass assumes that every block is full. If that exceeds the limit (small blocks are
+// legal), a second pass walks the sequences to get the exact size.
 
 import { CompressionRefused, refuseGrowth } from './refusal.ts'
 
@@ -14,7 +14,7 @@ const VERSION = 0x40
 const STORED = 0x8000_0000
 const SHORTEST_MATCH = 4
 
-/** Refuses bytes that are not one whole frame, or whose content is above `maxBytes`. */
+/** Throws unless `bytes` is one complete frame that expands to at most `maxBytes`. */
 export function checkLz4(bytes: Uint8Array, maxBytes: number): void {
   const frame = header(bytes)
   const content = measure(bytes, frame, maxBytes, false)
@@ -34,7 +34,7 @@ function header(bytes: Uint8Array): Frame {
   const flags = bytes[4] ?? 0
   const size = ((bytes[5] ?? 0) >> 4) & 7
   if (bytes.length < 11 || u32le(bytes, 0) !== MAGIC || (flags & 0xc0) !== VERSION || size < 4)
-    throw new CompressionRefused('they are not an lz4 frame')
+    throw new CompressionRefused('the data is not an lz4 frame')
   if ((flags & 0x01) !== 0) throw new CompressionRefused('the lz4 frame needs a dictionary')
   return {
     blocksAt: 7 + ((flags & 0x08) !== 0 ? 8 : 0),
@@ -45,19 +45,19 @@ function header(bytes: Uint8Array): Frame {
   }
 }
 
-/** Stops early once above `maxBytes` when exact. */
+/** The decompressed size or an upper bound. With `exact`, stops once it exceeds `maxBytes`. */
 function measure(bytes: Uint8Array, frame: Frame, maxBytes: number, exact: boolean): number {
   let at = frame.blocksAt
   let content = 0
   for (;;) {
-    if (at + 4 > bytes.length) throw new CompressionRefused('the lz4 frame is cut off')
+    if (at + 4 > bytes.length) throw new CompressionRefused('the lz4 frame is truncated')
     const word = u32le(bytes, at)
     at += 4
     if (word === 0) break
     const length = word & ~STORED
     const end = at + length
     if (end + frame.blockCheckBytes > bytes.length)
-      throw new CompressionRefused('the lz4 frame is cut off')
+      throw new CompressionRefused('the lz4 frame is truncated')
     if (word >= STORED) content += length
     else if (exact) content += blockContent(bytes, at, end)
     else content += frame.blockBytesMax
@@ -65,7 +65,7 @@ function measure(bytes: Uint8Array, frame: Frame, maxBytes: number, exact: boole
     at = end + frame.blockCheckBytes
   }
   if (at + frame.contentCheckBytes !== bytes.length)
-    throw new CompressionRefused('the lz4 frame does not end where its bytes do')
+    throw new CompressionRefused('the lz4 frame length does not match the input length')
   return content
 }
 

@@ -1,4 +1,4 @@
-/** Compressed bytes that are not taken: not of their codec, cut off, or larger inside than allowed. */
+/** Compressed data is malformed, truncated, or expands beyond the limit. */
 export class CompressionRefused extends Error {
   override readonly name: string = 'CompressionRefused'
 }
@@ -8,7 +8,7 @@ export class OutputLimitExceeded extends CompressionRefused {}
 
 export function refuseGrowth(length: number, maxBytes: number): CompressionRefused {
   return new OutputLimitExceeded(
-    `they expand to at least ${length} bytes; the limit is ${maxBytes}`,
+    `the data expands to at least ${length} bytes; the limit is ${maxBytes}`,
   )
 }
 

@@ -1,21 +1,21 @@
-// Snappy as Kafka's Java client writes it: snappy-java's blocks ("xerial"), each raw snappy. Other clients write one
-// raw block without a frame; both are read.
+// Snappy framing. Kafka's Java client wraps raw snappy blocks in snappy-java's "xerial" frame.
+// Other clients write one raw block. Both forms can be read.
 //
 //   frame   82 'S' 'N' 'A' 'P' 'P' 'Y' 00 │ u32 version 1 │ u32 compatible 1 │ u32 length, raw block │ ...
 //   raw     uncompressed length as a varint │ literals and copies
 //
-// The lengths at the fronts of the blocks say how much memory all of it takes, before any is taken.
+// The length prefixes give the decompressed size before any memory is allocated.
 
 import { getU32, putU32 } from '../bytes.ts'
 import { CompressionRefused, refuseGrowth } from './refusal.ts'
 
-/** snappy-java's default block: its readers expect no more. */
+/** snappy-java's default block size. Its readers expect no larger blocks. */
 export const XERIAL_BLOCK_BYTES: number = 32 * 1024
 
 const HEADER = Uint8Array.of(0x82, 0x53, 0x4e, 0x41, 0x50, 0x50, 0x59, 0, 0, 0, 0, 1, 0, 0, 0, 1)
 const MAGIC_BYTES = 8
 
-/** The frame around blocks that are raw snappy already. */
+/** Wraps raw snappy blocks in a xerial frame. */
 export function xerialFrame(blocks: readonly Uint8Array[]): Uint8Array {
   let length = HEADER.length
   for (const block of blocks) length += 4 + block.length
@@ -30,7 +30,7 @@ export function xerialFrame(blocks: readonly Uint8Array[]): Uint8Array {
   return frame
 }
 
-/** The raw blocks of a frame, or the one that the bytes are; refuses when they hold more than `maxBytes`. */
+/** Splits framed or unframed input into raw blocks. Throws if they expand beyond `maxBytes`. */
 export function snappyBlocks(bytes: Uint8Array, maxBytes: number): readonly Uint8Array[] {
   const blocks = isFrame(bytes) ? frameBlocks(bytes) : [bytes]
   let total = 0
@@ -51,14 +51,14 @@ function frameBlocks(bytes: Uint8Array): Uint8Array[] {
   while (at < bytes.length) {
     const left = bytes.length - at - 4
     const length = left < 0 ? 0 : getU32(bytes, at)
-    if (left < 0 || length > left) throw new CompressionRefused('the snappy frame is cut off')
+    if (left < 0 || length > left) throw new CompressionRefused('the snappy frame is truncated')
     blocks.push(bytes.subarray(at + 4, at + 4 + length))
     at += 4 + length
   }
   return blocks
 }
 
-/** Compressed bytes can grow 21 times at most (a three-byte copy of 64), so a greater length is a lie. */
+/** Snappy expands less than 22-fold (3 bytes copy 64), so a larger declared size is invalid. */
 const GROWTH_MAX = 22
 
 function rawLength(block: Uint8Array): number {
@@ -71,5 +71,5 @@ function rawLength(block: Uint8Array): number {
     if (length > block.length * GROWTH_MAX) break
     return length
   }
-  throw new CompressionRefused('they are not snappy')
+  throw new CompressionRefused('the data is not snappy')
 }

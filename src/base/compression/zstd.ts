@@ -1,12 +1,11 @@
-// Zstandard frames (RFC 8878), as far as it takes to know how large they can become, and to decompress a frame in
-// pieces when only a one-shot decoder is at hand.
+// Parses Zstandard frames (RFC 8878) to bound the memory used by a decoder with no output limit.
 //
 //   magic │ descriptor │ [window] │ [dictionary] │ [content size] │ blocks ... │ [checksum 4]
 //   block   3 bytes: last (1 bit) kind (2 bits) size (21 bits) │ bytes        kind: 0 raw, 1 one byte repeated, 2 compressed
 //
-// A compressed block holds at most 128 KiB and does not say how much; so a sum over the blocks is an upper bound, and
-// a bad one when an encoder flushes or splits often. A frame of only the first blocks shows their real length, and so
-// how many more surely fit.
+// A compressed block expands to at most 128 KiB but does not declare its size. The sum over all
+// blocks is a loose bound if the encoder flushed often. Decoding a prefix of the blocks gives their
+// real size, and so the number of further blocks that are certain to fit.
 
 import { concatBytes } from '../bytes.ts'
 import { CompressionRefused, OutputLimitExceeded, refuseGrowth } from './refusal.ts'
@@ -14,7 +13,7 @@ import { CompressionRefused, OutputLimitExceeded, refuseGrowth } from './refusal
 const MAGIC = 0xfd2fb528
 const SKIPPABLE = 0x184d2a50
 const BLOCK_BYTES_MAX = 128 * 1024
-/** The window that every decoder should support; larger ones only for content that is allowed to be as large. */
+/** The window size every decoder should support. Larger windows need a matching output limit. */
 const WINDOW_BYTES_MIN = 8 * 1024 * 1024
 
 interface ZstdBlock {
@@ -30,7 +29,7 @@ interface ZstdFrame {
   readonly blocks: readonly ZstdBlock[]
 }
 
-/** All frames in the bytes; refuses what is not zstd, is cut off, or admits to being larger than `maxBytes`. */
+/** Splits the input into frames. Throws if it is malformed or declares more than `maxBytes`. */
 function zstdFrames(bytes: Uint8Array, maxBytes: number): readonly ZstdFrame[] {
   const frames: ZstdFrame[] = []
   let at = 0
@@ -38,14 +37,14 @@ function zstdFrames(bytes: Uint8Array, maxBytes: number): readonly ZstdFrame[] {
     const magic = u32le(bytes, at)
     if ((magic & 0xfffffff0) >>> 0 === SKIPPABLE) at += 8 + u32le(bytes, at + 4)
     else {
-      if (magic !== MAGIC) throw new CompressionRefused('they are not zstd')
+      if (magic !== MAGIC) throw new CompressionRefused('the data is not zstd')
       const frame = oneFrame(bytes, at, maxBytes)
       frames.push(frame)
       at = frame.end
     }
   }
   if (at !== bytes.length) throw cutOff()
-  if (frames.length === 0) throw new CompressionRefused('they are not zstd')
+  if (frames.length === 0) throw new CompressionRefused('the data is not zstd')
   return frames
 }
 
@@ -85,13 +84,13 @@ function frameBlocks(bytes: Uint8Array, from: number): ZstdBlock[] {
   }
 }
 
-/** Each piece decompresses again all that is before it; a frame that needs more pieces is not worth the work. */
+/** Limits decoding passes per frame, because each pass starts again at the first block. */
 const PIECES_MAX = 16
 
 /**
- * Decompresses within `maxBytes` (and a block) of memory, given a decoder that knows no bounds. Yields what to decode,
- * takes what came of it, returns the content; as a generator, so that the decoder may be synchronous or not.
- * Yields one frame at a time, because Node 22's decoder ignores everything after the first.
+ * Decompresses within `maxBytes` plus one block of memory. Yields input to decode and receives the
+ * output, so the decoder may be synchronous or not. Yields one frame at a time, because Node 22's
+ * decoder ignores everything after the first.
  */
 export function* openZstd(
   bytes: Uint8Array,
@@ -130,7 +129,9 @@ function* openFrame(
     known = (yield prefix(bytes, frame, next)).length
     if (known > room) throw refuseGrowth(known, room)
   }
-  throw new OutputLimitExceeded('the zstd frame has too many small blocks for what is allowed')
+  throw new OutputLimitExceeded(
+    'the zstd frame has too many small blocks to decode within the limit',
+  )
 }
 
 /** A frame of the first `count` blocks of `frame`. */
@@ -172,5 +173,5 @@ function byte(bytes: Uint8Array, at: number): number {
 }
 
 function cutOff(): CompressionRefused {
-  return new CompressionRefused('the zstd frame is cut off')
+  return new CompressionRefused('the zstd frame is truncated')
 }

@@ -1,14 +1,15 @@
-// The machine's clocks and timers.
+// The Clock port on system time and Node timers.
 //
-// Node's timers count on the event loop's own cached time, in whole milliseconds, and so may fire up to a
-// millisecond before `monotonic()` agrees that the time has passed. Leases and time-outs compare the two, so a timer
-// that fires early is armed again for the rest. A broker's timers do not keep its process alive: its listeners do. A
-// client's do (`keepAlive`): between two attempts to connect, a timer is all that its caller waits for.
+// Node's timers use the event loop's cached time and can fire up to 1 ms before `monotonic()`
+// reaches the deadline. Leases and time-outs compare the two, so an early timer is re-armed.
+//
+// A broker's timers do not keep the process alive; its listeners do. A client sets `keepAlive`,
+// because a timer may be its only handle between connection attempts.
 
 import { performance } from 'node:perf_hooks'
 import type { Clock, Timer } from '../../ports/clock.ts'
 
-/** What setTimeout takes; a longer wait is made of several. */
+/** The longest delay that setTimeout accepts. Longer waits use several timers. */
 const TIMEOUT_MS_MAX = 0x7fff_ffff
 
 class SystemTimer implements Timer {

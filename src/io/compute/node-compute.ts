@@ -1,9 +1,8 @@
-// The compute port: each codec by its library. Small inputs are done at once, because crossing to the thread pool
-// costs more than the work; larger ones leave the event loop.
+// The Compute port: compression codecs. Small inputs run synchronously, because the hand-off to the
+// thread pool would cost more than the work.
 //
-// No codec may take more memory than `maxBytes` when it decompresses. zlib counts as it goes; for the others
-// base/compression reads the sizes out of the compressed bytes first. Where that leaves doubt (zstd without
-// node:zlib's own), the frame is decompressed in growing pieces.
+// Decompression must stay within `maxBytes` of memory. zlib enforces that itself. For the other
+// codecs, base/compression bounds the output size from the compressed bytes first.
 
 import { promisify } from 'node:util'
 import zlib from 'node:zlib'
@@ -19,7 +18,7 @@ import type { Compute } from '../../ports/compute.ts'
 import { compressZstd, decompressZstd } from './zstd.ts'
 
 const SYNC_BELOW_BYTES = 16 * 1024
-/** A small input that grows beyond this is started again on the pool. */
+/** Synchronous decompression that exceeds this output size is restarted on the thread pool. */
 const SYNC_CONTENT_BYTES_MAX = 64 * 1024
 
 export const nodeCompute: Compute = {

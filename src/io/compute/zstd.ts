@@ -1,11 +1,11 @@
-// Zstandard by node:zlib where it has it (Node 22.15 and later), else by a native package.
+// Zstandard, using node:zlib on Node 22.15 and later and a native package otherwise.
 
 import { promisify } from 'node:util'
 import zlib from 'node:zlib'
 import { Decoder, Encoder } from '@toondepauw/node-zstd'
 import { openZstd } from '../../base/compression/zstd.ts'
 
-/** What the type declarations of Node 20 lack. */
+/** The zstd functions, which Node 20's type declarations lack. */
 interface ZstdZlib {
   readonly zstdCompress: (input: Buffer, callback: Callback) => void
   readonly zstdCompressSync: (input: Buffer) => Buffer
@@ -17,7 +17,7 @@ interface Bound {
   readonly maxOutputLength: number
 }
 
-/** zstd's own default: the knee of speed against size. */
+/** zstd's default compression level. */
 const LEVEL = 3
 
 const builtIn = 'zstdCompress' in zlib ? (zlib as unknown as ZstdZlib) : undefined
@@ -37,7 +37,7 @@ export async function decompressZstd(
   maxBytes: number,
   sync: boolean,
 ): Promise<Uint8Array> {
-  // Its walk over the frame also refuses what is cut off, which the built-in decoder takes for a stream's middle.
+  // openZstd also rejects truncated frames, which the built-in decoder would accept.
   const pieces = openZstd(input, maxBytes)
   let step = pieces.next()
   while (step.done !== true) {

@@ -1,17 +1,16 @@
-// Opening where file descriptors may run out. An open that finds none has done nothing, and connections that close give theirs
-// back: so it waits for one, and the caller sees a slow disk rather than a failed one. What a file was opened for is never
-// tried again here: a write or a sync that failed has failed.
+// Retries an open that failed for lack of file descriptors. Such a failure has no side effects and
+// usually passes, so the caller just sees a slow disk. Writes and syncs are never retried.
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import { errorCode } from './faults.ts'
 
-/** Until it is tried again. */
+/** Delay between attempts to open. */
 const PAUSE_MS = 20
 
-/** Told each time that a file could not be opened: of this process (EMFILE), or of the whole machine (ENFILE). */
+/** Called when an open hits the descriptor limit of the process (EMFILE) or system (ENFILE). */
 export type NoDescriptor = (path: string) => void
 
-/** `open` does nothing but open, or may be done again from the start. */
+/** `open` must be safe to repeat. */
 export async function withDescriptor<T>(
   path: string,
   open: () => Promise<T>,

@@ -1,4 +1,4 @@
-// What the operating system says, in the words of ports/disk.ts.
+// Maps operating system errors to DiskErrors (ports/disk.ts).
 
 import { types } from 'node:util'
 import { DiskError, type DiskFault } from '../../ports/disk.ts'
@@ -16,7 +16,7 @@ const FAULTS: Readonly<Record<string, DiskFault>> = {
 
 const MEANINGS: Readonly<Record<DiskFault, string>> = {
   'not-found': 'it does not exist',
-  exists: 'it exists already',
+  exists: 'it already exists',
   full: 'the disk is full',
   'read-only': 'the file system is read-only',
   denied: 'permission is denied',
@@ -36,8 +36,8 @@ export function diskError(doing: string, path: string, cause: unknown): DiskErro
 }
 
 /**
- * Of a sync, which may find only now that there is no space for what was written before. That is as gone as after any other failure,
- * and must not be taken for what is tried again when there is room.
+ * Reports ENOSPC from a sync as an IO failure. Earlier writes may be lost, so it must not be
+ * retried like an ordinary full disk.
  */
 export function syncError(doing: string, path: string, cause: unknown): DiskError {
   const error = diskError(doing, path, cause)

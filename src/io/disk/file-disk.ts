@@ -1,11 +1,7 @@
-// The disk port over the file system, fenced in to one directory.
+// The Disk port on the file system, confined to one root directory that is created if missing.
 //
-//   root/                 given once; made when missing
-//     a/b/c.log           what callers name "a/b/c.log"
-//
-// Callers name files relative to the root, so that a data directory can be moved and no code can reach outside it:
-// absolute paths, `..`, empty parts and NUL are refused. Promises resolve from libuv's pool; nothing here blocks the
-// event loop.
+// Paths are relative to the root, so a data directory can be moved. Absolute paths, `..`, empty
+// components and NUL are rejected. All IO runs on libuv's thread pool.
 
 import { constants } from 'node:fs'
 import fs from 'node:fs/promises'
@@ -26,7 +22,7 @@ const FLAGS: Readonly<Record<OpenOptions['mode'], number>> = {
   'create-new': O_RDWR | O_CREAT | O_EXCL,
 }
 
-/** `missed`: a file waits to be opened until the process has a descriptor for it. */
+/** `missed` is called whenever an open has to wait for a free file descriptor. */
 export function fileDisk(root: string, missed: NoDescriptor = () => {}): Disk {
   const base = resolve(root)
 
@@ -59,7 +55,7 @@ export function fileDisk(root: string, missed: NoDescriptor = () => {}): Disk {
     },
 
     async makeDir(path: string): Promise<void> {
-      await attempt('make the directory', path, fs.mkdir(inside(path), { recursive: true }))
+      await attempt('create the directory', path, fs.mkdir(inside(path), { recursive: true }))
     },
 
     async list(path: string): Promise<readonly DirEntry[]> {
@@ -93,13 +89,13 @@ export function fileDisk(root: string, missed: NoDescriptor = () => {}): Disk {
       try {
         await attempt('sync the directory', path, handle.sync(), syncError)
       } finally {
-        // Nothing depends on it.
+        // Durability does not depend on the close, so it is not awaited.
         handle.close().catch(() => {})
       }
     },
 
     async space(): Promise<DiskSpace> {
-      const stats = await attempt('measure', '.', fs.statfs(base))
+      const stats = await attempt('read the free space of', '.', fs.statfs(base))
       // Blocks are counted in units of frsize. Older versions of Node report only bsize, the
       // preferred transfer size, which is larger on some shared file systems.
       const { frsize = 0 } = stats as { readonly frsize?: number }
@@ -108,13 +104,13 @@ export function fileDisk(root: string, missed: NoDescriptor = () => {}): Disk {
     },
 
     async lock(path: string) {
-      await attempt('make the directory', '.', makeDirs(base))
+      await attempt('create the directory', '.', makeDirs(base))
       return takeLock(inside(path), path)
     },
   }
 }
 
-/** Most are files, for which one call does; Node's recursive removal looks at each first. */
+/** Tries unlink first: most paths are files, and Node's recursive removal costs an extra stat. */
 async function remove(at: string): Promise<void> {
   try {
     await fs.unlink(at)
@@ -123,7 +119,7 @@ async function remove(at: string): Promise<void> {
   }
 }
 
-/** Node's recursive mkdir never ends where a parent is there and still refuses children as missing, as in /proc. */
+/** Node's recursive mkdir loops forever if an existing parent gives ENOENT, as /proc does. */
 async function makeDirs(dir: string): Promise<void> {
   if (await isThere(dir)) return
   const parent = dirname(dir)
@@ -149,11 +145,11 @@ async function attempt<T>(
   doing: string,
   path: string,
   work: Promise<T>,
-  inOurWords: typeof diskError = diskError,
+  mapError: typeof diskError = diskError,
 ): Promise<T> {
   try {
     return await work
   } catch (error) {
-    throw errorCode(error) === undefined ? error : inOurWords(doing, path, error)
+    throw errorCode(error) === undefined ? error : mapError(doing, path, error)
   }
 }

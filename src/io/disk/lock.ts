@@ -1,28 +1,24 @@
-// One process per data directory, without flock (Node has none).
+// An exclusive lock on the data directory, built on Unix sockets because Node has no flock.
 //
-// What must be free when its owner dies, however it dies, must belong to the kernel. A listening Unix socket does:
-// it answers as long as its process lives and refuses from the instant it is dead, whatever became of process
-// numbers, clocks or containers. A connection is therefore the test whether an owner lives. (A socket in the file
-// system rather than Linux's abstract ones, because those are per network namespace, and two containers that share a
-// volume must exclude each other.)
+// A listening socket accepts connections exactly as long as its process lives, regardless of pids,
+// clocks or containers, so connecting tests whether the owner is alive. The socket is a file:
+// abstract sockets are per network namespace and would not exclude containers sharing a volume.
 //
-//   lock/0        a plain file: nobody's
-//   lock/7        the socket of the 7th owner; refuses connections: it is dead
-//   lock/8        the socket of the 8th owner; answers: the lock is taken
-//   lock/.x3f9    somebody about to become an owner
+//   lock/0        a plain file: the initial, unowned state
+//   lock/7        socket of the 7th owner; refuses connections, so that owner is dead
+//   lock/8        socket of the 8th owner; accepts connections, so the lock is held
+//   lock/.x3f9    a contender's temporary socket
 //
-// A socket outlives its owner as a name, and taking over a dead name by "look, remove, create" would be a race: two
-// may look, and the slower removes what the faster created. So names are never taken over. The lock belongs to the
-// greatest number; who finds it dead makes the next number. That is atomic, because link(2) refuses an existing name
-// and what is linked is listening already, so that no name is ever seen before it answers.
+// Replacing a dead socket file would be a race, so names are never reused. The highest number holds
+// the lock, and a contender that finds it dead links the next number. This is atomic: link(2) fails
+// on an existing name, and the socket is listening before it is linked.
 //
-// One hole is left: having seen 7 dead, a slow contender might link 8 long after others had made 8, 9 and 10 and
-// tidied up to 9. Therefore owners remove old numbers in ascending order, and who has linked n looks whether the very
-// n-1 that it found dead (the same inode of the same instant) is still there. If it is, then n was never removed, so
-// nobody can have made it before, and nobody can make n+1 while n answers. If it is not, the link is undone and all
-// begins again. The greatest number is never removed.
+// One race remains. A slow contender that saw 7 dead could link 8 after others have created 8 to 10
+// and removed up to 9. So owners remove old numbers in ascending order, and after linking n a
+// contender checks that the same n-1 (by inode and mtime) still exists. If so, n has never existed
+// before. If not, it unlinks n and starts again. The highest number is never removed.
 //
-// Not covered: file systems shared between machines, where a socket of another machine looks dead.
+// Network file systems are not protected: another machine's socket always looks dead.
 
 import { randomBytes } from 'node:crypto'
 import fs from 'node:fs/promises'
@@ -35,7 +31,7 @@ import { diskError, errorCode } from './faults.ts'
 const ATTEMPTS_MAX = 100
 /** Socket addresses hold 104 bytes on macOS, 108 on Linux, with a zero at the end. */
 const SOCKET_PATH_BYTES_MAX = 100
-/** How long the owner has to say its process number; only the message depends on it. */
+/** How long to wait for the owner's pid, which is used only in the error message. */
 const WHO_TIMEOUT_MS = 500
 
 /** `dir` on the file system; `path` is its name in messages. */
@@ -67,7 +63,11 @@ async function contend(dir: string, path: string): Promise<DiskLock> {
     await tidy(dir, greatest + 1)
     return { release: () => close(server) }
   }
-  throw new DiskError('locked', path, `cannot lock ${path}: too many others try at the same time`)
+  throw new DiskError(
+    'locked',
+    path,
+    `cannot lock ${path}: too many processes are competing for it`,
+  )
 }
 
 /** Ascending. Empty when the directory is not there or has no numbers yet. */
@@ -82,7 +82,7 @@ async function listNumbers(dir: string): Promise<number[]> {
     .sort((a, b) => a - b)
 }
 
-/** Makes the directory with lock/0 in it in one step: a rename goes through only onto nothing or an empty directory. */
+/** Atomically creates the directory with lock/0: rename fails if the target is not empty. */
 async function begin(dir: string): Promise<void> {
   const fresh = await fs.mkdtemp(`${dir}-`)
   try {
@@ -91,12 +91,12 @@ async function begin(dir: string): Promise<void> {
   } catch (error) {
     await fs.rm(fresh, { recursive: true, force: true })
     const code = errorCode(error)
-    // Another was faster.
+    // Another process may have created the directory first.
     if (code !== 'ENOTEMPTY' && code !== 'EEXIST') throw error
   }
 }
 
-/** Tells a name from a later one of the same number. */
+/** Distinguishes a lock file from a later one with the same number. */
 async function identity(dir: string, number: number): Promise<string> {
   try {
     const stats = await fs.lstat(join(dir, String(number)), { bigint: true })
@@ -128,7 +128,7 @@ async function probe(dir: string, number: number): Promise<Owner> {
         const code = errorCode(error)
         if (code === 'ECONNREFUSED') resolve('dead')
         else if (code === 'ENOENT') resolve('gone')
-        // A queue that is full, or an owner that closed just now: it was alive a moment ago.
+        // The backlog is full or the owner has just closed. Either way it was alive.
         else if (code === 'EAGAIN' || code === 'ECONNRESET' || code === 'EPIPE') alive()
         else reject(error)
       })
@@ -136,7 +136,7 @@ async function probe(dir: string, number: number): Promise<Owner> {
   })
 }
 
-/** The listening socket, now bearing the number; undefined when another was faster. */
+/** Links a listening socket as `number`. Undefined if another process won the race. */
 async function claim(
   dir: string,
   number: number,
@@ -154,7 +154,7 @@ async function claim(
   } catch (error) {
     await close(server)
     const code = errorCode(error)
-    // EEXIST: the number is taken. ENOENT: the new owner has swept our temporary name away.
+    // EEXIST: the number is taken. ENOENT: the new owner removed our temporary socket.
     if (code === 'EEXIST' || code === 'ENOENT') return undefined
     throw error
   } finally {
@@ -166,7 +166,7 @@ async function claim(
   return undefined
 }
 
-/** Removes what is older than the owner's number, in ascending order, and names that never became owners. */
+/** Removes temporary sockets, then the numbers below `owned` in ascending order. */
 async function tidy(dir: string, owned: number): Promise<void> {
   for (const name of await fs.readdir(dir)) {
     if (name.startsWith('.')) await fs.rm(join(dir, name), { force: true })
@@ -176,7 +176,7 @@ async function tidy(dir: string, owned: number): Promise<void> {
   }
 }
 
-/** Runs `use` with a path to `dir/name` that is short enough for a socket address, by a symbolic link if need be. */
+/** Calls `use` with a path to `dir/name` that fits a socket address, via a symlink if needed. */
 async function onSocketPath<T>(
   dir: string,
   name: string,

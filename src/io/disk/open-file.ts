@@ -1,8 +1,5 @@
-// One open file. Calls go straight to Node's callback interface, whose system calls run on the thread pool; each
-// costs one promise and nothing else.
-//
-// Neither read nor write trusts the system to do all of what it was asked: a short read is continued until the end
-// of the file, a short write until everything is out.
+// An open file, using Node's callback API so that each call costs only one promise. Short reads
+// continue until the end of the file, and short writes until every byte is written.
 
 import fs from 'node:fs'
 import { assert } from '../../base/assert.ts'
@@ -100,7 +97,7 @@ export class OpenFile implements DiskFile {
     this.check()
     return new Promise((resolve, reject) => {
       fs.fstat(this.fd, (error, stats) => {
-        if (error) reject(diskError('look at', this.path, error))
+        if (error) reject(diskError('stat', this.path, error))
         else resolve(stats.size)
       })
     })
@@ -129,7 +126,7 @@ export class OpenFile implements DiskFile {
         at = length - Math.max(0, left)
       }
     } catch (error) {
-      // What was taken in vain goes back: it may be the last free space there is.
+      // Release the partial allocation: it may be the disk's last free space.
       await this.truncate(before).catch(() => undefined)
       throw error
     }
@@ -146,7 +143,7 @@ export class OpenFile implements DiskFile {
     })
   }
 
-  /** The number of a closed file may belong to another file by now. */
+  /** A closed file's descriptor may have been reused for another file. */
   private check(): void {
     assert(!this.closed, `${this.path} is used after it was closed`)
   }

@@ -1,12 +1,10 @@
-// A disk that misbehaves on command, around any other: real, for torture, or simulated. It adds nothing of its own to
-// what passes while no fault is set.
+// Fault injection for any Disk, real or simulated. The faults behave as on real disks:
 //
-// Faults are told as real disks have them:
-//   full        nothing grows and nothing is made, but blocks that a file has can be written over
-//   read-only   as after a remount: what is there is read, nothing is changed
-//   a failed sync   the bytes went out and can be read back; whether they will be there after a power cut nobody knows.
-//               A write to a file that was opened `durable` is a sync as well: slow syncs slow it down, and a planned
-//               failure of a sync meets it
+//   full          files cannot grow, but allocated blocks can be overwritten
+//   read-only     reads succeed and changes fail, as after a remount
+//   failed sync   the bytes can be read back but may not survive a power loss
+//
+// A write to a file opened as `durable` also counts as a sync, for both delays and failures.
 
 import type { Clock } from '../../ports/clock.ts'
 import { type Disk, DiskError, type DiskFault, type DiskFile } from '../../ports/disk.ts'
@@ -15,13 +13,13 @@ import { meaningOf } from '../disk/faults.ts'
 type DiskOperation = keyof Disk | Exclude<keyof DiskFile, 'path' | 'close'>
 
 interface DiskFaults {
-  /** Every operation takes so much longer; 0 ends it. */
+  /** Delays every operation by `ms`; 0 disables the delay. */
   slowDown(ms: number): void
-  /** Every sync, of a file or a directory, takes so much longer; 0 ends it. */
+  /** Delays every file or directory sync by `ms`; 0 disables the delay. */
   slowSyncs(ms: number): void
   /** The next `times` operations of this kind on paths that begin with `prefix` fail. */
   failNext(operation: DiskOperation, fault: DiskFault, times?: number, prefix?: string): void
-  /** What `failNext` planned and has not happened yet will not. */
+  /** Cancels the pending failures of `failNext`. */
   failNoMore(): void
   setFull(full: boolean): void
   setReadOnly(readOnly: boolean): void
@@ -39,14 +37,14 @@ interface Plan {
   times: number
 }
 
-/** What one call is about to do. */
+/** Describes one disk call. */
 interface Act<T> {
   readonly operation: DiskOperation
   readonly path: string
-  /** It resolves when something is durable. */
+  /** Whether the call makes data durable. */
   readonly syncs?: boolean
   readonly changes?: boolean
-  /** Asked only while the disk is full. */
+  /** Whether the call needs new disk space. Evaluated only while the disk is full. */
   readonly takesSpace?: () => Promise<boolean>
   run(): Promise<T>
 }
@@ -198,7 +196,7 @@ class Control implements DiskFaults {
     return result
   }
 
-  /** The fault that was planned for this operation, which is thereby used up once. */
+  /** Consumes one planned fault for this operation, if there is one. */
   private planned(operation: DiskOperation, path: string): DiskFault | undefined {
     const plan = this.plans.find((p) => p.operation === operation && path.startsWith(p.prefix))
     if (plan === undefined) return undefined

@@ -21,7 +21,7 @@ export const nodeHttp: Http = {
         (request, response) => void answer(handler, request, response),
       )
       server.maxConnections = CONNECTIONS_MAX
-      // Once it listens, one connection could not be accepted, for want of descriptors perhaps: those that can be still are.
+      // Once listening, an error means one failed accept (such as EMFILE) and is ignored.
       server.on('error', (cause) => {
         reject(networkError(`cannot listen on ${showAddress(address)}`, cause))
       })
@@ -32,7 +32,7 @@ export const nodeHttp: Http = {
           close: async () => {
             server.close()
             server.closeIdleConnections()
-            // An answer that is under way may end; a peer that never reads it may not keep the process.
+            // Let responses in flight finish, but do not let a stalled client block shutdown.
             setTimeout(() => server.closeAllConnections(), CLOSE_GRACE_MS).unref()
           },
         })
@@ -62,16 +62,16 @@ async function respond(
   method: string,
   url: string,
 ): Promise<HttpResponse> {
-  if (method !== 'GET' && method !== 'HEAD') return text(405, 'only GET and HEAD are answered\n')
+  if (method !== 'GET' && method !== 'HEAD') return text(405, 'only GET and HEAD are supported\n')
   try {
     const { pathname, searchParams } = new URL(url, 'http://broker')
     const path = decodeURIComponent(pathname)
     return await handler({ method, path, query: Object.fromEntries(searchParams) })
   } catch (error) {
     if (error instanceof URIError || error instanceof TypeError) {
-      return text(400, 'the request cannot be read\n')
+      return text(400, 'malformed request\n')
     }
-    return text(500, 'the broker made a mistake\n')
+    return text(500, 'internal server error\n')
   }
 }
 

@@ -1,4 +1,4 @@
-// The log port over pino: one JSON object per line for programs, or, when a person watches, a line of text.
+// The Log port on pino: one line per message, as JSON or as readable text.
 
 import { type Logger, pino, stdSerializers } from 'pino'
 import { printable } from '../../base/printable.ts'

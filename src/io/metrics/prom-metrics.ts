@@ -1,9 +1,10 @@
-// The metrics port over prom-client, with a registry of its own per broker, so that several can live in one process.
+// The Metrics port on prom-client. Each broker has its own registry, so several can share a
+// process.
 
 import * as prom from 'prom-client'
 import type { Counter, Histogram, Metrics } from '../../ports/metrics.ts'
 
-/** `processMetrics` adds Node's own (memory, event loop lag, garbage collection): one broker per process should. */
+/** `processMetrics` adds Node's memory, event loop and GC metrics. Enable it once per process. */
 export function promMetrics(processMetrics: boolean): Metrics {
   const own = new prom.Registry()
   if (processMetrics) addProcessMetrics(own)
@@ -33,11 +34,11 @@ export function promMetrics(processMetrics: boolean): Metrics {
   }
 }
 
-/** Sampled by a timer of its own, every 10 ms by default: that alone woke a broker at rest more often than all that it does. */
+/** These lag metrics are disabled: their 10 ms timer caused most wake-ups of an idle broker. */
 const SAMPLED_LAG = ['min', 'max', 'mean', 'stddev', 'p50', 'p90', 'p99']
 const NEVER_MS = 2 ** 31 - 1
 
-/** The lag of the event loop is taken when somebody asks for it, `nodejs_eventloop_lag_seconds`. */
+/** Keeps `nodejs_eventloop_lag_seconds`, which is measured at scrape time. */
 function addProcessMetrics(register: prom.Registry): void {
   prom.collectDefaultMetrics({ register, eventLoopMonitoringPrecision: NEVER_MS })
   for (const which of SAMPLED_LAG)

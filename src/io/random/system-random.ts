@@ -1,4 +1,4 @@
-// Chance from the operating system for what must not be guessed, and from the engine for jitter.
+// The Random port: cryptographically secure bytes, and Math.random for jitter.
 
 import { randomFillSync } from 'node:crypto'
 import type { Random } from '../../ports/random.ts'

@@ -1,4 +1,4 @@
-// Secrets by node:crypto. The number is the nonce of AES-GCM: 12 bytes, the last eight count.
+// The Secrets port on node:crypto. The message number is the last 8 bytes of the AES-GCM nonce.
 
 import { createCipheriv, createDecipheriv, hkdfSync } from 'node:crypto'
 import { putI64 } from '../../base/bytes.ts'
@@ -9,7 +9,7 @@ const KEY_BYTES = 32
 const NONCE_BYTES = 12
 const NUMBER_AT = 4
 const TAG_BYTES = 16
-/** Node would take a shorter tag for a good one unless it is told how long tags are. */
+/** Without an explicit length, Node would accept a truncated authentication tag. */
 const TAG = { authTagLength: TAG_BYTES }
 
 export const nodeSecrets: Secrets = {

@@ -3,8 +3,8 @@
 //   open ──end()──> ending ──sent, or no progress for a while──> closed ──> onClose()
 //     └──destroy(), error, other side gone──────────────────────────┘
 //
-// When the other side ends its half, what is queued here is still sent, then this side ends too. An end that the
-// other side never takes is cut off: a peer that stops reading must not hold a socket for ever.
+// When the peer half-closes, queued data is sent and then this side closes. A close that makes no
+// progress times out, so a peer that stops reading cannot hold the socket forever.
 
 import type net from 'node:net'
 import { assert } from '../../base/assert.ts'
@@ -15,7 +15,7 @@ import type { Lender } from './lent.ts'
 
 const HIGH_WATER_BYTES = 1024 * 1024
 
-/** An ending connection of which nothing more was taken for so long is cut. */
+/** A closing connection is destroyed after sending nothing for this long. */
 const END_STALL_MS = 5000
 
 export class TcpConnection implements Connection {
@@ -25,7 +25,7 @@ export class TcpConnection implements Connection {
   private readonly lender: Lender
   private readonly flushLater: (connection: TcpConnection) => void
   private handlers: ConnectionHandlers | undefined
-  /** Written in this turn, not yet given to the socket. */
+  /** Buffers queued in this event loop turn and not yet passed to the socket. */
   private pending: Uint8Array[] = []
   private pendingBytes = 0
   private scheduled = false

@@ -1,4 +1,4 @@
-// The network's errors in words.
+// Readable messages for network errors.
 
 import type { Address } from '../../ports/streams.ts'
 
@@ -13,7 +13,7 @@ const MEANINGS: Readonly<Record<string, string>> = {
   EAI_AGAIN: 'the host name cannot be looked up now',
   EHOSTUNREACH: 'the host cannot be reached',
   ENETUNREACH: 'the network cannot be reached',
-  ETIMEDOUT: 'no answer',
+  ETIMEDOUT: 'timed out',
   EMFILE: 'this process has too many open files',
 }
 

@@ -1,23 +1,23 @@
-// Reading into memory that is used again. Node gives each read of a socket a new buffer of 64 KiB. The engine counts them
-// all, and at 200 MB/s collected the whole heap every 40 ms for their sake. Here every socket of the process reads into
-// one buffer, which is lent to the receiver for the length of the call: a socket is read when it is readable, and what
-// was read is handed on before any other is (libuv reads at readiness, on the systems that a broker runs on).
+// A receive buffer shared by all sockets. By default Node allocates 64 KiB per read, which at 200
+// MB/s triggered a full garbage collection every 40 ms. Here a receiver borrows the buffer for the
+// duration of its callback. That is safe because, on the supported systems, libuv delivers each
+// read before it reads another socket.
 //
 //   socket a ──read──> [ RECEIVED ] ──onData(view)──> copied by the receiver
 //   socket b ──read──> [ RECEIVED ] ──onData(view)──> ...
 //
-// Node offers this for the sockets that we connect (`onread`). Those that a server accepts are made by the server; their
-// handle is moved to a socket that was made with it. That is no documented way, so a Node that does it otherwise gets the
-// ordinary path: buffers of its own, and the same bytes.
+// Node supports this for outgoing sockets (`onread`). An accepted socket's handle is moved to a new
+// socket created with that option. This is undocumented, so if Node's internals differ the code
+// falls back to ordinary 'data' events.
 
 import net from 'node:net'
 
-/** One read takes at most so much. Higher: fewer calls, and longer until the other sockets have their turn. */
+/** Maximum bytes per read. A higher value means fewer calls but delays other sockets more. */
 const RECEIVE_BYTES = 256 * 1024
-/** No Buffer: its `slice` makes a view where that of a Uint8Array makes the copy that a receiver wants. */
+/** Not a Buffer: receivers copy with `slice`, and Buffer's `slice` returns a view. */
 const RECEIVED: Uint8Array = new Uint8Array(RECEIVE_BYTES)
 
-/** Where the bytes of a socket go; set before anything is read. */
+/** Receives a socket's bytes. Must be set before the first read. */
 export interface Lender {
   lend: (chunk: Uint8Array) => void
 }
@@ -33,7 +33,7 @@ export function readingFor(lender: Lender): net.OnReadOpts {
   }
 }
 
-/** A socket in place of one that a server with `pauseOnConnect` accepted, paused as well. */
+/** Replaces a socket accepted with `pauseOnConnect` by a paused one on the shared buffer. */
 export function acceptLending(accepted: net.Socket, lender: Lender): net.Socket {
   const inside = accepted as unknown as { _handle?: { useUserBuffer?: unknown } | null }
   const handle = inside._handle

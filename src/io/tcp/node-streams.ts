@@ -1,9 +1,8 @@
 // The streams port over TCP.
 //
-// A turn of the event loop often answers hundreds of requests of one connection. Sent one by one they would cost a
-// system call each, which alone divides the rate by four. So `write` only queues; the first one of a turn schedules
-// a flush for the turn's end (setImmediate runs after all sockets that were readable have been read), and the flush
-// hands every connection's queue to its socket as one vectored write.
+// One event loop turn often answers hundreds of requests on a connection, and a system call for
+// each would cut throughput to a quarter. So `write` only queues. At the end of the turn
+// (setImmediate), each connection's queue is flushed as one vectored write.
 
 import net from 'node:net'
 import { setImmediate } from 'node:timers'
@@ -13,12 +12,12 @@ import { TcpConnection } from './connection.ts'
 import { networkError, showAddress } from './errors.ts'
 import { acceptLending, type Lender, readingFor } from './lent.ts'
 
-/** Connections that wait for `accept`; a whole cluster's clients may come back in one second. */
+/** The accept backlog. All clients of a cluster may reconnect within a second. */
 const BACKLOG = 1024
 
 /**
- * A machine that loses its power tells nobody, and an end that only listens would wait for it for ever. After so long without
- * a word the system asks, a second apart, and gives up after the tenth time.
+ * TCP keep-alive detects peers that vanish without closing, as in a power loss. After the idle
+ * delay the kernel sends up to ten probes, one second apart.
  */
 const KEEP_ALIVE = { keepAlive: true, keepAliveInitialDelay: 10_000 } as const
 
@@ -68,7 +67,7 @@ function listen(
     server.once('error', refuse)
     server.listen({ host: address.host, port: address.port, backlog: BACKLOG }, () => {
       server.off('error', refuse)
-      // One connection could not be accepted, for want of descriptors perhaps; those that can be still are.
+      // A failed accept (such as EMFILE) does not stop the listener.
       server.on('error', () => undefined)
       const bound = server.address() as net.AddressInfo
       resolve({
@@ -119,7 +118,7 @@ function connect(
     const fail = (error: Error): void => giveUp(networkError(doing, error))
     const abort = (): void => giveUp(new Error(`${doing}: aborted`, { cause: signal?.reason }))
     const timer = setTimeout(() => {
-      giveUp(new Error(`${doing}: no answer within ${timeoutMs} ms`))
+      giveUp(new Error(`${doing}: timed out after ${timeoutMs} ms`))
     }, timeoutMs)
     socket.once('error', fail)
     signal?.addEventListener('abort', abort, { once: true })

@@ -1,16 +1,16 @@
-// One budget for the recent tails of all segments of a broker. Only what a segment file has may leave, oldest first:
+// The memory budget shared by all tail caches. Only flushed entries are evicted, oldest first:
 //
 //   push ──> unflushed ──written()──> evictable, in the order in which it was written ──evict()──> gone
 //
 // Unflushed bytes are bounded by back-pressure (LogStore.room), which keeps the sum within the budget.
 
-/** What an entry costs beyond its batch: itself, the view of the batch, its places in two lists that grow by doubling. */
+/** Memory per entry besides its batch: the object, the batch view and two list slots. */
 export const ENTRY_OVERHEAD_BYTES = 320
 
 export interface Evictable {
-  /** The number of its oldest entry; what is below it has left. */
+  /** The number of the oldest cached entry. */
   readonly start: number
-  /** Drops the oldest entry if its number is below `end`; returns the memory that became free, 0 when there is none. */
+  /** Evicts the oldest entry if its number is below `end`. Returns the bytes freed, or 0. */
   evictOne(end: number): number
 }
 
@@ -27,7 +27,7 @@ export class CacheBudget {
   unflushedBytes = 0
   private written: Written[] = []
   private head = 0
-  /** So many may stand in `written` before those are looked for of which nothing is left. */
+  /** The queue length at which blocks that are no longer cached are purged from `written`. */
   private sweepAt = SWEEP_LEAST
 
   constructor(limitBytes: number) {
@@ -40,7 +40,7 @@ export class CacheBudget {
     if (this.bytes > this.limitBytes) this.evict()
   }
 
-  /** Entries of `tail` below `end`, `bytes` of them new, are in its segment file. */
+  /** The entries of `tail` below `end` are now in the file, making `bytes` more evictable. */
   wrote(tail: Evictable, end: number, bytes: number): void {
     this.unflushedBytes -= bytes
     this.written.push({ tail, end })
@@ -48,18 +48,18 @@ export class CacheBudget {
     if (this.bytes > this.limitBytes) this.evict()
   }
 
-  /** Entries left memory in another way: dropped by a seal, or with their segment. */
+  /** Accounts for entries removed by truncation or segment deletion. */
   dropped(bytes: number, unflushedBytes: number): void {
     this.bytes -= bytes
     this.unflushedBytes -= unflushedBytes
   }
 
-  /** Blocks that eviction has still to look at. */
+  /** The number of blocks in the eviction queue. */
   get waiting(): number {
     return this.written.length - this.head
   }
 
-  /** Segments that were dropped leave nothing to evict: below the limit nobody would come by and see. */
+  /** Purges blocks of deleted segments, which would pile up while the cache is under its limit. */
   private sweep(): void {
     this.written = this.written.slice(this.head).filter(({ tail, end }) => tail.start < end)
     this.head = 0

@@ -1,5 +1,5 @@
-// A list that grows at its end and shrinks at both: the shape of everything that is cached. Plain arrays with a moving
-// head; the space in front is given back when it is more than what is left.
+// An array-backed queue with random access and removal at both ends. The array is compacted when
+// more than half of it is unused.
 
 const COMPACT_FROM = 64
 

@@ -1,9 +1,10 @@
-// The recent entries of one segment, the very buffers that arrived. Two lists over the same entries:
+// The tail cache: a segment's recent entries, kept without copying and indexed in two ways:
 //
-//   by entry number   [start .. end)            for blocks, folding and eviction, which is from the left
-//   by partition      p -> its entries, oldest first, found by offset with a binary search
+//   by entry number   [start, end), for flushing, rebuilding range state and eviction
+//   by partition      oldest first, for binary search by offset
 //
-// A partition's list also knows from which offset on it is complete, so that "nothing here" and "not in memory" differ.
+// Each partition records the offset from which its list is complete, which distinguishes "no
+// records" from a cache miss.
 
 import { assert } from '../../base/assert.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../model/entry.ts'
@@ -16,7 +17,7 @@ interface PartitionTail {
   readonly entries: Queue<Entry>
   /** Memory holds all of the partition's entries of this segment from this offset on. */
   reachesBack: number
-  /** The offset behind the newest entry, when it is known. */
+  /** The offset after the newest entry, if known. */
   nextOffset: number | undefined
 }
 
@@ -26,7 +27,7 @@ export class Tail {
   private readonly entries: Queue<Entry> = new Queue()
   private readonly partitions: Map<number, PartitionTail> = new Map()
   private readonly budget: CacheBudget
-  /** The segment file held entries when it was opened: a partition not listed here may be there. */
+  /** Entries in the file when it was opened. If nonzero, it may hold uncached partitions. */
   private readonly openedAt: number
 
   constructor(budget: CacheBudget, start: number) {
@@ -48,7 +49,7 @@ export class Tail {
     }
     assert(
       tail.nextOffset === undefined || tail.nextOffset === entry.baseOffset,
-      'offsets are dense in a partition',
+      'offsets must be contiguous within a partition',
     )
     tail.nextOffset = entry.baseOffset + entry.recordCount
     tail.entries.push(entry)
@@ -68,7 +69,7 @@ export class Tail {
     return entry
   }
 
-  /** Entries from `fromEntry` on, at least one if there is one, as many as fit `maxBytes` with their envelopes. */
+  /** Entries from `fromEntry` within `maxBytes`, envelopes included. The first always fits. */
   sliceBytes(fromEntry: number, maxBytes: number): readonly Entry[] {
     const first = fromEntry - this.start
     const { length } = this.entries
@@ -81,7 +82,7 @@ export class Tail {
     return next <= first ? NONE : this.entries.slice(first, next)
   }
 
-  /** The offset behind the partition's newest entry, when memory knows it. */
+  /** The offset after the partition's newest entry, if the cache knows it. */
   nextOffset(partition: number): number | undefined {
     return this.partitions.get(partition)?.nextOffset
   }
@@ -99,7 +100,7 @@ export class Tail {
     return collect(tail.entries, offset, maxBytes, highWatermark)
   }
 
-  /** The same for a caller who knows that no file has the partition's entries at or above `offset`. */
+  /** Like `read`, for when the file has nothing for the partition at or above `offset`. */
   readAbove(
     partition: number,
     offset: number,
@@ -108,7 +109,7 @@ export class Tail {
   ): readonly Entry[] {
     const tail = this.partitions.get(partition)
     if (tail === undefined) {
-      // Remembered, so that asking again for an idle partition needs no index.
+      // Cache the empty result, so that polling an idle partition needs no index lookup.
       this.partitions.set(partition, {
         entries: new Queue(),
         reachesBack: offset,

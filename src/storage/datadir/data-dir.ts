@@ -1,32 +1,31 @@
-// The data directory as a whole: one process at a time, one identity, and three places that must agree on it.
+// Locks the data directory and checks that its parts agree on the node id and boot count.
 //
 //   lock        held while the process lives
 //   node.json   identity and boot counts
 //   journal/    metadata         } each file header carries node id and boot count
 //   wal/        entries          }
 //
-// A directory that was restored from a backup in part, or half wiped, must not vote or answer: it would deny what it
-// once acknowledged. So each start writes its boot number to all three places before it sends anything that rests on them,
-// and the next start compares them. The writes are not one, and a crash between them must not brick a good directory;
-// node.json therefore says when a start began to write its number and when each of the others had it:
+// A partly restored or wiped directory must not vote or serve: it may have lost acknowledged data.
+// So every boot writes its number to all three places before sending anything that depends on them,
+// and the next boot compares them. A crash between those writes must not invalidate the directory,
+// so node.json records their progress:
 //
-//                                                 node.json                 journal    wal
-//                                       journalBoots walBoots starting
-//   as the last start left it                6          6        6             6        6
-//   1  openDataDir   starting is raised      6          6        7             6        6
-//   2  the journal begins                    6          6        7             7        6    a crash in here leaves both
-//   3  confirm       the journal has it      7          6        7             7        6    others at their boots or
-//      from here on this node may vote                                                       above: good
-//   4  the WAL begins                        7          6        7             7        7
-//   5  confirm       the WAL has it          7          7        7             7        7
+//                                         node.json              journal   wal
+//                               journalBoots walBoots starting
+//   after the previous boot          6          6        6          6       6
+//   1  openDataDir                   6          6        7          6       6
+//   2  the journal opens             6          6        7          7       6
+//   3  confirm; may now vote         7          6        7          7       6
+//   4  the WAL opens                 7          6        7          7       7
+//   5  confirm                       7          7        7          7       7
 //
-// Good is: journalBoots <= journal <= starting, walBoots <= wal <= starting. A restored part is below its boots; a restored
-// node.json has a `starting` below the others. What was never confirmed has sent nothing, so that nothing is lost by coming
-// back to it. In the first start of a directory boots are 0: only then may a part be missing.
+// Invariant: journalBoots <= journal <= starting and walBoots <= wal <= starting. A restored log
+// breaks the lower bound, a restored node.json the upper. An unconfirmed boot has sent nothing, so
+// losing it is safe. A log may be missing only while its confirmed count is 0.
 //
-// A whole directory that was restored agrees with itself, and only others can know that it is an older copy. So each start
-// also draws an id, written with `starting`, and here is kept what starts of others were met (model/starts.ts); and, once one
-// of them has said that this directory is an older copy of one that went on, that no start may act under its id any more.
+// A fully restored directory is consistent, so only peers can tell that it is stale. Each boot
+// therefore has a random id, and node.json keeps the latest boot seen of each peer. Once a peer
+// reports the directory as stale, it can never start again under its node id.
 
 import type { Address } from '../../base/address.ts'
 import { assert } from '../../base/assert.ts'
@@ -56,52 +55,55 @@ import { RecordWriter } from './record-writer.ts'
 
 const LOCK_FILE = 'lock'
 const ID_BYTES = 16
-/** Nodes of which a start is remembered; beyond it those that were met longest ago are forgotten. */
+/** Maximum peers whose latest boot is stored. The least recently seen is evicted. */
 const MET_MAX = 4096
-/** Of whom one must be there at the next start. */
+/** Maximum stored peer addresses. One reachable peer is enough to rejoin after a restart. */
 const PEERS_MAX = 64
 
 export interface DataDirOptions {
   readonly disk: Disk
   readonly random: Random
   readonly displayName: string
-  /** Where the metadata journal and the data WAL lie. */
+  /** Directories of the metadata journal and the data WAL. */
   readonly journalDir: string
   readonly walDir: string
 }
 
 export interface DataDir extends StartMemory {
   readonly nodeId: NodeId
-  /** Undefined before it has joined or founded one. */
+  /** Undefined until the node has joined or founded a cluster. */
   readonly cluster: NodeCluster | undefined
-  /** Where others of the cluster were when this start began. */
+  /** Peer addresses stored before this boot. */
   readonly peers: readonly Address[]
-  /** Of this start. */
+  /** The number of the current boot. */
   readonly bootCount: number
-  /** This one, and those before it. */
+  /** The current boot and recent earlier ones. */
   readonly starts: Starts
-  /** Nothing was here before this start. */
+  /** Whether this boot initialised the directory. */
   readonly fresh: boolean
-  /** What journal and WAL write into their files. */
+  /** Written into the file headers of the journal and the WAL. */
   readonly identity: LogIdentity
-  /** Durable when it resolves. A node belongs to one cluster for ever. */
+  /** Durably records the node's cluster, which never changes afterwards. */
   joined(cluster: NodeCluster): Promise<void>
-  /** Where others of the cluster are. Durable when it resolves; when it rejects, it may be said again, and is tried again with whatever is written next. */
+  /** Durably stores peer addresses. After a failure, the next write includes them. */
   keepPeers(peers: readonly Address[]): Promise<void>
-  /** The part has begun under `identity`. To be awaited before anything is sent that rests on it; one after the other. */
+  /**
+   * Records that the log has opened under `identity`. Await it before sending anything that depends
+   * on that log. Calls must not overlap.
+   */
   confirm(part: 'journal' | 'wal'): Promise<void>
-  /** No later start acts under this node's id: `by` has met a later one than this directory knows. */
+  /** Marks the directory as stale for good: broker `by` has seen a later boot of this node. */
   refuse(by: NodeId): Promise<void>
-  /** Lets another process in. */
+  /** Releases the directory lock. */
   close(): Promise<void>
 }
 
-/** What a directory that was refused is told, now and at each later start. */
+/** The error for a stale data directory, raised on detection and at every later boot. */
 export function refusedAsOld(node: NodeId, by: NodeId): EastGuardError {
   return new EastGuardError(
     'DATA_DIR_MISMATCH',
-    `this data directory is an older copy of node ${node}: broker ${by} has met a start of the node that is not in it. ` +
-      'It may have forgotten what the node has promised to others, and does not act under its id',
+    `this data directory is an older copy of node ${node}: broker ${by} has seen a boot that the directory does not record. ` +
+      'Acknowledged writes or votes may be missing, so it cannot be used with this node id',
     {
       detail: { node, by },
       hint: 'give the broker an empty data directory: it joins the cluster as a new node',
@@ -117,14 +119,14 @@ export async function openDataDir(options: DataDirOptions): Promise<DataDir> {
   return openLocked(options, await takeLock(options.disk), () => newRecord(options))
 }
 
-/** A data directory that is only looked at; nobody else may use it meanwhile. */
+/** A data directory locked for inspection. */
 export interface LockedDataDir {
-  /** Goes on as a start does: from here on `DataDir.close` lets another process in. */
+  /** Continues with a normal boot. `DataDir.close` then releases the lock. */
   open(): Promise<DataDir>
   close(): Promise<void>
 }
 
-/** Rejects as openDataDir does, and with DATA_DIR_UNUSABLE when there is none. Nothing is changed but the lock file. */
+/** Changes only the lock. Rejects like openDataDir, and also if node.json is missing. */
 export async function lockDataDir(options: DataDirOptions): Promise<LockedDataDir> {
   const { disk } = options
   await readExisting(disk)
@@ -195,7 +197,7 @@ async function takeLock(disk: Disk): Promise<DiskLock> {
   }
 }
 
-/** A disk that cannot be used at start is the directory's fault, in the operator's eyes. */
+/** Reports a disk error at start-up as DATA_DIR_UNUSABLE. */
 function explained(error: unknown): unknown {
   if (!(error instanceof DiskError)) return error
   const message = `the data directory cannot be used: ${error.message}`
@@ -242,17 +244,17 @@ function partFault(
 ): string | undefined {
   const { starting } = record
   if (identity === undefined) {
-    return boots === 0 ? undefined : `is missing, but ${NODE_FILE} has seen ${boots} starts`
+    return boots === 0 ? undefined : `is missing, but ${NODE_FILE} records ${boots} boots`
   }
   if (!equalBytes(identity.nodeIdBytes, fromHex(record.nodeId))) {
     return `belongs to node ${toHex(identity.nodeIdBytes)}, ${NODE_FILE} to node ${record.nodeId}`
   }
   const { bootCount } = identity
   if (bootCount < boots) {
-    return `is of start ${bootCount}, behind ${NODE_FILE}, which is of start ${boots}: was it restored?`
+    return `is from boot ${bootCount}, older than ${NODE_FILE} (boot ${boots}): was it restored?`
   }
   if (bootCount > starting) {
-    return `is of start ${bootCount}, but ${NODE_FILE} of start ${starting}: was ${NODE_FILE} restored?`
+    return `is from boot ${bootCount}, newer than ${NODE_FILE} (boot ${starting}): was ${NODE_FILE} restored?`
   }
   return undefined
 }
@@ -296,7 +298,7 @@ function opened(
     keepPeers: async (now) => {
       const kept = now.slice(0, PEERS_MAX)
       const news = addressesOf(kept)
-      // What was said before may not be written yet.
+      // The addresses are unchanged, but may not be durable yet.
       if (news === peers) return writer.flush()
       peers = news
       return writer.change({ peers: kept })
@@ -326,7 +328,7 @@ function addressesOf(peers: readonly Address[]): string {
     .join()
 }
 
-/** True: it was news. Whoever was met last stands last. */
+/** Records a peer's boot in LRU order. True if it is newer than the stored one. */
 function keep(met: Map<NodeId, Start>, node: NodeId, start: Start): boolean {
   const known = met.get(node)
   const isNews = known === undefined || start.bootCount > known.bootCount

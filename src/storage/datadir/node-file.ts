@@ -1,5 +1,4 @@
-// node.json: who this data directory is. Text, so that people can read it; a checksum, so that nobody's slip of the pen
-// becomes an identity.
+// node.json holds the data directory's identity. A checksum detects accidental edits.
 //
 //   { "format": 5, "nodeId": "...", "displayName": "...",
 //     "cluster": { "id": "...", "foundedMs": 1767225600000, "shards": 256, "founder": true },
@@ -7,10 +6,9 @@
 //     "journalBoots": 6, "walBoots": 6, "starting": 7, "starts": ["1:5be0...", ..., "7:03af..."],
 //     "met": ["<node id> 12:77c1...", ...], "refusedBy": "<node id>", "checksum": "1f2e3d4c" }
 //
-// There is no `cluster` before it is joined or founded. `journalBoots` and `walBoots` are the newest starts that have told these two their number, `starting` the newest that has
-// begun to (data-dir.ts says why there are three). `starts` are this directory's last ones, `met` the newest of each other
-// node that was met, longest ago first (model/starts.ts says what for); `refusedBy` is there when a broker has met a later
-// start of this node than this directory knows.
+// `starting` is the latest boot begun; `journalBoots` and `walBoots` are the latest confirmed in
+// each log (see data-dir.ts). `starts` lists this node's recent boots. `met` has each peer's latest
+// known boot, least recently seen first. `refusedBy` marks the directory as stale.
 
 import type { Address } from '../../base/address.ts'
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
@@ -27,40 +25,40 @@ const FORMAT = 5
 /** Format 4 has no `hasInventory`. */
 const OLDEST_FORMAT = 4
 
-/** The cluster that a node belongs to, for ever. */
+/** The cluster that a node permanently belongs to. */
 export interface NodeCluster extends ClusterIdentity {
-  /** It founded it, and so is the first member of every metadata shard. */
+  /** This node founded the cluster, so it is the first member of every metadata shard. */
   readonly founder: boolean
 }
 
 export interface NodeRecord {
   readonly nodeId: NodeId
   readonly displayName: string
-  /** Undefined before it has joined or founded one. */
+  /** Undefined until the node has joined or founded a cluster. */
   readonly cluster: NodeCluster | undefined
   readonly journalBoots: number
   readonly walBoots: number
   /** An `inventory` file has been written, so its absence is damage. */
   readonly hasInventory: boolean
   readonly starting: number
-  /** Empty before the first. */
+  /** Recent boots. Empty before the first boot. */
   readonly starts: Starts | readonly []
   readonly met: ReadonlyMap<NodeId, Start>
-  /** Where others of the cluster were last known to be. */
+  /** Last known peer addresses. */
   readonly peers: readonly Address[]
-  /** Undefined while nobody has refused it as an older copy. */
+  /** The broker that reported this directory as stale, if any. */
   readonly refusedBy: NodeId | undefined
 }
 
-/** A record as JSON has it. */
+/** The JSON form of a NodeRecord. */
 interface Written extends Omit<NodeRecord, 'starts' | 'met' | 'peers'> {
   readonly starts: readonly string[]
   readonly met: readonly string[]
-  /** Undefined in files of versions that did not keep them. */
+  /** Absent in files written by older versions. */
   readonly peers: readonly string[] | undefined
 }
 
-/** Undefined when there is none. Throws DATA_DIR_NEWER or DATA_DIR_UNUSABLE. */
+/** Undefined if node.json does not exist. Throws DATA_DIR_NEWER or DATA_DIR_UNUSABLE. */
 export async function readNodeFile(disk: Disk): Promise<NodeRecord | undefined> {
   const bytes = await readIfThere(disk, NODE_FILE)
   return bytes === undefined ? undefined : decode(bytes)
@@ -92,7 +90,7 @@ function decode(bytes: Uint8Array): NodeRecord {
   if (typeof parsed !== 'object' || parsed === null) throw unusable('it is not an object')
   const { checksum, ...content } = parsed as Record<string, unknown>
   if (typeof content['format'] === 'number' && content['format'] > FORMAT) {
-    const message = `${NODE_FILE} has format ${content['format']}, this version knows ${FORMAT}`
+    const message = `${NODE_FILE} has format ${content['format']}, this version supports ${FORMAT}`
     throw new EastGuardError('DATA_DIR_NEWER', message)
   }
   if (typeof content['format'] === 'number' && content['format'] < OLDEST_FORMAT) {
@@ -104,7 +102,7 @@ function decode(bytes: Uint8Array): NodeRecord {
   if (typeof content['format'] !== 'number' || checksum !== checksumOf(content)) {
     throw unusable('its checksum does not match')
   }
-  // The checksum says that we wrote it, so its fields have the types that we gave them.
+  // The checksum shows that a broker wrote the file, so the field types can be trusted.
   const record = content as unknown as Written
   return {
     nodeId: nodeId(record.nodeId),

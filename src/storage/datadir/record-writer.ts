@@ -1,5 +1,5 @@
-// Writes node.json, one write after the other: two at once would share one temporary file, and the older could come last.
-// What changes while a write is under way goes with the next, all of it together.
+// Serialises writes of node.json, which share one temporary file and must stay in order. Changes
+// made during a write are batched into the next one.
 
 import type { Disk } from '../../ports/disk.ts'
 import { type NodeRecord, writeNodeFile } from './node-file.ts'
@@ -8,17 +8,17 @@ export class RecordWriter {
   private readonly disk: Disk
   private newest: NodeRecord
   private written: NodeRecord
-  private underWay: { readonly record: NodeRecord; readonly ended: Promise<void> } | undefined
+  private inFlight: { readonly record: NodeRecord; readonly ended: Promise<void> } | undefined
   private next: Promise<void> | undefined
 
-  /** `record` is what stands in the file. */
+  /** `record` is the current content of the file. */
   constructor(disk: Disk, record: NodeRecord) {
     this.disk = disk
     this.newest = record
     this.written = record
   }
 
-  /** Durable when it resolves. When it rejects, the change is tried again with the next. */
+  /** Durable when it resolves. After a failure, the next write includes the change. */
   change(change: Partial<NodeRecord>): Promise<void> {
     this.newest = { ...this.newest, ...change }
     return this.flush()
@@ -26,16 +26,16 @@ export class RecordWriter {
 
   /** Resolves when all changes are durable. */
   flush(): Promise<void> {
-    if (this.underWay?.record === this.newest) return this.underWay.ended
-    if (this.underWay === undefined && this.written === this.newest) return Promise.resolve()
-    const before = this.underWay?.ended.catch(() => undefined) ?? Promise.resolve()
+    if (this.inFlight?.record === this.newest) return this.inFlight.ended
+    if (this.inFlight === undefined && this.written === this.newest) return Promise.resolve()
+    const before = this.inFlight?.ended.catch(() => undefined) ?? Promise.resolve()
     this.next ??= before.then(() => this.write())
     return this.next
   }
 
-  /** Resolves when nothing is written any more, if nothing changes meanwhile. */
+  /** Waits for the writes that are currently running or queued. */
   async idle(): Promise<void> {
-    await (this.next ?? this.underWay?.ended)?.catch(() => undefined)
+    await (this.next ?? this.inFlight?.ended)?.catch(() => undefined)
   }
 
   private write(): Promise<void> {
@@ -44,14 +44,14 @@ export class RecordWriter {
     const ended = writeNodeFile(this.disk, record).then(
       () => {
         this.written = record
-        this.underWay = undefined
+        this.inFlight = undefined
       },
       (error: unknown) => {
-        this.underWay = undefined
+        this.inFlight = undefined
         throw error
       },
     )
-    this.underWay = { record, ended }
+    this.inFlight = { record, ended }
     return ended
   }
 }

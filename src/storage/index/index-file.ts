@@ -1,7 +1,7 @@
-// A segment's index, on disk and in memory. The .index file is the block headers of the .log copied out one after
-// another, so that the whole table of contents is one sequential read. It is derived: written without a sync, believed
-// only as far as its checksums and its chain of positions reach, and completed by walking the .log from header to
-// header. In memory it is loaded when first asked for, and dropped again when all loaded ones together grow too large.
+// Loads, caches and persists segment indexes. The .index file is a copy of the .log's block
+// headers, so it loads in one sequential read. It is derived data: written without a sync, trusted
+// only while its checksums and positions are valid, and completed by scanning the .log. Indexes are
+// loaded on demand into a size-bounded LRU cache.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { DiskError } from '../../ports/disk.ts'
@@ -48,7 +48,7 @@ export class IndexSlot {
   private readonly log: Log
   private loaded: SegmentIndex | undefined
   private loading: Promise<SegmentIndex> | undefined
-  /** Bytes of the index file that are known to be right; undefined: not known, so it is not written to. */
+  /** Length of the index file's valid prefix. Undefined if unknown, which disables writes. */
   private writtenBytes: number | undefined
 
   constructor(shelf: IndexShelf, logFile: LogFile, indexFile: LogFile, seed: number, log: Log) {
@@ -74,13 +74,13 @@ export class IndexSlot {
     this.loaded = undefined
   }
 
-  /** Adds a block in memory, at once. Its header's bytes go to the file by `write`. */
+  /** Adds a block to the in-memory index. `write` persists its header. */
   add(block: BlockHeader): void {
     this.loaded?.add(block)
     if (this.loaded !== undefined) this.shelf.used(this, this.loaded.memoryBytes)
   }
 
-  /** Appends a header to the index file. Failing costs no more than a walk later. */
+  /** Appends a header to the index file. A failure only means rescanning the .log later. */
   async write(headerBytes: Uint8Array): Promise<void> {
     const at = this.writtenBytes
     if (at === undefined) return
@@ -97,8 +97,8 @@ export class IndexSlot {
   }
 
   /**
-   * After a recovery that wrote other blocks than an earlier one: a power cut must not bring back headers of blocks that
-   * have been overwritten, which would be valid and wrong. A failure is final.
+   * Needed after recovery has rewritten blocks: a power loss could otherwise restore stale headers
+   * with valid checksums. A failure is fatal.
    */
   async sync(): Promise<void> {
     if (this.writtenBytes === undefined || this.writtenBytes === 0) return
@@ -117,7 +117,7 @@ export class IndexSlot {
     return this.loading
   }
 
-  /** Forgets what the index file says and asks the segment file itself. */
+  /** Discards the index file and rebuilds it from the segment file. */
   async rebuild(fileBytes: () => number): Promise<SegmentIndex> {
     await this.loading?.catch(() => undefined)
     this.loaded = undefined
@@ -127,7 +127,7 @@ export class IndexSlot {
     return this.loading
   }
 
-  /** Reads the valid beginning of the index file; `accept` says whether a block may be believed. */
+  /** Reads the valid prefix of the index file, up to the first block that `accept` rejects. */
   async readFile(accept: (block: BlockHeader) => boolean): Promise<SegmentIndex> {
     const index = new SegmentIndex()
     let at = 0
@@ -160,7 +160,7 @@ export class IndexSlot {
   }
 
   private async load(fileBytes: () => number, fromFile: boolean): Promise<SegmentIndex> {
-    // Blocks that are written meanwhile are found by the walk.
+    // Disable index writes while loading. The scan below picks up any new blocks.
     this.writtenBytes = undefined
     const index = await this.readFile((block) => fromFile && blockEnd(block) <= fileBytes())
     const missing: Uint8Array[] = []

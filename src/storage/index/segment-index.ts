@@ -1,11 +1,11 @@
-// Where things lie in a segment file, in memory: what the block directories say, in typed arrays.
+// The in-memory offset and time index of a segment file, stored in typed arrays.
 //
 //   partition -> [first offset, position, bytes, greatest timestamp so far] per piece, by offset
 //   blocks    -> [first entry number, position, bytes] per block
 //
-// Offsets are dense, so the piece of an offset is the last one that begins at or below it. Timestamps are kept as the
-// greatest so far: they never fall, so the first piece that reaches a timestamp is found by a binary search too,
-// and it holds the record that made it reach it. One table of contents answers both questions.
+// Offsets are contiguous, so an offset is in the last piece that starts at or below it. Timestamps
+// are stored as a running maximum, so binary search also finds the first piece with a record at or
+// after a given time.
 
 import { assert } from '../../base/assert.ts'
 import { type BlockHeader, blockEnd, HEADER_PAGE_BYTES } from '../segment/format.ts'
@@ -15,7 +15,7 @@ const BLOCK_FIELDS = 3
 /** A Map slot and the lists' own objects, roughly. */
 const PARTITION_OVERHEAD_BYTES = 300
 
-/** Rows of numbers that grow by doubling. */
+/** A table of numbers whose capacity doubles as needed. */
 class Rows {
   private values: Float64Array
   private readonly fields: number
@@ -49,7 +49,7 @@ class Rows {
     return this.values[row * this.fields + field] as number
   }
 
-  /** The first row whose `field` is >= `value`; `length` when none is. The field never falls from row to row. */
+  /** Binary search for the first row whose sorted `field` is >= `value`; `length` if none. */
   firstAtLeast(field: number, value: number): number {
     let low = 0
     let high = this.length
@@ -89,7 +89,7 @@ export class SegmentIndex {
   entryEnd = 0
   memoryBytes = 0
 
-  /** True when the block comes right behind the last one. */
+  /** Whether the block directly follows the last indexed block. */
   follows(block: BlockHeader): boolean {
     return block.position === this.fileEnd && block.firstEntry === this.entryEnd
   }
@@ -131,8 +131,8 @@ export class SegmentIndex {
   }
 
   /**
-   * The pieces that hold `offset` and what follows it, at most `limit` of them and no more than reach `bytes`
-   * behind the first; none when the file has nothing of the partition at or above `offset`.
+   * The partition's pieces from the one containing `offset`, until they total `bytes` or number
+   * `limit`. Empty if the file has nothing at or above `offset`.
    */
   find(partition: number, offset: number, bytes: number, limit: number): readonly PiecePlace[] {
     const pieces = this.partitions.get(partition)
@@ -150,7 +150,7 @@ export class SegmentIndex {
     return found
   }
 
-  /** Behind the partition's last offset in the file; 0 when it has none. */
+  /** The offset after the partition's last record in the file; 0 if it has none. */
   nextOffset(partition: number): number {
     return this.partitions.get(partition)?.nextOffset ?? 0
   }

@@ -44,7 +44,7 @@ export async function readInventory(disk: Disk): Promise<Inventory | undefined> 
   }
   const { format, ...inventory } = JSON.parse(fromUtf8(content)) as Inventory & { format: number }
   if (format === FORMAT) return inventory
-  const message = `${INVENTORY_FILE} has format ${format}, this version knows ${FORMAT}`
+  const message = `${INVENTORY_FILE} has format ${format}, this version supports ${FORMAT}`
   throw new EastGuardError('DATA_DIR_NEWER', message)
 }
 

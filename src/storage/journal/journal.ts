@@ -1,19 +1,18 @@
-// The metadata journal: records of many shards in one log with one sync for all that a turn brings, and a snapshot file
-// per shard, so that the log stays short. The log is the WAL's generic layer (storage/wal/record-log.ts); what is said
-// there about groups, torn tails and damage holds here.
+// The metadata journal: one group-committed log for all shards, kept short by per-shard snapshots.
+// It is built on storage/wal/record-log.ts and handles torn writes in the same way.
 //
-//   journal/<20 digits>.wal       records {u32 shard, i64 position, bytes}, of all shards as they came
-//   journal/<8 digits>.snapshot   a shard's state; every record of it below a position is in it
-//   journal/carried               records that the last start found and that no snapshot covers
+//   journal/<20 digits>.wal       records {u32 shard, i64 position, bytes} in append order
+//   journal/<8 digits>.snapshot   a shard's state, covering its records below a position
+//   journal/carried               records recovered at the last boot that no snapshot covers
 //
-// Positions count a journal's records, 1, 2, 3, ..., over all its starts. They are written out rather than taken from
-// the log's own numbers because the carried records are older than the log that stands beside them.
+// Positions number the records from 1 across all boots. They are stored rather than derived from
+// LSNs, because carried records are older than the current log.
 //
-// Opening:  snapshots + (carried, log) by position  ──>  what counts  ──>  carried (synced)  ──>  a new log
+//   open:  snapshots + carried + log ──> uncovered records ──> carried (synced) ──> new log
 //
-// What a killed process had written is readable but perhaps not durable, so all of it goes into `carried`, whole or
-// not at all, before the old log files may be reused. A crash anywhere in between finds the same records again: in the
-// old log, in `carried`, or in both. Damage is never skipped: metadata that is not whole is refused.
+// Records left by a killed process may be readable but not durable, so they are atomically written
+// to `carried` before the old log files are reused. After a crash they are in the old log, in
+// `carried`, or in both. A damaged journal fails to open.
 
 import { ByteReader, ByteWriter, readList, Truncated } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -32,7 +31,7 @@ import { listSnapshots, readSnapshot, snapshotPath, writeSnapshot } from './snap
 export const JOURNAL_DIR = 'journal'
 const CARRIED = `${JOURNAL_DIR}/carried`
 const KIND_RECORD = 2
-/** shard and position. */
+/** Size of a record's shard and position fields. */
 const RECORD_HEAD_BYTES = 12
 const CARRIED_BYTES_LEAST = RECORD_HEAD_BYTES + 4
 
@@ -45,7 +44,7 @@ export interface JournalOptions {
   readonly identity: LogIdentity
   /** A write or sync failed: nothing more is durable, the process must stop. Called once. */
   onFailed(error: Error): void
-  /** This broker may never have been a member of any shard: others keep what its topics are. */
+  /** Allows an empty journal alongside topic data: the broker may not be a member of any shard. */
   readonly mayHoldNothing?: boolean
 }
 
@@ -54,32 +53,32 @@ interface JournalRecord {
   readonly bytes: Uint8Array
 }
 
-/** What a shard had when the journal was opened. */
+/** A shard's recovered snapshot and records. */
 export interface RecoveredShard {
   readonly snapshot: Uint8Array | undefined
-  /** In order; all that the snapshot does not cover. */
+  /** The records after the snapshot, in order. */
   readonly records: readonly JournalRecord[]
 }
 
 export interface Journal {
-  /** What was found when it was opened; shards of which nothing was found are missing. */
+  /** Recovered data by shard. Shards without data are omitted. */
   readonly recovered: ReadonlyMap<number, RecoveredShard>
   /** Queues a record and returns its position. It is durable when a later `sync` resolves. */
   append(shard: number, record: Uint8Array): number
   /** Everything appended so far is durable. Rejects when the disk has failed. */
   sync(): Promise<void>
   /**
-   * Stores a shard's state, in which every record of it below `position` is contained; these need not be kept then.
-   * Rejects with a DiskError when the disk is full: then nothing has changed.
+   * Stores a snapshot that covers the shard's records below `position`, and releases them. On a
+   * full disk it rejects with a DiskError and changes nothing.
    */
   saveSnapshot(shard: number, state: Uint8Array, position: number): Promise<void>
-  /** Of records that no snapshot covers. */
+  /** Size of the shard's records that no snapshot covers. */
   bytesSinceSnapshot(shard: number): number
   /** What the next record's position will be. */
   readonly nextPosition: number
-  /** The shard whose records the oldest file is kept for: its snapshot frees the most. Undefined: none is. */
+  /** The shard with the oldest uncovered record, if any. Its snapshot would free the most log. */
   readonly holdsBack: number | undefined
-  /** Whether so many bytes more can be made durable; false only when the disk gives no space for more files. */
+  /** Whether `bytes` more can be appended. False only if the disk has no space for another file. */
   hasRoom(bytes: number): boolean
   readonly filesInUse: number
   /** From now on `sync` rejects with STORAGE_FULL where it would wait for space. */
@@ -90,14 +89,14 @@ export interface Journal {
 interface Shard {
   /** Records at and above it are not in a snapshot. */
   covered: number
-  /** No such record lies below it. */
+  /** Lower bound on the position of the shard's first uncovered record. */
   first: number
   /** The newest record's position. */
   last: number
   bytes: number
 }
 
-/** Rejects with DAMAGED, saying what, when something that was durable is not there any more. */
+/** Rejects with DAMAGED if durable data is missing or corrupt. */
 export async function openJournal(options: JournalOptions): Promise<Journal> {
   const { disk } = options
   await disk.makeDir(JOURNAL_DIR)
@@ -113,7 +112,7 @@ export async function openJournal(options: JournalOptions): Promise<Journal> {
   return new LoggedJournal(disk, log, snapshots, records)
 }
 
-/** What every shard has, changing nothing. Rejects as openJournal does. */
+/** Reads all shards without modifying the journal. Rejects like openJournal. */
 export async function readJournal(disk: Disk): Promise<ReadonlyMap<number, RecoveredShard>> {
   const { snapshots, records } = await readAll(disk)
   return shardsOf(snapshots, records)
@@ -136,13 +135,13 @@ async function readAll(disk: Disk, mayHoldNothing: boolean = false): Promise<Fou
 }
 
 /**
- * A journal that was cut off at its front looks like one that was never written. A topic is in the journal before it has
- * a directory, so directories without a journal are no rest of a deletion, and must not be removed as one.
+ * A wiped journal looks like a new one. A topic is journalled before it gets a directory, so topic
+ * directories with an empty journal indicate damage and must not be garbage-collected.
  */
 async function refuseForgotten(disk: Disk): Promise<void> {
   const topics = await listTopics(disk)
   if (topics.length === 0) return
-  const message = `the metadata journal is damaged: ${JOURNAL_DIR}/ holds nothing, but ${TOPICS_DIR}/ holds ${topics.length} of its topics`
+  const message = `the metadata journal is damaged: ${JOURNAL_DIR}/ is empty, but ${TOPICS_DIR}/ has data for ${topics.length} topic(s)`
   throw new EastGuardError('DAMAGED', message, { detail: { topics } })
 }
 
@@ -184,7 +183,7 @@ async function readSnapshots(disk: Disk): Promise<ReadonlyMap<number, Snapshot>>
   return found
 }
 
-/** What was carried over and what the log holds, each record once, without what snapshots cover. */
+/** Carried and logged records that no snapshot covers, without duplicates. */
 async function uncovered(
   disk: Disk,
   found: LogRecovery,
@@ -203,14 +202,14 @@ async function uncovered(
       const r = new ByteReader(payload)
       const shard = r.u32()
       const position = r.i64()
-      // The chunk is valid until the next one only.
+      // Copy the bytes: the chunk is valid only until the next one is read.
       take({ shard, position, bytes: r.raw(r.left).slice() })
     }
   }
   return records
 }
 
-/** Makes the records durable beside the log that held them, in one file that is there whole or not at all. */
+/** Atomically writes the recovered records to the `carried` file. */
 async function carry(disk: Disk, records: readonly ShardRecord[]): Promise<void> {
   if (records.length === 0) {
     await disk.remove(CARRIED)
@@ -244,7 +243,7 @@ class LoggedJournal implements Journal {
   private readonly log: RecordLog
   private readonly shards: Map<number, Shard> = new Map()
   private next = 1
-  /** Positions and the log's own numbers grow together; they differ by this much. */
+  /** The constant difference between a record's LSN and its position. */
   private readonly lsnOffset: number
 
   constructor(
@@ -288,7 +287,7 @@ class LoggedJournal implements Journal {
 
   append(shard: number, record: Uint8Array): number {
     const position = this.next++
-    // One copy, of a few hundred bytes as a rule: the record gets its head.
+    // Prepending the header copies the record, which is usually a few hundred bytes.
     const w = new ByteWriter(RECORD_HEAD_BYTES + record.length)
     this.log.append(KIND_RECORD, w.u32(shard).i64(position).raw(record).finish())
     this.count(shard, position, record.length)
@@ -306,7 +305,7 @@ class LoggedJournal implements Journal {
     if (known === undefined) return
     known.covered = position
     known.first = Math.max(known.first, position)
-    // What came while the file was written is counted on; a little too much where it was appended before.
+    // Bytes appended while the snapshot was written still count. The figure is approximate.
     known.bytes -= bytes
     this.release()
   }
@@ -333,19 +332,19 @@ class LoggedJournal implements Journal {
       this.shards.set(number, { covered: position, first: position, last: position, bytes })
       return
     }
-    // A shard that was idle does not keep what the others wrote meanwhile.
+    // A previously idle shard pins the log only from this record on.
     if (shard.last < shard.covered) shard.first = position
     shard.last = position
     shard.bytes += bytes
   }
 
-  /** The log is needed from the first record that some shard has in no snapshot. */
+  /** Releases the log below the oldest record that no snapshot covers. */
   private release(): void {
     let needed = this.next
     for (const shard of this.shards.values()) {
       if (shard.last >= shard.covered) needed = Math.min(needed, shard.first)
     }
-    // Carried records are older than this log, which then stays whole.
+    // If that record was carried over, it predates this log and nothing is released.
     this.log.releaseBelow(needed + this.lsnOffset)
   }
 }

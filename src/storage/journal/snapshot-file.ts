@@ -16,7 +16,7 @@ export function snapshotPath(dir: string, shard: number): string {
   return `${dir}/${String(shard).padStart(8, '0')}.snapshot`
 }
 
-/** The shards that have one, in ascending order. */
+/** The shards that have a snapshot, in ascending order. */
 export async function listSnapshots(disk: Disk, dir: string): Promise<readonly number[]> {
   const shards: number[] = []
   for (const { name } of await disk.list(dir)) {
@@ -37,18 +37,18 @@ export async function writeSnapshot(
   await writeChecked(disk, path, w.u32(shard).i64(position).raw(state).finish())
 }
 
-/** Throws DAMAGED: a snapshot has no second copy here. */
+/** Throws DAMAGED if the snapshot is missing or corrupt. There is no local fallback copy. */
 export async function readSnapshot(
   disk: Disk,
   path: string,
   shard: number,
 ): Promise<{ readonly state: Uint8Array; readonly position: number }> {
   const content = await readChecked(disk, path)
-  if (content === undefined) throw damaged(path, 'it is gone')
+  if (content === undefined) throw damaged(path, 'the file is missing')
   try {
     const r = new ByteReader(content)
     const inside = r.u32()
-    if (inside !== shard) throw damaged(path, `it is of shard ${inside}`)
+    if (inside !== shard) throw damaged(path, `it belongs to shard ${inside}`)
     const position = r.i64()
     return { position, state: r.raw(r.left) }
   } catch (error) {

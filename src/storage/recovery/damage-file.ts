@@ -1,10 +1,9 @@
-// Which segments are damaged, kept across restarts: a recovery that found part of the WAL lost begins a new WAL, and the
-// next one would find nothing wrong. One checked file `damaged` with a JSON object: segment key text -> what is wrong.
-// Segments that the metadata no longer has are dropped from it by the way; a line is taken out by `repair`, or when what is
-// damaged is removed and copied anew.
+// The damage list: a checksummed JSON file, `damaged`, that maps segment keys to reasons. It must
+// persist because recovery starts a new WAL, after which a loss in the old one is undetectable. A
+// segment leaves the list when it is deleted, repaired or replaced from another replica.
 //
-// Without the list nobody knows which segments miss entries that only a lost WAL had. So when it cannot be read itself,
-// nothing is served until an operator decides.
+// If the list is unreadable, any segment could be incomplete, so nothing is served until an
+// operator runs `repair`.
 
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -26,12 +25,12 @@ export async function readDamage(disk: Disk): Promise<ReadonlyMap<string, string
   } catch (cause) {
     if (!(cause instanceof EastGuardError) || cause.code !== 'DAMAGED') throw cause
     const message = `the list of damaged segments cannot be read: ${cause.message}; a segment that is known to be damaged could be served`
-    const hint = "'eastguard repair' looks at all segments and says what may be lost"
+    const hint = "'eastguard repair' checks all segments and reports possible losses"
     throw new EastGuardError('DAMAGED', message, { cause, hint })
   }
 }
 
-/** True when there is a list and nobody can tell what is on it. */
+/** Whether the damage list exists but is corrupt. */
 export async function unreadableDamage(disk: Disk): Promise<boolean> {
   try {
     await readDamage(disk)
@@ -42,7 +41,7 @@ export async function unreadableDamage(disk: Disk): Promise<boolean> {
   }
 }
 
-/** Of segments that are nowhere else nothing is known to be damaged any more. Durable when it resolves. */
+/** Durably clears the damage marks of segments that have no other replica. */
 export async function forgetDamage(disk: Disk, catalog: Catalog): Promise<void> {
   const known = await readDamage(disk)
   const kept: Record<string, string> = {}
@@ -53,7 +52,7 @@ export async function forgetDamage(disk: Disk, catalog: Catalog): Promise<void> 
   await writeDamage(disk, kept)
 }
 
-/** A list in the place of one that nobody can read: every open segment that others have too is on it, for it may have been. */
+/** Replaces an unreadable list by conservatively marking every open, replicated segment. */
 export async function renewDamage(disk: Disk, catalog: Catalog): Promise<void> {
   const marked: Record<string, string> = {}
   for (const { key, endEntry, elsewhere } of catalog.segments()) {
@@ -73,14 +72,14 @@ async function writeDamage(disk: Disk, marks: Readonly<Record<string, string>>):
   await disk.syncDir(directoryOf(DAMAGE_FILE))
 }
 
-/** Nothing of this segment is known to be damaged any more. Durable when it resolves; one call at a time. */
+/** Durably clears one segment's damage mark. Calls must not overlap. */
 export async function forgetSegmentDamage(disk: Disk, key: SegmentKey): Promise<void> {
   const known = new Map(await readDamage(disk))
   if (!known.delete(keyText(key))) return
   await writeDamage(disk, Object.fromEntries(known))
 }
 
-/** Marks what earlier starts found damaged, and keeps what this one found. */
+/** Applies the stored damage marks and persists new ones. */
 export async function rememberDamage(
   { disk, catalog, engine }: RecoveryEnv,
   segments: Map<string, StoredSegment>,

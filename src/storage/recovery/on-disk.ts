@@ -1,5 +1,4 @@
-// Which segments have files: a walk over topics/<name>-<id>/range-<n>/. Anything that does not look like ours is passed
-// over and left alone.
+// Lists the segment files under topics/<name>-<id>/range-<n>/. Unrecognised files are ignored.
 
 import type { TopicId } from '../../model/ids.ts'
 import { keyText, type SegmentKey } from '../../model/segment-key.ts'
@@ -8,9 +7,9 @@ import { parseRangeDir, parseSegmentFile, parseTopicDir, TOPICS_DIR } from '../s
 
 export interface SegmentOnDisk {
   readonly key: SegmentKey
-  /** As the directory has it. */
+  /** Taken from the directory name. */
   readonly topicName: string
-  /** Entries of it are kept beside it, behind a gap (segment/salvage.ts). */
+  /** Whether the segment has a .salvage file (segment/salvage.ts). */
   readonly salvaged: boolean
 }
 
@@ -40,12 +39,12 @@ export async function listSegments(disk: Disk): Promise<ReadonlyMap<string, Segm
 
 export interface SegmentFileOnDisk {
   readonly key: SegmentKey
-  /** As the directory has it. */
+  /** Taken from the directory name. */
   readonly topicName: string
   readonly extension: string
 }
 
-/** Every file in a range's directory that bears a segment number. */
+/** Yields every file in a range directory whose name starts with a segment number. */
 export async function* segmentFiles(disk: Disk): AsyncGenerator<SegmentFileOnDisk> {
   for (const topic of await listOrNothing(disk, TOPICS_DIR)) {
     const parsed = topic.kind === 'directory' ? parseTopicDir(topic.name) : undefined

@@ -1,19 +1,17 @@
-// From a WAL and segment files, as a crash left them, to segments whose every entry is in a synced file (PROTOCOLS §3):
+// Crash recovery: replays the WAL into segment files and syncs them (docs/internals/protocols.md).
 //
-//   pass 1 over the WAL    each segment's least entry number there, and its seal
-//   open                   every segment that has a file, or entries in the WAL
-//   pass 2 over the WAL    each entry goes to its segment, which skips what its file has already
-//   settle, cut            written and synced; what lies at or above a seal is dropped
+//   WAL pass 1       find each segment's first entry number and its seal
+//   open             every segment that has a file or entries in the WAL
+//   WAL pass 2       replay the entries that are not in a file yet
+//   sync, truncate   flush the entries and drop those at or above a seal
 //
-// Only then may the caller begin a new WAL, which frees the old one. Nothing here changes the old WAL, so a crash at any
-// point leaves all of this to be done again, with the same result: what is in the files by then is skipped.
+// Only then may the caller start a new WAL, which frees the old one. Recovery is idempotent and
+// does not modify the old WAL, so it can crash at any point.
 //
-// When part of the WAL is lost, and nothing tells what it held (wal-contents.ts), it may have been of any segment that can
-// still have had entries in the WAL. A segment that is sealed and whole in its file is not touched by it; every other one
-// is marked, not served.
-//
-// A sealed segment that others have too (`elsewhere`) is not damaged by what is missing: it is incomplete, and what there is of
-// it is the beginning of a copy. Where it ends nobody asks: that is known.
+// If lost WAL records cannot be identified (wal-contents.ts), every segment that they could belong
+// to is marked as damaged. That excludes sealed segments with a complete file. It also excludes
+// sealed segments with other replicas (`elsewhere`): their end is known, so missing entries can be
+// copied.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { placeBatch } from '../../model/batch/header.ts'
@@ -34,10 +32,11 @@ import { entryOf, type WalSegment, walContents } from './wal-contents.ts'
 /** Recovered bytes in memory before they are written out. */
 const SETTLE_EVERY_BYTES = 32 * 1024 * 1024
 
+// Damage reasons are stored on disk and matched by text, so these two must not be reworded.
 const TOUCHED = 'entries of it may be among the lost records of the write-ahead log'
 export const END_UNKNOWN = 'the length of the segment cannot be verified'
 
-/** Whether a segment that was marked for this reason may miss more than shows. */
+/** Whether this damage reason means that an unknown number of entries may be missing. */
 export function mayMissMore(reason: string): boolean {
   return reason.includes(TOUCHED) || reason.includes(END_UNKNOWN)
 }
@@ -75,7 +74,7 @@ export async function recoverSegments(
   return segments
 }
 
-/** A topic may be deleted meanwhile: of what has no file of it yet nothing is kept. */
+/** Flushes and syncs segments. Drops those whose topic was deleted before they had a file. */
 async function settleAll(
   segments: Map<string, StoredSegment>,
   some: Iterable<StoredSegment>,
@@ -83,7 +82,7 @@ async function settleAll(
 ): Promise<void> {
   const all = Array.from(some)
   for (const [done, segment] of all.entries()) {
-    recovering?.('segments are written out', done, all.length)
+    recovering?.('flushing segments', done, all.length)
     try {
       await segment.settle()
     } catch (error) {
@@ -119,12 +118,12 @@ async function recoverHighWatermarks(
 }
 
 async function cut(segment: StoredSegment, end: number): Promise<void> {
-  // What is not served may keep what it should not have: its reader, `repair`, knows the end too.
+  // A damaged segment is not truncated. It is not served, and `repair` knows its end.
   if (segment.damage !== undefined) return
   await marked(segment, segment.cut(end))
 }
 
-/** Damage that shows in one segment keeps nothing else from being recovered. */
+/** Turns a DAMAGED error into a mark on the segment, so that recovery can continue. */
 async function marked(segment: StoredSegment, work: Promise<void>): Promise<void> {
   try {
     await work
@@ -134,7 +133,7 @@ async function marked(segment: StoredSegment, work: Promise<void>): Promise<void
   }
 }
 
-/** Sealed segments that are not all here any more: a file was cut off between two blocks, or taken away. */
+/** Marks sealed, unreplicated segments whose file is missing or too short. */
 function markShort({ catalog, engine }: RecoveryEnv, segments: Map<string, StoredSegment>): void {
   for (const { key, endEntry, elsewhere } of catalog.segments()) {
     const end = segments.get(keyText(key))?.end ?? 0
@@ -151,14 +150,14 @@ async function openAll(
 ): Promise<Map<string, StoredSegment>> {
   const segments = new Map<string, StoredSegment>()
   const count = new Set([...onDisk.keys(), ...inWal.keys()]).size
-  const told = (): void => recovering?.('segments are opened', segments.size, count)
+  const told = (): void => recovering?.('opening segments', segments.size, count)
   for (const [text, { key, topicName, salvaged }] of onDisk) {
     told()
     const first = inWal.get(text)?.first
     const walFirst = first === undefined || !Number.isFinite(first) ? undefined : first
     const repairable = isRepairable(catalog.get(text))
     const segment = await engine.open(key, { topicName, walFirst, repairable })
-    // Sealed where it is whole, it lacks nothing: what stands behind a gap lies above its end.
+    // If a sealed segment is complete, its salvaged entries are beyond its end and not needed.
     const whole = segment.end >= (catalog.get(text)?.endEntry ?? Infinity)
     if (salvaged && !whole) segment.markDamaged('entries before those in its .salvage are lost')
     segments.set(text, segment)
@@ -189,11 +188,11 @@ async function secondPass(
       if (record.kind !== KIND_ENTRY) continue
       const { key, entry } = entryOf(record)
       const text = keyText(key)
-      // Of a deleted topic there may be files still, but nothing is kept for it.
+      // Skip entries of a deleted topic, even if its files still exist.
       const segment = inWal.has(text) ? segments.get(text) : undefined
       if (segment === undefined) continue
       if (!segment.recover(entry)) {
-        // What is behind a gap is copied with what fills the gap, where others have it.
+        // Salvage entries after a gap, unless they can be copied from another replica.
         const lost = entry.entryNumber >= segment.end && segment.damage !== undefined
         if (lost) strand(stranded, text, entry)
         continue
@@ -213,7 +212,7 @@ async function secondPass(
   }
 }
 
-/** Lost entries that no file has: their segments are marked, and it is kept which they were. */
+/** Marks the segments of lost WAL entries that are in no file, and records a hole for each. */
 function strandLost(
   { catalog, engine }: RecoveryEnv,
   segments: Map<string, StoredSegment>,
@@ -242,7 +241,7 @@ function holeAt(entry: Entry, key: SegmentKey): Entry {
   return { ...entry, batch }
 }
 
-/** Behind a gap: its segment cannot take it, and after this recovery the WAL will not have it any more. */
+/** Queues an entry that follows a gap for the .salvage file, before the WAL is reused. */
 function strand(stranded: Map<string, Entry[]>, text: string, entry: Entry): void {
   const entries = stranded.get(text) ?? []
   entries.push({ ...entry, batch: entry.batch.slice() })
@@ -273,7 +272,7 @@ function markTouched(
   }
 }
 
-/** Marks a segment, also one of which nothing is on this disk. */
+/** Marks a segment as damaged, creating it if it has no local data. */
 export function markDamaged(
   engine: SegmentEngine,
   segments: Map<string, StoredSegment>,

@@ -1,9 +1,9 @@
-// What a recovered WAL holds, by segment, and what its lost records held, as far as anything still tells:
+// Summarises a recovered WAL by segment and identifies lost records, in two ways:
 //
-//   - a lost record whose envelope checks (it has a checksum of its own) names its entry, though not the entry's bytes;
-//   - entry numbers are dense, so a gap between two entries of a segment was that many records.
+//   - an envelope has its own checksum, so it can identify an entry whose batch is corrupt;
+//   - entry numbers are contiguous, so a gap within a segment accounts for that many records.
 //
-// When the two account for every lost record, no segment beyond those can have been touched.
+// If these explain every lost record, no other segment is affected.
 
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -25,21 +25,21 @@ const NOTHING: Uint8Array = new Uint8Array(0)
 export interface WalSegment {
   readonly key: SegmentKey
   readonly topicName: string
-  /** Of its entries there: the least number, what follows the greatest, how many. */
+  /** The WAL has `count` of the segment's entries, numbered within [first, end). */
   first: number
   end: number
   count: number
   sealedAt: number | undefined
-  /** By its first fence. */
+  /** The end recorded by the segment's first fence. */
   fencedAt: number | undefined
-  /** What lost records held of it, without their batches: those are not to be believed. */
+  /** Lost entries identified by their envelopes. The corrupt batches are omitted. */
   readonly lost: Entry[]
 }
 
 export interface WalContents {
-  /** Of live topics; entries of deleted ones are dropped here. */
+  /** Excludes segments of deleted topics. */
   readonly segments: ReadonlyMap<string, WalSegment>
-  /** Records are lost of which nothing tells what they held: any segment with entries in the WAL may be touched. */
+  /** Some lost records are unidentified, so any segment that used the WAL may be affected. */
   readonly untold: boolean
 }
 
@@ -99,7 +99,7 @@ function lostRecords(wal: LogRecovery): number {
   return records
 }
 
-/** Entries that are missing between two that are there, but for those whose own envelopes have told of them. */
+/** Counts entries missing within segments, except those already identified by an envelope. */
 function untoldGaps(segments: ReadonlyMap<string, WalSegment>): number {
   let missing = 0
   for (const { first, end, count, lost } of segments.values()) {
@@ -110,7 +110,7 @@ function untoldGaps(segments: ReadonlyMap<string, WalSegment>): number {
   return missing
 }
 
-/** Every entry of the log with its place; a view, valid until the next one is asked for. */
+/** Yields each WAL entry with its segment key. An entry is valid only until the next one. */
 export async function* placedEntries(
   wal: LogRecovery,
 ): AsyncGenerator<{ readonly key: SegmentKey; readonly entry: Entry }> {
@@ -122,7 +122,7 @@ export async function* placedEntries(
 export function entryOf(record: LogRecord): { readonly key: SegmentKey; readonly entry: Entry } {
   const envelope = getEnvelope(record.payload, 0)
   if (envelope === undefined) {
-    // The record's own checksum held, so this was not made by the disk.
+    // The record's checksum is valid, so this is not disk corruption.
     throw new EastGuardError('DAMAGED', `the log record ${record.lsn} holds no entry`)
   }
   return { key: keyOf(envelope.place), entry: envelope.entry }

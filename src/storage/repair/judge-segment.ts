@@ -1,4 +1,4 @@
-// One segment judged by what is left of it: whole, or which entries and offsets are lost and what is to be rebuilt.
+// Assesses one segment for repair: which entries and offsets are lost, and whether to rebuild it.
 
 import type { Disk } from '../../ports/disk.ts'
 import { describeShortfall } from '../inventory/check.ts'
@@ -9,33 +9,33 @@ import { type Fault, type LeftEntry, type Survey, surveySegment } from './survey
 import type { Loss, SegmentFacts } from './types.ts'
 
 export interface Evidence {
-  /** The least entry number that the WAL has. */
+  /** The segment's lowest entry number in the WAL. */
   readonly walFirst: number | undefined
-  /** Its entries in the WAL from the sound end of the file on. */
+  /** WAL entries that come after the file's valid prefix. */
   readonly inWal: readonly LeftEntry[]
-  /** Of an open segment: the entries that the inventory expects in its file. */
+  /** For an open segment, the number of entries that the inventory expects in its file. */
   readonly flushedEnd: number
-  /** Why an earlier start marked it. */
+  /** The damage reason recorded by an earlier boot. */
   readonly mark: string | undefined
-  /** What lost records of the WAL held of it; their places count, their bytes do not. */
+  /** Numbers and offsets of the segment's entries in corrupt WAL records. */
   readonly lost: readonly Placed[]
-  /** What is wrong with the WAL, and whether nothing tells what that has cost. */
+  /** Describes WAL damage. `untold` is set if some lost records are unidentified. */
   readonly lostInWal: string | undefined
   readonly untold: boolean
 }
 
-/** A segment of which not all is well. */
+/** A segment that needs repair. */
 export interface Finding {
   readonly facts: SegmentFacts
   readonly base: string
   readonly entries: readonly LeftEntry[]
   readonly gaps: readonly Gap[]
   readonly losses: readonly Loss[]
-  /** The file is to be made anew, though perhaps nothing is lost. */
+  /** Whether the file must be rebuilt, which can be needed without any data loss. */
   readonly rebuild: boolean
 }
 
-/** Undefined: nothing is wrong with it. */
+/** Undefined if the segment is healthy. */
 export async function judgeSegment(
   disk: Disk,
   facts: SegmentFacts,
@@ -48,7 +48,7 @@ export async function judgeSegment(
   const open = facts.endEntry === undefined
   const dense = evidence.inWal.every((entry, i) => entry.entryNumber === look.soundEnd + i)
   const end = look.soundEnd + evidence.inWal.length
-  // From the sound end on all comes out of the WAL again: a torn block there is no damage.
+  // A torn block is not damage if the WAL has everything after the valid prefix.
   const torn = (evidence.walFirst ?? Number.POSITIVE_INFINITY) <= look.soundEnd
   const damaged = look.faults.length > 0 && !torn
   const told = evidence.lost.some(
@@ -58,7 +58,7 @@ export async function judgeSegment(
     dense && !told && !damaged && !look.salvaged && end >= (facts.endEntry ?? evidence.flushedEnd)
   if (whole) {
     const why = open ? (doubt ?? (mayBeShort(mark) ? mark : undefined)) : undefined
-    // With all of it in the WAL the next start begins the file anew.
+    // If the WAL has the whole segment, the next boot recreates the file anyway.
     const rebuild = look.headerPageFault && evidence.walFirst !== 0
     if (why === undefined && mark === undefined && !rebuild) return undefined
     const losses = why === undefined ? [] : [moreLost(facts, base, end, why)]
@@ -105,7 +105,7 @@ function judgeDamaged(
   return { facts, base, entries, gaps, losses, rebuild: true }
 }
 
-/** All that is left below the end, each entry where its predecessors say. */
+/** The surviving entries below the segment's end, in order and without overlapping offsets. */
 function leftEntries(
   facts: SegmentFacts,
   survey: Survey,
@@ -174,10 +174,10 @@ function lossOf(
 }
 
 function whyMissing(survey: Survey): string {
-  return survey.exists ? 'the entries are in no file' : 'the file is not there'
+  return survey.exists ? 'the entries are in no file' : 'the file is missing'
 }
 
-/** Entries from `end` on that nothing tells of. */
+/** Reports a possible loss of unknown size from entry `end` on. */
 function moreLost(facts: SegmentFacts, base: string, end: number, why: string): Loss {
   const what = `entries from ${end} on may be lost without a trace: ${why}`
   return {

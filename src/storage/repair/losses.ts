@@ -1,16 +1,16 @@
-// What is missing between the entries that are left, and what stands in its place. Entry numbers and offsets are dense, so
-// that the neighbours of a gap say what was in it:
+// Finds the gaps between surviving entries and the placeholders that fill them. Entry numbers and
+// offsets are contiguous, so a gap's neighbours show what it contained:
 //
 //   entry        0      1      2      3      4      5
 //   partition 0  [0,2)                [5,6)                 offsets 2 to 4 were in entry 1 or 2
 //   partition 1                              [0,1)  ?       offset 1 on: in entry 5, if anything else knows the end
 //
-// A piece of a partition's offsets that is missing goes, whole, into one of the lost entries between its neighbours: the
-// first that is free, the piece that must be placed soonest first. Lost entries that are left over have no offsets.
+// Each missing offset span is assigned to the first free lost entry between its neighbours. The
+// span with the earliest following entry goes first. Remaining lost entries get no offsets.
 
 import type { LostOffsets } from './types.ts'
 
-/** Of an entry that is left: enough to put it in its place. */
+/** An entry's position in its segment and partition. */
 export interface Placed {
   readonly entryNumber: number
   readonly partition: number
@@ -21,12 +21,12 @@ export interface Placed {
 export interface Bounds {
   readonly firstPartition: number
   readonly firstOffsets: readonly number[]
-  /** By partition, counted from the first: where it ends as far as anything knows. */
+  /** The highest known end offset of each partition, indexed from `firstPartition`. */
   readonly endOffsets: readonly number[]
   readonly endEntry: number
 }
 
-/** A run of lost entries [first, end), and the offsets that went with it. */
+/** A run of lost entries [first, end) and their offsets. */
 export interface Gap {
   readonly first: number
   readonly end: number
@@ -34,7 +34,7 @@ export interface Gap {
 }
 
 interface Missing extends LostOffsets {
-  /** Numbers of the entries of the partition before and behind it. */
+  /** Numbers of the partition's surviving entries on either side of the missing offsets. */
   readonly after: number
   readonly before: number
 }
@@ -86,7 +86,7 @@ function missingOffsets(known: readonly Placed[], bounds: Bounds): Missing[] {
   return missing
 }
 
-/** The entries in place of a gap, in order. `nextOffset` of the first partition is where those without offsets stand. */
+/** Placeholder entries for a gap. Empty ones take the next offset of the first partition. */
 export function fillsOf(gap: Gap, firstPartition: number, nextOffset: number): readonly Placed[] {
   const fills: Placed[] = []
   let standing = nextOffset

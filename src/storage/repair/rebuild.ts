@@ -1,10 +1,10 @@
-// A segment file made anew from what is left of it: whole entries where they are, holes (model/batch/hole.ts) where nothing
-// is. It is written beside the old one and takes its place by a rename; a crash before that leaves the old one to be
-// looked at again, a crash after it leaves what a second run takes for whole.
+// Rebuilds a segment file from its surviving entries, with holes (model/batch/hole.ts) for lost
+// ones. A rename replaces the old file atomically, so repair can be rerun after a crash.
 //
-//   <segment>.rebuilt, synced ──> .index and .cut go ──> renamed to .log ──> .salvage goes
+//   sync <segment>.rebuilt ──> remove .index and .cut ──> rename to .log ──> remove .salvage
 //
-// An index of the old layout must not meet the new file, nor a cut of it; what was salvaged goes last, being in the file.
+// The .index and .cut files describe the old layout and must never be applied to the new file. The
+// .salvage file is needed until the rename is durable.
 
 import { assert } from '../../base/assert.ts'
 import { placeBatch } from '../../model/batch/header.ts'
@@ -28,7 +28,7 @@ export interface Rebuild {
   readonly base: string
   readonly firstPartition: number
   readonly firstOffset: number
-  /** In entry order; none may be of the WAL, which recovery has put into files before. */
+  /** In entry order. None may be in the WAL only: recovery must have written them to files. */
   readonly entries: readonly LeftEntry[]
   readonly gaps: readonly Gap[]
 }
@@ -98,7 +98,7 @@ async function* blocksOf(disk: Disk, what: Rebuild): AsyncGenerator<readonly Ent
   }
 }
 
-/** What is left and what fills the gaps, by entry number. */
+/** Yields surviving entries and placeholders by entry number. */
 function* inOrder(what: Rebuild): Generator<LeftEntry | Placed> {
   const { entries, gaps, firstPartition } = what
   let nextOffset = what.firstOffset
@@ -130,14 +130,14 @@ async function entryOf(
 ): Promise<Entry> {
   if (left.from === 'salvage') {
     const entry = salvaged.get(left.entryNumber)
-    assert(entry !== undefined, 'what was salvaged is still there')
+    assert(entry !== undefined, 'a salvaged entry must still be in the salvage file')
     return entry
   }
-  assert(left.from === 'log' && log !== undefined, 'what is left is in the segment file')
+  assert(left.from === 'log' && log !== undefined, 'a surviving entry must be in the segment file')
   const bytes = new Uint8Array(left.bytes)
   await log.read(bytes, left.position)
   const decoded = getEnvelope(bytes, 0)
-  assert(decoded !== undefined, 'an entry that was whole is still whole')
+  assert(decoded !== undefined, 'a verified entry must still decode')
   return decoded.entry
 }
 

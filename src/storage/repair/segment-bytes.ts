@@ -1,5 +1,4 @@
-// A segment file's bytes as they will be when a cut that a crash interrupted is finished (segment/cut.ts), without
-// finishing it: the file up to the cut, then what the cut puts there. Nothing is written.
+// A read-only view of a segment file with any interrupted truncation (segment/cut.ts) applied.
 
 import { getI64, getU32 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -13,14 +12,14 @@ import {
 } from '../segment/format.ts'
 
 const POSITION_BYTES = 8
-/** What a disk that cannot read all of something is asked for. */
+/** Read size used to isolate bad sectors after a larger read fails. */
 const READ_BYTES = 4096
 const NOTHING: Uint8Array = new Uint8Array(0)
 
 export class SegmentBytes {
   readonly path: string
   readonly size: number
-  /** Why what a cut would put there is not known. */
+  /** The error message if the .cut file is corrupt. */
   readonly cutFault: string | undefined
   private readonly file: DiskFile | undefined
   private readonly fileBytes: number
@@ -74,7 +73,7 @@ export class SegmentBytes {
     return bytes
   }
 
-  /** Where the disk itself cannot read, zeros: they check as nothing. */
+  /** Returns unreadable sectors as zeros, which fail validation later. */
   private async readFile(into: Uint8Array, position: number): Promise<number> {
     const file = this.file as DiskFile
     try {

@@ -1,11 +1,10 @@
-// What is left of one segment, read from everywhere it may be and changing nothing:
+// Scans a segment's files for faults and surviving entries, without changing them:
 //
-//   .log        block by block, entry by entry; behind a fault the next header that checks is looked for
-//   .index      its copies of block headers tell what a damaged block held
-//   .salvage    what an earlier start saved from the WAL
-//   the WAL     what no file has yet
+//   .log        every block and entry; after a fault, resumes at the next valid header
+//   .index      copies of block headers, which describe damaged blocks
+//   .salvage    entries that an earlier boot saved from the WAL
 //
-// A first look stops caring about entries that are fine. Only when something is wrong is a list of them made.
+// Entries are listed only with `listEntries`, which callers set for a damaged segment.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { isHole } from '../../model/batch/hole.ts'
@@ -34,11 +33,11 @@ const ENTRY_BYTES_MAX = BATCH_BYTES_MAX + ENVELOPE_BYTES
 const SWEEP_BYTES = 2 * ENTRY_BYTES_MAX
 const BLOCK_MAGIC: Uint8Array = Uint8Array.of(0x45, 0x47, 0x53, 0x42)
 
-/** An entry that is whole, and where its bytes are. */
+/** A valid entry and where it is stored. */
 export interface LeftEntry extends Placed {
   readonly logTimeMs: number
   readonly from: 'log' | 'salvage' | 'wal'
-  /** In the .log: of its envelope. */
+  /** Byte position of the envelope in the .log file. */
   readonly position: number
   readonly bytes: number
 }
@@ -51,17 +50,17 @@ export interface Fault {
 
 export interface Survey {
   readonly faults: readonly Fault[]
-  /** In entry order, each once. Empty after a first look. */
+  /** In entry order, without duplicates. Empty unless `listEntries` was set. */
   readonly entries: readonly LeftEntry[]
-  /** Of the log up to its first fault. */
+  /** The number of entries in the blocks before the first fault. */
   readonly soundEnd: number
-  /** Behind every entry that anything on disk speaks of. */
+  /** One past the highest entry number that any file mentions. */
   readonly witnessedEnd: number
-  /** Partition -> behind every offset of it that anything on disk speaks of. */
+  /** Partition -> one past the highest offset that any file mentions. */
   readonly witnessedOffsets: ReadonlyMap<number, number>
-  /** Behind the last fault nothing is known to follow: how much was there nobody knows. */
+  /** No valid block follows the last fault, so the size of the loss is unknown. */
   readonly openEnded: boolean
-  /** The index file is not what the log says; it is made anew at need. */
+  /** The index file does not match the log. It is rebuilt on demand. */
   readonly indexFault: boolean
   readonly headerPageFault: boolean
   readonly salvaged: boolean
@@ -87,7 +86,7 @@ export async function surveySegment(
 
 interface IndexCopies {
   readonly headers: ReadonlyMap<number, BlockHeader>
-  /** Something stands behind the last header that checks. */
+  /** The index has invalid bytes after its last valid header. */
   readonly torn: boolean
 }
 
@@ -167,10 +166,10 @@ class Surveyor {
       if (header !== undefined) position = await this.readBlock(header)
       else position = await this.passDamage(position)
     }
-    // A file that was cut off: its index may still tell of what was behind.
+    // The index may still describe blocks that a truncated file has lost.
     for (const header of this.index.headers.values()) {
       if (header.position < bytes.size) continue
-      this.fault(bytes.size, 'the file ends here, its index tells of more')
+      this.fault(bytes.size, 'the file is truncated: its index lists more blocks')
       this.witness(header)
     }
   }
@@ -184,7 +183,7 @@ class Surveyor {
     this.fault(0, typeof page === 'string' ? page : 'it belongs to another segment')
   }
 
-  /** Past a place where no block header checks; where to go on. */
+  /** Skips an invalid block header and returns the position at which to resume. */
   private async passDamage(position: number): Promise<number> {
     const copy = this.index.headers.get(position)
     this.fault(position, 'no valid block header')
@@ -210,7 +209,7 @@ class Surveyor {
     return undefined
   }
 
-  /** Entries between two places, whatever block they were of. A window at a time, which an entry always fits. */
+  /** Searches [from, end) for entries, ignoring blocks. Windows overlap by the largest entry. */
   private async sweep(from: number, end: number): Promise<void> {
     for (let at = from; at < end; ) {
       const bytes = await this.bytes.read(at, Math.min(SWEEP_BYTES, end - at))
@@ -224,11 +223,11 @@ class Surveyor {
     }
   }
 
-  /** All whole entries of this segment in [from, end), stepping over what is between them. */
+  /** Yields this segment's valid entries in [from, end), skipping other bytes. */
   private *search(bytes: Uint8Array, from: number, end: number): Generator<FoundEntry> {
     const { topicIdBytes } = this.place
     for (let at = from; at < end; ) {
-      // Cheaper than a checksum at every byte.
+      // Test two bytes of the topic id first, to avoid a checksum at every position.
       if (bytes[at + 4] !== topicIdBytes[0] || bytes[at + 19] !== topicIdBytes[15]) {
         at++
         continue

@@ -1,12 +1,12 @@
-// The whole data directory looked at: for each segment that the metadata knows, what is left of it in files and WAL, what is
-// lost, and what would be done about it. Nothing is changed.
+// Read-only damage scan of a data directory. Reports the losses and repairs for each segment that
+// the metadata lists.
 //
-//   segment files ──first look──> sound up to entry n ─┐
-//   WAL ──> entries from n on, lost spans ─────────────┼──> whole?  else all that is left ──> gaps ──> losses, rebuilds
-//   `damaged` ──> marked by an earlier start ──────────┘
+//   segment files ──> valid up to entry n ────┐
+//   WAL ──> entries from n on, lost spans ────┼──> surviving entries ──> gaps ──> losses, rebuilds
+//   `damaged` ──> marks from earlier boots ───┘
 //
-// A loss is exact where the neighbours of a gap, block headers, the index or the metadata tell what was there. Where nothing
-// tells, at the end of an open segment, it says from where on more may be lost.
+// A loss is exact if adjacent entries, block headers, the index or the metadata bound it. At the
+// end of an open segment, only the start of a possible loss may be known.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { keyText } from '../../model/segment-key.ts'
@@ -29,10 +29,10 @@ import type { Loss, SegmentFacts } from './types.ts'
 
 export interface DirSurvey {
   readonly losses: readonly Loss[]
-  /** Wrong, and no loss: what is made anew by itself or rewritten. */
+  /** Paths with harmless problems, which the broker fixes automatically. */
   readonly notices: readonly string[]
   readonly findings: readonly Finding[]
-  /** Open segments whose range state is not what was stored. */
+  /** Open segments whose range state file is missing or corrupt. */
   readonly states: readonly SegmentFacts[]
 }
 
@@ -95,7 +95,7 @@ async function marksOf(disk: Disk, losses: Loss[]): Promise<ReadonlyMap<string, 
       facts: undefined,
       file: 'damaged',
       position: undefined,
-      what: 'the list of damaged segments cannot be read: open segments that lost entries at their ends are not known any more',
+      what: 'the list of damaged segments cannot be read: any open segment may be missing its last entries',
       entries: undefined,
       offsets: [],
       records: 0,
@@ -104,7 +104,7 @@ async function marksOf(disk: Disk, losses: Loss[]): Promise<ReadonlyMap<string, 
   }
 }
 
-/** By segment, in entry order: entries of the WAL at or behind the sound end of the segment's file. */
+/** The WAL entries after each segment file's valid prefix, in entry order. */
 async function unfiledEntries(
   wal: LogRecovery,
   soundEnd: (text: string) => number | undefined,
@@ -126,7 +126,7 @@ async function unfiledEntries(
 async function stateIsGone(disk: Disk, facts: SegmentFacts, losses: Loss[]): Promise<boolean> {
   if (facts.endEntry !== undefined || facts.token === '') return false
   const path = statePath(facts.topicName, facts.key, facts.token)
-  let fault = 'it is not there'
+  let fault = 'the file is missing'
   try {
     if ((await readChecked(disk, path)) !== undefined) return false
   } catch (error) {
@@ -137,7 +137,7 @@ async function stateIsGone(disk: Disk, facts: SegmentFacts, losses: Loss[]): Pro
     facts,
     file: path,
     position: undefined,
-    what: `what is known of producers is lost: ${fault}. A retry from before may be refused, or stored twice`,
+    what: `the idempotent producer state is lost: ${fault}. A retry of an earlier batch may be rejected or stored twice`,
     entries: undefined,
     offsets: [],
     records: 0,

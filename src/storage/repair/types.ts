@@ -1,18 +1,18 @@
-// What `repair` is told, what it finds, and the words for it.
+// Inputs and results of offline repair.
 
 import type { SegmentKey } from '../../model/segment-key.ts'
 
-/** What the metadata knows of a segment. */
+/** A segment's metadata. */
 export interface SegmentFacts {
   readonly key: SegmentKey
   readonly topicName: string
   readonly firstPartition: number
-  /** By partition, counted from the first. */
+  /** Each partition's first offset, indexed from `firstPartition`. */
   readonly firstOffsets: readonly number[]
-  /** Of a sealed segment: its number of entries, and where each partition goes on behind it. */
+  /** For a sealed segment, its entry count and the end offset of each partition. */
   readonly endEntry: number | undefined
   readonly endOffsets: readonly number[] | undefined
-  /** Of an open segment: under which its range state was staged; empty: none was. */
+  /** For an open segment, the token of its staged range state. Empty if none was staged. */
   readonly token: string
 }
 
@@ -23,15 +23,15 @@ export interface LostOffsets {
   readonly end: number
 }
 
-/** Something that is not there any more, or not known to be. */
+/** A confirmed or possible data loss. */
 export interface Loss {
-  /** Undefined: it is not one segment's. */
+  /** Undefined if the loss is not specific to one segment. */
   readonly facts: SegmentFacts | undefined
   /** Relative to the data directory. */
   readonly file: string
   readonly position: number | undefined
   readonly what: string
-  /** Entries [first, end) of the segment, where it is known which. */
+  /** The lost entries [first, end), if known. */
   readonly entries: { readonly first: number; readonly end: number } | undefined
   readonly offsets: readonly LostOffsets[]
   readonly records: number

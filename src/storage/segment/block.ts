@@ -1,6 +1,6 @@
-// Builds a block from entries, ready for one vectored write. First the lengths (which partition's entries lie where),
-// then the bytes: envelopes and small batches go into one slab, so that a block of 10,000 tiny entries is one buffer
-// and not 20,000; large batches go by reference. A few hundred entries a turn: building must not hold up the loop.
+// Encodes entries as a block for one vectored write. Envelopes and small batches are copied into
+// one slab; large batches are passed by reference. Yields to the event loop every few hundred
+// entries.
 
 import { maxTimestamp } from '../../model/batch/header.ts'
 import { ENVELOPE_BYTES, type Entry, putEnvelope, type SegmentPlace } from '../../model/entry.ts'
@@ -14,18 +14,18 @@ import {
   putBlockHeader,
 } from './format.ts'
 
-/** Batches below it are copied: a buffer of its own in a vectored write costs more than so many bytes. */
+/** Smaller batches are copied, which is cheaper than another buffer in the vectored write. */
 const COPY_BELOW_BYTES = 4096
 const TURN_ENTRIES = 256
 
 export interface BuiltBlock {
   readonly header: BlockHeader
-  /** The header's bytes alone, for the index file; they are the first of `buffers` too. */
+  /** The encoded header, for the index file. `buffers` also starts with it. */
   readonly headerBytes: Uint8Array
   readonly buffers: readonly Uint8Array[]
 }
 
-/** `entries` are in entry order and at least one; `turn` lets other work run. */
+/** `entries` must be non-empty and in entry order. `turn` yields to the event loop. */
 export async function buildBlock(
   place: SegmentPlace,
   entries: readonly Entry[],
@@ -36,7 +36,7 @@ export async function buildBlock(
   const header = layOut(grouped, entries[0] as Entry, position)
   let slabBytes = header.headerBytes
   for (const entry of grouped) slabBytes += ENVELOPE_BYTES + copiedBytes(entry)
-  // Its own memory and not a slice of Node's pool, which a block would pin.
+  // Allocate outside Node's buffer pool, which the block would otherwise pin.
   const slab = Buffer.allocUnsafeSlow(slabBytes)
   putBlockHeader(slab, header, placeSeed(place))
   const buffers: Uint8Array[] = []
@@ -63,7 +63,7 @@ function copiedBytes(entry: Entry): number {
   return entry.batch.length < COPY_BELOW_BYTES ? entry.batch.length : 0
 }
 
-/** By partition; the order inside a partition stays. In buckets: a sort would hold up the loop for milliseconds. */
+/** Stable grouping. Uses buckets because sorting would block the event loop for milliseconds. */
 function groupByPartition(entries: readonly Entry[]): readonly Entry[] {
   const buckets = new Map<number, Entry[]>()
   for (const entry of entries) {

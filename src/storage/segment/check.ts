@@ -1,5 +1,5 @@
-// Reading entries out of file bytes, believing nothing: envelope checksum, identity, the numbers that must follow one
-// another, the batch's own length and checksum. What comes out of here is what was once appended.
+// Decodes and validates entries read from a file: envelope checksum, segment identity, contiguous
+// offsets and entry numbers, and the batch's length and checksum.
 
 import { BATCH_HEADER_BYTES, batchCrcMatches, batchSize } from '../../model/batch/header.ts'
 import {
@@ -11,21 +11,21 @@ import {
 } from '../../model/entry.ts'
 import type { BlockHeader } from './format.ts'
 
-/** What a run of bytes must hold. */
+/** The partition and first offset that a piece must have. */
 export interface Expected {
   readonly partition: number
   readonly firstOffset: number
 }
 
-/** Something is wrong with the bytes at `at` (counted in the bytes that were given). */
+/** A validation failure. `at` is relative to the input buffer. */
 export interface BadEntry {
   readonly at: number
   readonly reason: string
 }
 
 /**
- * Appends the entries of one piece, bytes [from, end) of `bytes`, to `into`. Undefined when all is well.
- * The entries are views of `bytes`.
+ * Appends the entries of the piece at [from, end) to `into`, as views of `bytes`. Returns the first
+ * fault, if any.
  */
 export function readPiece(
   place: SegmentPlace,
@@ -51,7 +51,7 @@ export function readPiece(
       }
     }
     if (entry.batch.length < BATCH_HEADER_BYTES || batchSize(entry.batch) !== entry.batch.length) {
-      return { at, reason: 'the batch does not have the length it says' }
+      return { at, reason: 'the batch does not match its declared length' }
     }
     if (!batchCrcMatches(entry.batch)) {
       return { at, reason: 'the batch does not match its checksum' }
@@ -68,10 +68,7 @@ export interface FoundEntry {
   readonly entry: Entry
 }
 
-/**
- * The entries that stand in `bytes` one behind another, up to the first that is not whole and of this segment. Whatever
- * order they are in is the caller's to judge.
- */
+/** Decodes consecutive entries until one is invalid or from another segment. Ignores order. */
 export function entriesIn(
   place: SegmentPlace,
   bytes: Uint8Array,
@@ -96,7 +93,7 @@ function batchBad(batch: Uint8Array): boolean {
   return !batchCrcMatches(batch)
 }
 
-/** All entries of a whole block in entry order, or what is wrong with it. `bytes` begins with the block's header. */
+/** A block's entries in entry order, or its first fault. `bytes` starts at the block header. */
 export function readBlock(
   place: SegmentPlace,
   block: BlockHeader,
@@ -110,7 +107,7 @@ export function readBlock(
   entries.sort((a, b) => a.entryNumber - b.entryNumber)
   const dense = entries.every((entry, i) => entry.entryNumber === block.firstEntry + i)
   if (!dense || entries.length !== block.entryCount) {
-    return { at: 0, reason: 'the entries are not those that the block announces' }
+    return { at: 0, reason: 'the entries do not match the block header' }
   }
   return entries
 }

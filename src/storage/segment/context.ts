@@ -1,4 +1,4 @@
-// What all segments of a broker share.
+// Resources shared by all segments of a broker.
 
 import type { CacheBudget } from '../cache/budget.ts'
 import type { IndexShelf } from '../index/index-file.ts'
@@ -8,21 +8,21 @@ import type { OpenFiles } from './file.ts'
 import type { ReadAhead } from './reader.ts'
 import type { SegmentEnv } from './types.ts'
 
-/** What a segment tells the flusher. */
+/** The flusher as a segment sees it. */
 export interface FlushRequests {
   /** The segment has its first unsynced entry. */
   dirtied(segment: Segment): void
-  /** More of it may be written. */
+  /** More of the segment's entries can be flushed. */
   advanced(segment: Segment): void
-  /** Its end in the file is synced now; the WAL may forget more. */
+  /** The segment's file was synced, so more of the WAL may be released. */
   synced(segment: Segment): void
-  /** Resolves when no work of it runs; none starts before `letGo`. Rejects when the disk has failed. */
+  /** Pauses the segment's flushing and waits for a running job. Rejects if the disk has failed. */
   hold(segment: Segment): Promise<void>
-  /** Writes the rest and syncs it. */
+  /** Resumes flushing, and schedules a write and sync of the remaining entries. */
   letGo(segment: Segment): void
   /** The disk failed: nothing is written to any file any more, and the broker must stop. */
   fail(error: unknown): void
-  /** Resolves when no work of it runs, and starts none any more. */
+  /** Unregisters the segment after waiting for a running job. */
   forget(segment: Segment): Promise<void>
 }
 

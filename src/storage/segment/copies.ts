@@ -1,12 +1,12 @@
-// Entries that were copied from another replica, looked at before they are put into a segment: they go on where it ends, end
-// where it was sealed, and every partition's offsets go on where memory knows that they stand.
+// Validates entries copied from another replica. They must start at the segment's end, stay below
+// its sealed end, and continue each partition's offsets where the cache knows them.
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { Entry } from '../../model/entry.ts'
 import type { Tail } from '../cache/tail.ts'
 import type { SegmentLog } from '../types.ts'
 
-/** Throws DAMAGED when the entries do not fit, whoever they came from. */
+/** Throws DAMAGED if the entries do not continue the segment. */
 export function checkCopies(segment: SegmentLog, tail: Tail, entries: readonly Entry[]): void {
   const { key, end, endEntry = Number.POSITIVE_INFINITY } = segment
   const offsets = new Map<number, number>()

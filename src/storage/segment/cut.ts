@@ -1,14 +1,13 @@
-// Cutting a segment file at an entry number. The file can only lose whole blocks, so the block that the cut runs
-// through is written anew with what stays of it. In between its entries would be nowhere, hence a redo file:
+// Crash-safe truncation of a segment file at an entry number. The block that contains the new end
+// must be rewritten in place, so its replacement is first saved in a redo file:
 //
-//   <segment>.cut   u64 position, then the new block's bytes (perhaps none); a checked file: whole or not there
+//   <segment>.cut   checksummed: u64 position, then the replacement block (possibly empty)
 //
-//   write .cut, synced ──> write the block into .log at the position, cut off what is behind it, sync ──> remove .cut
-//                     \__ a crash from here on: opening the segment does the rest again
+//   write and sync .cut ──> write the block to .log, truncate, sync ──> remove .cut
+//                       \__ after a crash from here on, opening the segment redoes the rest
 //
-// A crash before .cut is whole leaves the .log as it was. The block is written over a longer one, before anything is cut off: on a
-// full disk others would take the space. If there is none for it nevertheless, the same is done again later; until then nobody
-// reads the file.
+// The block is written before truncating, because on a full disk another file could take the freed
+// space. If the write still finds no space, reads of the file fail until a retry succeeds.
 
 import { concatBytes, getI64, putI64 } from '../../base/bytes.ts'
 import type { Disk } from '../../ports/disk.ts'
@@ -17,20 +16,20 @@ import type { LogFile } from './file.ts'
 
 const POSITION_BYTES = 8
 
-/** What stays of the block that a cut runs through is at `position`; perhaps nothing. */
+/** The block, possibly empty, that replaces everything from `position` on. */
 export interface Cut {
   readonly position: number
   readonly block: Uint8Array
 }
 
-/** When it resolves the cut is sure to be done, now or by the next start. */
+/** Writes the redo file, which commits the truncation even if the broker crashes. */
 export async function writeCut(disk: Disk, base: string, { position, block }: Cut): Promise<void> {
   const head = new Uint8Array(POSITION_BYTES)
   putI64(head, 0, position)
   await writeChecked(disk, `${base}.cut`, concatBytes([head, block]))
 }
 
-/** Does what a .cut file says, if there is one. */
+/** Completes an interrupted truncation if a .cut file exists. */
 export async function finishCut(disk: Disk, base: string, file: LogFile): Promise<void> {
   const content = await readChecked(disk, `${base}.cut`)
   if (content === undefined) return
@@ -38,7 +37,7 @@ export async function finishCut(disk: Disk, base: string, file: LogFile): Promis
   await doCut(disk, base, file, cut)
 }
 
-/** What the .cut file says. */
+/** Applies the truncation and removes the .cut file. */
 export async function doCut(
   disk: Disk,
   base: string,

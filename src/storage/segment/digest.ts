@@ -1,8 +1,7 @@
-// A digest of entries, for comparing replicas: SHA-256 over envelopes and batches in entry order, however each replica happens
-// to group them into blocks. Two fields of the envelope are passed over: the high watermark, which is what whoever wrote the
-// entry happened to know then, and the checksum, which covers it.
+// The digest that replicas compare: SHA-256 over envelopes and batches in entry order, independent
+// of block boundaries. The envelope's high watermark can differ between replicas, so it is zeroed.
 //
-// The entries are gathered in a buffer: a call into the hash costs more than the bytes of a small batch.
+// Input is buffered, because a native call costs more than hashing a small batch.
 
 import { createHash } from 'node:crypto'
 import { ENVELOPE_BYTES, type Entry, putEnvelope, type SegmentPlace } from '../../model/entry.ts'
@@ -38,7 +37,7 @@ export class EntryDigest {
     this.length = 0
   }
 
-  /** In hexadecimal. Once. */
+  /** Finalises the digest. Call only once. */
   hex(): string {
     this.flush()
     return this.hash.digest('hex')

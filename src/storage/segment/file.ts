@@ -73,7 +73,7 @@ export class OpenFiles {
   }
 }
 
-/** `derived`: written, and good for as long as its own checksums say so. */
+/** A `derived` file is writable and can be rebuilt, so it needs no sync before eviction. */
 type FileMode = 'read' | 'write' | 'derived'
 
 export class LogFile {
@@ -158,7 +158,7 @@ export class LogFile {
     return this.with(this.modeToRead, (file) => file.size())
   }
 
-  /** Bytes [position, position + length), fewer at the end of the file. In memory of their own. */
+  /** Reads up to `length` bytes into a new buffer; fewer at the end of the file. */
   async read(position: number, length: number): Promise<Uint8Array> {
     const into = Buffer.allocUnsafeSlow(length)
     let got = 0
@@ -204,7 +204,7 @@ export class LogFile {
     this.eviction = undefined
   }
 
-  /** Waits for those who use it, then closes it, synced or not. */
+  /** Waits for running operations, then closes the file without syncing. */
   async close(): Promise<void> {
     assert(this.idle === undefined, 'a file is closed once')
     if (this.users > 0) {

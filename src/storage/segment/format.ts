@@ -1,16 +1,15 @@
-// A segment file: one header page, then blocks. A block holds a contiguous run of entry numbers, but inside it the
-// entries lie grouped by partition, so that a reader of one partition of a wide range reads what it asked for:
+// The segment file format: a header page followed by blocks. A block holds a contiguous run of
+// entry numbers, grouped by partition so that reading one partition can skip the others:
 //
 //   | header page | block 0..6 | block 7..11 | ...
 //
 //   block 0..6   | fixed | directory: one line per piece | p0: e0 e3 | p1: e1 e2 e6 | p5: e4 e5 |
 //
-// A piece is a run of one partition's entries, about 64 KiB at most, so that an offset in the middle of a long run is
-// found without reading the run. The directory is all that an index needs: the .index file is the block headers
-// copied out one after another (index/index-file.ts), and is rebuilt by walking from header to header.
+// A piece is up to about 64 KiB of one partition's entries, and is the unit of indexing. The .index
+// file (index/index-file.ts) is a copy of the block headers and can be rebuilt from them.
 //
-// The checksum of a block header is seeded with the segment's identity, so that a header of another segment cannot pass
-// for one of this. Entries carry checksums of their own (model/entry.ts); the body needs none.
+// A block header's checksum is seeded with the segment's identity, so another segment's header is
+// invalid here. The body has no checksum, because each entry has its own (model/entry.ts).
 //
 //   header page (4096 bytes)          block header (48 + 48 n bytes)         directory line (48 bytes)
 //    0 u32 magic EGSF                  0 u32 magic EGSB                       0 u32 partition
@@ -30,9 +29,9 @@ import type { SegmentPlace } from '../../model/entry.ts'
 export const HEADER_PAGE_BYTES = 4096
 export const BLOCK_FIXED_BYTES = 48
 export const PIECE_LINE_BYTES = 48
-/** A piece is closed before it would grow beyond this; a single larger entry is a piece of its own. */
+/** Size limit of a piece. A single larger entry gets its own piece. */
 export const PIECE_BYTES_MAX: number = 64 * 1024
-/** Bounds the directory, and so what a reader takes memory for before it has checked anything. */
+/** Bounds the block directory, and so the memory allocated for an unverified header. */
 export const BLOCK_ENTRIES_MAX = 16_384
 const FILE_MAGIC = 0x45475346
 const BLOCK_MAGIC = 0x45475342
@@ -84,16 +83,16 @@ export function encodeHeaderPage(place: SegmentPlace): Uint8Array {
   return page
 }
 
-/** False when the page is not what was once written, whatever that said. */
+/** Whether the header page has a valid magic number and checksum. */
 export function headerPageChecks(page: Uint8Array): boolean {
   if (page.length < HEADER_PAGE_BYTES || getU32(page, 0) !== FILE_MAGIC) return false
   return getU32(page, 4) === crc32c(page.subarray(8, HEADER_PAGE_BYTES))
 }
 
-/** Whose file it is, or what is wrong with its first page. */
+/** The segment's identity, or a description of why the header page is invalid. */
 export function decodeHeaderPage(page: Uint8Array): SegmentPlace | string {
   if (page.length < HEADER_PAGE_BYTES) return `the header page has only ${page.length} bytes`
-  if (getU32(page, 0) !== FILE_MAGIC) return 'the file does not begin as a segment file does'
+  if (getU32(page, 0) !== FILE_MAGIC) return 'the file has no segment header'
   if (getU32(page, 4) !== crc32c(page.subarray(8, HEADER_PAGE_BYTES))) {
     return 'the checksum of the header page does not match'
   }
@@ -132,8 +131,8 @@ export function putBlockHeader(into: Uint8Array, block: BlockHeader, seed: numbe
 }
 
 /**
- * How long the header at `at` says it is, from its first BLOCK_FIXED_BYTES; undefined when it is none. Unchecked but
- * bounded: no more than BLOCK_ENTRIES_MAX directory lines.
+ * The declared length of the block header at `at`, or undefined if it is implausible. The length is
+ * bounded by BLOCK_ENTRIES_MAX, but the checksum is not verified.
  */
 export function blockHeaderBytes(bytes: Uint8Array, at: number): number | undefined {
   if (at + BLOCK_FIXED_BYTES > bytes.length || getU32(bytes, at) !== BLOCK_MAGIC) return undefined
@@ -144,7 +143,7 @@ export function blockHeaderBytes(bytes: Uint8Array, at: number): number | undefi
   return length === BLOCK_FIXED_BYTES + pieces * PIECE_LINE_BYTES ? length : undefined
 }
 
-/** The block header at `at`, checked; undefined when there is no whole and valid one of this segment. */
+/** Decodes the block header at `at`. Undefined if it is invalid or from another segment. */
 export function getBlockHeader(
   bytes: Uint8Array,
   at: number,

@@ -1,5 +1,4 @@
-// A segment file told to people: whose it is, its blocks, whether every byte of it checks, and the digest of its entries that
-// replicas compare (digest.ts).
+// Segment file inspection: reports the file's identity, blocks, first fault and digest.
 
 import { toHex } from '../../base/bytes.ts'
 import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../../model/entry.ts'
@@ -33,9 +32,9 @@ export interface InspectedSegment {
   readonly records: number
   readonly entryBytes: number
   readonly blocks: readonly InspectedBlock[]
-  /** What is wrong, and at which byte; undefined: all of it is valid. */
+  /** The first fault and its byte position. Undefined if the file is valid. */
   readonly fault: string | undefined
-  /** Over the valid entries; when it was asked for. */
+  /** Digest of the valid entries, if requested. */
   readonly digest: string | undefined
 }
 

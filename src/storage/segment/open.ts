@@ -1,16 +1,15 @@
-// Opening a segment file that was there before: how far is it whole?
+// Opens an existing segment file and finds its valid prefix.
 //
-// Blocks below the WAL's first entry of the segment were synced (else the WAL would still have them): their headers must
-// be there, and an invalid one is damage. A block that reaches entries of the WAL may be torn; it is read entry by
-// entry, and from the first bad one on the file is cut, for all that follows comes again out of the WAL. What is good of
-// it is written again where it is: after a sync that failed, the operating system takes such pages for clean, and the next
-// sync would succeed without writing them.
+// Blocks before the segment's first WAL entry were synced, so an invalid header there is damage.
+// Later blocks may be torn. They are fully verified, and the file is truncated at the first bad
+// one, because the WAL has the rest. Valid ones are rewritten in place: after a failed sync the
+// kernel may consider their pages clean, and the next sync would skip them.
 //
 //   | page | block | block | block | block |    |
 //   |<------- synced, headers ---->|<- verified ->|
 //                                  ^ walFirst
 //
-// A cut that a crash interrupted (cut.ts) is finished first.
+// The caller first completes any interrupted truncation (cut.ts).
 
 import { type SegmentPlace, samePlace } from '../../model/entry.ts'
 import { DiskError } from '../../ports/disk.ts'
@@ -29,12 +28,12 @@ import {
 import type { OpenSegment } from './types.ts'
 
 export interface OpenedFile {
-  /** The file is valid up to here; 0: it has no valid header page and begins anew. */
+  /** Length of the valid prefix; 0 if there is no usable header page. */
   readonly fileBytes: number
   readonly entryEnd: number
   /** Bytes of its entries, envelopes included. */
   readonly entryBytes: number
-  /** Beyond `fileBytes` lies something that the WAL does not have. */
+  /** Set if data after `fileBytes` is lost and the WAL cannot restore it. */
   readonly damage: string | undefined
   /** There is no file, or an empty one. */
   readonly absent: boolean
@@ -48,7 +47,7 @@ export async function openSegmentFile(
 ): Promise<OpenedFile> {
   const size = await sizeOf(file)
   if (size === undefined || size === 0) {
-    // No file at all is what a segment has before its first flush, whose entries are then in the WAL from the first.
+    // A missing file is normal before the first flush, when the WAL has every entry.
     const damage = repairable === true ? undefined : gapOf(file.path, 0, walFirst)
     return { fileBytes: 0, entryEnd: 0, entryBytes: 0, damage, absent: true }
   }
@@ -63,7 +62,7 @@ export async function openSegmentFile(
   }
   if (walFirst === 0) await file.write([encodeHeaderPage(place)], 0)
   let found = await walk(place, file, slot, walFirst, size, true)
-  // The index file was not synced: it may tell of blocks that a crash took back and others replaced.
+  // The index is not synced and may be stale after a crash, so retry without it.
   if (found.index.fileEnd < size) found = await walk(place, file, slot, walFirst, size, false)
   const { fileEnd, entryEnd } = found.index
   let damage = repairable === true ? undefined : gapOf(file.path, entryEnd, walFirst)
@@ -81,8 +80,8 @@ async function pageFault(place: SegmentPlace, file: LogFile): Promise<string | u
 }
 
 /**
- * True when the header page has lost bits and nothing else is wrong: it says nothing that the first block's header, whose
- * checksum is seeded with the segment's identity, does not say as well.
+ * Whether a corrupt header page can be ignored. A valid first block header also proves the
+ * segment's identity, which seeds its checksum.
  */
 async function doWithout(place: SegmentPlace, file: LogFile): Promise<boolean> {
   if (headerPageChecks(await file.read(0, HEADER_PAGE_BYTES))) return false
@@ -106,7 +105,7 @@ async function walk(
   const seed = placeSeed(place)
   const syncedEnd = walFirst ?? Number.POSITIVE_INFINITY
   let entryBytes = 0
-  // What was synced may be taken from the index file, one read instead of one per block.
+  // Load the headers of synced blocks from the index: one read instead of one per block.
   const index = await slot.readFile((block) => {
     if (!believeIndex || blockEnd(block) > size) return false
     if (block.firstEntry + block.entryCount > syncedEnd) return false

@@ -1,10 +1,10 @@
-// Where a segment's files live, relative to the data directory:
+// Segment file paths: topics/<name>-<topic id>/range-<n>/<20-digit segment>, followed by
 //
-//   topics/<name>-<topic id>/range-<n>/<20-digit segment>.log         the entries
-//                                      <20-digit segment>.index       (partition, offset or timestamp) -> position; derived
-//                                      <20-digit segment>.cut         a cut in progress (see cut.ts)
-//                                      <20-digit segment>.<token>.state   range state at its start, the log store's
-//                                      <20-digit segment>.<token>.tail    its last entries, kept for whoever lacks them
+//   .log             the entries
+//   .index           (partition, offset or timestamp) -> position; can be rebuilt
+//   .cut             redo file of a truncation in progress (cut.ts)
+//   .<token>.state   the range state at the start of the segment
+//   .<token>.tail    the segment's last entries, for replicas that lack them
 
 import { type TopicId, topicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment-key.ts'
@@ -24,7 +24,7 @@ export function segmentBase(name: string, key: SegmentKey): string {
   return `${rangeDir(name, key)}/${String(key.segment).padStart(20, '0')}`
 }
 
-/** Name and id of a topic directory; undefined when it is none of ours. */
+/** Parses a topic directory name. Undefined if it has another form. */
 export function parseTopicDir(dir: string): { name: string; id: TopicId } | undefined {
   const match = /^(.{1,249})-([0-9a-f]{32})$/.exec(dir)
   if (match === null) return undefined

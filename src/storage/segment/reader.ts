@@ -1,8 +1,8 @@
-// Reading one partition out of a segment file. The index names pieces; neighbours that lie close together are read as
-// one span, as long as at most half of the span is not asked for. Every entry is checked.
+// Reads and validates one partition's entries from a segment file. Nearby pieces are merged into
+// one read if at least half of its bytes are wanted.
 //
-// Who reads on where the last read ended gets read-ahead: the next part is fetched while this one is being used, and
-// what was fetched beyond `maxBytes` is kept for the next call. Slots are few and bounded; losing one costs a read.
+// Sequential readers get read-ahead, and entries fetched beyond `maxBytes` are kept for the next
+// call. Read-ahead slots are bounded; evicting one only costs another read.
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { Entry, SegmentPlace } from '../../model/entry.ts'
@@ -11,7 +11,7 @@ import type { PiecePlace, SegmentIndex } from '../index/segment-index.ts'
 import { readPiece } from './check.ts'
 import type { LogFile } from './file.ts'
 
-/** Fetched beyond what was asked for, for a sequential reader. */
+/** Read-ahead size for a sequential reader. */
 const AHEAD_BYTES: number = 1024 * 1024
 const AHEAD_SLOTS_MAX = 32
 const PIECES_PER_READ_MAX = 256
@@ -30,7 +30,7 @@ interface Span {
   readonly pieces: PiecePlace[]
 }
 
-/** The partition's entries from the one that holds `offset` on, about `bytes` of them; none when the file has none. */
+/** Reads about `bytes` of the partition, starting with the entry that contains `offset`. */
 export async function readEntries(
   place: SegmentPlace,
   file: LogFile,
@@ -108,9 +108,9 @@ function checkSpan(
   }
 }
 
-/** What a sequential reader has coming. */
+/** Read-ahead state for one partition. */
 export interface AheadSlot {
-  /** Where the reader is expected to go on. */
+  /** The expected offset of the next read. */
   offset: number
   /** Entries from `offset` on that were fetched already. */
   entries: readonly Entry[]
@@ -142,7 +142,7 @@ export class ReadAhead {
 export class SegmentAhead {
   private readonly all: ReadAhead
   private readonly slots: Map<number, AheadSlot> = new Map()
-  /** Reads about so many bytes from the file; none: the file has no more. */
+  /** Reads about `bytes` from the file. Empty at the end of the partition's data. */
   private readonly fetch: (
     partition: number,
     offset: number,
@@ -167,7 +167,7 @@ export class SegmentAhead {
     return this.fetch(partition, offset, Math.max(bytes, AHEAD_BYTES))
   }
 
-  /** A reader took [from, offset); `rest` was fetched and not taken. */
+  /** Records that a reader consumed offsets [from, offset), and keeps the unused `rest`. */
   took(partition: number, from: number, offset: number, rest: readonly Entry[]): void {
     let slot = this.slots.get(partition)
     const sequential = slot?.offset === from && rest.length === 0
@@ -197,7 +197,7 @@ export class SegmentAhead {
         if (slot.offset === offset) slot.entries = entries
       },
       () => {
-        // Whoever reads there meets the same fault and reports it.
+        // Ignore read-ahead errors. The real read will hit the same error and report it.
         slot.pending = undefined
       },
     )
@@ -209,7 +209,7 @@ export class SegmentAhead {
   }
 }
 
-/** What the reader of a file is told when the disk itself fails. */
+/** Converts a file or disk error into a DAMAGED error for the reader. */
 export function readFailed(error: unknown): EastGuardError {
   if (error instanceof EastGuardError) return error
   if (error instanceof BadFile) return new EastGuardError('DAMAGED', error.message)

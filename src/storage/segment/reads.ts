@@ -1,9 +1,8 @@
-// Reading what a segment has, from memory and file together. A reader of the tail is answered by Segment.readCached and never
-// comes here; one that is further back reads the file by its index, and on into memory where the file ends.
+// The read path for cache misses: reads the file through its index, then continues in the cache.
 //
-//   the index, perhaps stale ──> bad entry? ──> the index made anew ──> bad entry? ──> damage: the segment is marked
+//   read ──> bad entry? ──> rebuild the index, retry ──> bad entry? ──> mark the segment damaged
 //
-// The file may change under a reader (cut.ts, the next block): whatever was read is then read again.
+// A read that races with a truncation or flush is retried.
 
 import { assert } from '../../base/assert.ts'
 import { maxTimestamp } from '../../model/batch/header.ts'
@@ -22,7 +21,7 @@ import {
   SegmentAhead,
 } from './reader.ts'
 
-/** Entries of memory that are handed out at once. */
+/** Maximum cached entries per chunk of a scan. */
 export const SCAN_ENTRIES = 1024
 
 export class SegmentReads {
@@ -51,7 +50,7 @@ export class SegmentReads {
         part = await this.ahead.read(partition, next, left)
         this.segment.checkServed()
         inFile = part.length > 0
-        // Nothing in the file. If that is so in this very turn too, memory has all that lies above.
+        // The file had nothing. Unless a flush has just added more, the cache has the rest.
         if (!inFile && (await this.mayBeInFile(partition, next))) continue
         if (!inFile)
           part = this.segment.tail.readAbove(partition, next, left, this.segment.highWatermark)
@@ -67,12 +66,12 @@ export class SegmentReads {
         taken++
       }
       if (inFile) this.ahead.took(partition, from, next, part.slice(taken))
-      // What stops short of its own end is full or at the high watermark; memory has the end of everything.
+      // Stop at the byte limit, the high watermark or the end of the cache.
       if (taken < part.length || !inFile || bytes >= maxBytes) return entries
     }
   }
 
-  /** False: in the turn in which this resolves, the file has nothing of the partition at or above `offset`. */
+  /** Whether the file may have records at or above `offset`. False holds for this turn only. */
   private async mayBeInFile(partition: number, offset: number): Promise<boolean> {
     if (this.segment.files === undefined) return false
     const index = await this.index()
@@ -84,7 +83,7 @@ export class SegmentReads {
     let next = 0
     if (this.segment.files !== undefined) {
       const found = await this.guarded(async (index, log) => {
-        // Both at one moment: a block that is written meanwhile would be neither searched here nor read below.
+        // Do both lookups before any await, or a block flushed in between would be skipped.
         const piece = index.findTime(partition, timestamp)
         const searchedTo = index.nextOffset(partition)
         if (piece === undefined) return { entries: [], searchedTo }
@@ -109,7 +108,7 @@ export class SegmentReads {
     }
   }
 
-  /** `marked`: also of a segment that is not served, since it is marked as damaged. */
+  /** With `marked`, scans the segment even if it is marked as damaged. */
   async *scan(fromEntry: number, marked: boolean = false): AsyncIterable<readonly Entry[]> {
     let next = fromEntry
     while (next < this.segment.durableEnd) {
@@ -156,7 +155,7 @@ export class SegmentReads {
     return this.segment.files.index.get(this.fileBytes)
   }
 
-  /** Reads by the index; when that meets a bad entry, by an index made anew; a bad entry then is damage. */
+  /** Runs a read, retrying once with a rebuilt index. A second bad entry is damage. */
   private async guarded<T>(run: (index: SegmentIndex, log: LogFile) => Promise<T>): Promise<T> {
     assert(this.segment.files !== undefined, 'the segment has a file')
     const { log, index } = this.segment.files
@@ -171,7 +170,7 @@ export class SegmentReads {
       }
     } catch (error) {
       this.segment.checkServed()
-      // The file changed under the reader's feet.
+      // The file was truncated during the read, so retry.
       if (cuts !== this.segment.cuts) return this.guarded(run)
       const failure = readFailed(error)
       if (failure.code !== 'DAMAGED') throw failure

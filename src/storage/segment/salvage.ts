@@ -1,11 +1,9 @@
-// What the WAL still had of a damaged segment and its file could not take, since what comes before is missing. The segment
-// is not served, but the WAL is about to be reused, and nothing that is whole may go with it:
+// Salvage files preserve a damaged segment's valid WAL entries before the WAL is reused. The
+// entries follow a gap, so they cannot go into the segment file until `repair` rebuilds it.
 //
-//   <segment>.salvage    entries as everywhere (envelope, batch), in entry order; a checked file
+//   <segment>.salvage    a checksummed file of entries (envelope, batch) in entry order
 //
-// An entry that is lost, but for its number and offsets, is there as a hole.
-//
-// An operator's `repair` puts them back into the segment.
+// A lost entry whose number and offsets are known is stored as a hole.
 
 import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
@@ -19,7 +17,7 @@ function salvagePath(base: string): string {
   return `${base}.salvage`
 }
 
-/** Durable when it resolves. What an earlier start put there stays. */
+/** Durably merges entries into the salvage file. */
 export async function addSalvage(
   disk: Disk,
   base: string,
@@ -39,7 +37,7 @@ export async function addSalvage(
     putEnvelope(envelope, 0, place, entry)
     parts.push(envelope, entry.batch)
   }
-  assert(parts.length > 0, 'something was salvaged')
+  assert(parts.length > 0, 'a salvage file must have entries')
   let dir = directoryOf(path)
   await disk.makeDir(dir)
   while (dir !== '.') {
@@ -49,7 +47,7 @@ export async function addSalvage(
   await writeChecked(disk, path, concatBytes(parts))
 }
 
-/** Nothing when there is no such file. Throws DAMAGED. */
+/** Empty if there is no salvage file. Throws DAMAGED if it is corrupt. */
 export async function readSalvage(
   disk: Disk,
   base: string,

@@ -1,10 +1,9 @@
-// What stands between the log store (which owns the WAL, recovery and the data directory's whole) and the segments.
-// The store makes one SegmentEngine, gives it what it needs of the world, and asks it for segments:
+// The interface between the log store, which owns the WAL and recovery, and its SegmentEngine:
 //
 //   at run time   create(key) ──> SegmentLog ──> appends, flushes in the background, reads
 //   at start      open(key, ...) ──> recover(entry)* ──> settle() ──> the same SegmentLog, its entries all synced
 //
-// Recovered is not yet durable: nobody hears of a recovered segment before settle() has resolved.
+// Recovered entries may not be durable, so a segment is not exposed until settle() resolves.
 
 import type { Entry } from '../../model/entry.ts'
 import type { SegmentKey } from '../../model/segment-key.ts'
@@ -23,40 +22,39 @@ export interface SegmentEnv {
   readonly options: LogStoreOptions
   readonly durableDirs: DurableDirs
   /**
-   * A segment file that the disk cannot read at its opening is that segment's damage. Otherwise the opening rejects: the disk
-   * may be back at the next start, and a mark stays.
+   * Treats a read error while opening a segment as damage. Otherwise the open rejects, because the
+   * error may be transient and a damage mark persists.
    */
   readonly unreadableIsDamage: boolean
-  /** Asked at each use: at recovery segments are opened before the new WAL begins. */
+  /** A function because recovery opens segments before the new WAL exists. */
   wal(): Wal
   /** All entries below `lsn` are synced in segment files, so the WAL no longer needs them. */
   releaseBelow(lsn: number): void
   /** Saves the segment's file before a seal at `end` truncates committed entries. */
   quarantine(segment: SegmentLog, end: number): Promise<void>
-  /** Writes a seal or a fence into the WAL, in the turn of the call; resolves when it is synced. */
+  /** Synchronously queues a seal or fence record in the WAL. Resolves when it is synced. */
   recordEnd(kind: number, key: SegmentKey, end: number): Promise<void>
   /** Resolves when everything that was appended is synced in the WAL. */
   synced(): Promise<void>
-  /** A segment file could not be synced or written for a reason other than a full disk: the broker must stop. */
+  /** A write or sync failed for a reason other than a full disk. The broker must stop. */
   failed(error: Error): void
   /** Unflushed bytes have shrunk. */
   roomAgain(): void
 }
 
 export interface OpenSegment {
-  /** The topic's directory bears it; as found on disk. */
+  /** The topic name used in the directory on disk. */
   readonly topicName: string
   /**
-   * The least entry number of this segment that the WAL still holds; undefined: none. Blocks that reach it may not have
-   * been synced: they are verified entry by entry, and what is torn is cut off, for the WAL has it. A block before it was
-   * synced: if it is invalid, that is damage.
+   * The segment's lowest entry number in the WAL, if any. Blocks that reach it may be torn, and are
+   * truncated if invalid. An invalid earlier block is damage.
    */
   readonly walFirst: number | undefined
-  /** It is sealed, and others have it: entries that are missing here are no damage, they are copied from there. */
+  /** The segment is sealed and replicated, so missing entries can be copied and are not damage. */
   readonly repairable?: boolean
 }
 
-/** A segment with the doors that only the log store uses. */
+/** A segment with the methods that only the log store uses. */
 export interface StoredSegment extends SegmentLog, WalTarget {
   /** Entries below it are synced in the segment file. */
   readonly flushedEnd: number
@@ -64,37 +62,34 @@ export interface StoredSegment extends SegmentLog, WalTarget {
   /** Recovery: raises `knownHighWatermark` to the value in the inventory. */
   restoreHighWatermark(highWatermark: number): void
   /**
-   * Recovery: takes an accepted entry of the WAL. False: it is in the segment file already, nothing was done. An entry
-   * beyond `end` (a gap) is not taken; it marks the segment damaged unless that is repairable.
+   * Recovery: replays a WAL entry. False if it is already present or follows a gap. A gap marks the
+   * segment as damaged unless it is repairable.
    */
   recover(entry: Entry): boolean
-  /** Recovery: the WAL has a fence of it, with so many of its entries before it. */
+  /** Recovery: replays a fence that was written after `end` entries. */
   recoverFence(end: number): void
-  /** Recovery: `knownHighWatermark` from the last block of its file, where the WAL had nothing of the segment. */
+  /** Recovery: reads `knownHighWatermark` from the last block if the WAL did not supply it. */
   recoverHighWatermark(): Promise<void>
-  /** Recovery: writes everything recovered into the file, whatever the high watermark says, and syncs it. */
+  /** Recovery: flushes and syncs all entries, including those above the high watermark. */
   settle(): Promise<void>
-  /**
-   * Recovery: drops the entries at or above `end` from memory and file, synced when it resolves; the segment is sealed there.
-   * With fewer it is incomplete.
-   */
+  /** Recovery: seals the segment and durably truncates it to at most `end` entries. */
   cut(end: number): Promise<void>
-  /** Bytes of this segment are lost; it is not served any more. Reasons add up. */
+  /** Takes the segment out of service. Reasons from repeated calls accumulate. */
   markDamaged(what: string): void
-  /** The mark is taken away. */
+  /** Clears the damage mark. */
   acquitted(): void
-  /** Ends all background work, lets go of memory, WAL and open files. The files themselves are the caller's to remove. */
+  /** Stops background work and releases memory, WAL and handles. The caller removes the files. */
   retire(): Promise<void>
 }
 
 export interface SegmentEngine {
-  /** A new, empty segment; no file before its first flush, nor before `pathFree`: another's files are still in its place. */
+  /** Creates an empty segment. Its first flush waits for `pathFree`, the removal of old files. */
   create(key: SegmentKey, listener: SegmentListener, pathFree?: Promise<unknown>): StoredSegment
-  /** A segment whose file exists (or not: then it is empty). */
+  /** Opens a segment from disk. A missing file gives an empty segment. */
   open(key: SegmentKey, how: OpenSegment): Promise<StoredSegment>
-  /** Bytes of entries that no segment file has yet, memory for keeping them included. */
+  /** Memory used by unflushed entries, overhead included. */
   readonly unflushedBytes: number
-  /** The WAL has begun another file: flush what holds the oldest one when too many are in use. */
+  /** Call after a WAL rotation. If too many files are in use, flushes to free the oldest. */
   walGrew(): void
   /** Writes all entries below the high watermark of every segment to its file and syncs it. */
   flush(): Promise<void>

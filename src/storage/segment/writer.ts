@@ -1,9 +1,7 @@
-// Writing a segment's file: blocks of entries that may be written, one vectored write each, then a sync for one or several. There
-// is one writer per segment and one call at a time (the flusher sees to it).
+// Writes a segment file, with one vectored write per block. The flusher serialises all calls.
 //
-// The file is made with its first block: header page and block in one write; its directory is synced with it before
-// anything in it counts as synced. No space is allocated ahead: a block is large enough that growing the file costs
-// little, and a segment that ends early leaves no hole.
+// The file is created with its first block, and its directory is synced before any entry counts as
+// synced. Space is not preallocated: blocks are large enough that growing the file is cheap.
 
 import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
@@ -28,17 +26,17 @@ export class SegmentWriter {
   private readonly segment: Segment
   writtenEnd = 0
   syncedEnd = 0
-  /** Where the next block goes; 0: the file is not made yet. */
+  /** Position of the next block; 0 until the file is created. */
   fileBytes = 0
   /** Entries below it may be written. */
   private flushableEnd = 0
-  /** Bytes of those between writtenEnd and flushableEnd. */
+  /** Size of the entries in [writtenEnd, flushableEnd). */
   flushableBytes = 0
   /** Bytes written since the last sync. */
   unsyncedBytes = 0
-  /** When the oldest entry not yet written, or the last write not yet synced, came. */
+  /** Monotonic time of the last block write, or of the append that made the segment dirty. */
   dirtySince: number | undefined
-  /** A process that was killed may have written what was found here without a sync. */
+  /** The file may contain unsynced writes from a killed process. */
   private unconfirmed = false
   private dirsSynced = false
 
@@ -46,7 +44,7 @@ export class SegmentWriter {
     this.segment = segment
   }
 
-  /** For a file that was there; `unconfirmed` until the next sync when it may hold more than was ever synced. */
+  /** Adopts an existing file. Set `unconfirmed` if it may contain unsynced data. */
   opened(fileBytes: number, entryEnd: number, unconfirmed: boolean = false): void {
     this.unconfirmed = unconfirmed
     this.fileBytes = fileBytes
@@ -84,7 +82,7 @@ export class SegmentWriter {
     this.flushableEnd = Math.min(this.flushableEnd, end)
   }
 
-  /** The next block's entries: below `limit`, as many as make a block. */
+  /** Selects up to one block of unwritten entries below `limit`. */
   private next(limit: number): readonly Entry[] {
     const { tail, context } = this.segment
     const most = Math.min(limit, this.writtenEnd + BLOCK_ENTRIES_MAX)
@@ -132,12 +130,12 @@ export class SegmentWriter {
     env.roomAgain()
   }
 
-  /** All that was written is durable when it resolves. A failure is final. */
+  /** Makes all written blocks durable. A failure is fatal. */
   async sync(): Promise<void> {
     const { segment } = this
     if (this.unsyncedBytes === 0 && !this.unconfirmed) return
     const { files } = segment
-    assert(files !== undefined, 'what was written is in a file')
+    assert(files !== undefined, 'a segment with written blocks must have a file')
     const end = this.writtenEnd
     try {
       await files.log.sync()
@@ -170,7 +168,7 @@ export class SegmentWriter {
     const base = segmentBase(name, key)
     const { disk } = context.env
     await disk.makeDir(directoryOf(base))
-    // Whatever is there under this name is of no segment that anyone knows.
+    // Any existing files with this name are orphans.
     for (const extension of ['log', 'index', 'cut']) await disk.remove(`${base}.${extension}`)
     const files = this.segment.useFiles(base)
     files.index.startEmpty()
@@ -187,15 +185,15 @@ export class SegmentWriter {
   }
 }
 
-/** A cut that has begun: its .cut file is written. */
+/** A truncation whose .cut file has been written. */
 export interface BegunCut extends Cut {
-  /** Bytes of entries that go. */
+  /** Size of the truncated entries in bytes. */
   readonly dropped: number
 }
 
 /**
- * Cuts the file at entry `end`; memory keeps nothing of it. When it rejects with STORAGE_FULL the segment is as before, and the next
- * call goes on with it. If the file has changed by then, nobody reads it before that call has ended well.
+ * Truncates the file at entry `end` and clears the cache. After STORAGE_FULL, the next call
+ * resumes. If the file was already modified, reads of it fail until that call succeeds.
  */
 export async function cutSegment(segment: Segment, end: number): Promise<void> {
   segment.begunCut ??= await beginCut(segment, end)
@@ -208,7 +206,10 @@ export async function cutSegment(segment: Segment, end: number): Promise<void> {
 
 async function beginCut(segment: Segment, end: number): Promise<BegunCut> {
   const { writer, files, context } = segment
-  assert(files !== undefined && end < writer.writtenEnd, 'the file reaches beyond the cut')
+  assert(
+    files !== undefined && end < writer.writtenEnd,
+    'the truncation point must be inside the file',
+  )
   await writer.sync()
   const kept = (await segment.reads.blockOf(end)).filter((entry) => entry.entryNumber < end)
   let dropped = 0
@@ -226,7 +227,7 @@ async function beginCut(segment: Segment, end: number): Promise<BegunCut> {
   let block: Uint8Array = new Uint8Array(0)
   if (kept.length > 0) {
     const { buffers } = await buildBlock(segment.place, kept, position, context.turn)
-    // One copy of one block, once in the life of a segment: a checked file is written in one piece.
+    // The redo file needs one buffer. This copy happens at most once per segment.
     block = concatBytes(buffers)
   }
   const cut = { position, block, dropped }
@@ -236,7 +237,7 @@ async function beginCut(segment: Segment, end: number): Promise<BegunCut> {
 
 async function endCut(segment: Segment, end: number, cut: BegunCut): Promise<void> {
   const { writer, files, context } = segment
-  assert(files !== undefined, 'what is cut is in a file')
+  assert(files !== undefined, 'a segment being truncated must have a file')
   await doCut(context.env.disk, files.base, files.log, cut).catch(noRoom)
   segment.begunCut = undefined
   segment.cutting = undefined
@@ -249,13 +250,13 @@ async function endCut(segment: Segment, end: number, cut: BegunCut): Promise<voi
   writer.opened(cut.position + cut.block.length, end)
 }
 
-/** Another call may find some. */
+/** Rethrows a full disk as the retriable STORAGE_FULL. */
 function noRoom(error: unknown): never {
   if (!foundNoRoom(error)) throw error
   throw new EastGuardError('STORAGE_FULL', error.message, { cause: error })
 }
 
-/** What cannot be read may be read later: no reason to stop. */
+/** Rethrows a read error as non-fatal, because a later read may succeed. */
 function unreadable(error: unknown): never {
   throw readFailed(error)
 }

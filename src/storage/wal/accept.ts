@@ -1,24 +1,24 @@
-// What recovery accepts of a log, judged over all files of the newest generation (PROTOCOLS §3).
+// Decides which log records recovery accepts, across all files of the newest generation.
 //
 //        floor            S*
 //   ......|================|~~~~~~~~~~~|  . . .
-//   released  must be here    accepted as far as it is whole; behind the first fault nothing is
-//             (missing = damage)                               (none of it was acknowledged)
+//   released   required       accepted up to the first fault
 //
-// S* is the greatest LSN that anything on disk says was synced: a group header's S, or the LSN before a file's first,
-// since a file begins after all before it was synced. A power cut may persist any part of the last group, so
-// a fault above S* is no damage; below it, it is.
+// S* is the highest LSN that the disk proves was synced: a group header's S, or the LSN before a
+// file's first, since a file starts only after all earlier records are synced. A power loss can
+// tear the last, unacknowledged group, so a fault above S* is not damage. A fault between the floor
+// and S* is. See docs/internals/protocols.md.
 
 import type { Run } from './scan.ts'
 import type { LostSpan } from './types.ts'
 
 export interface Evidence {
-  /** Of all files, in order of sequence. */
+  /** The valid runs of all files, in sequence order. */
   readonly runs: readonly Run[]
   readonly floorLsn: number
-  /** S* + 1. */
+  /** One past the highest LSN known to be synced (S* + 1). */
   readonly syncedEnd: number
-  /** Newest files of which nothing can be read: nobody knows what they held. */
+  /** Describes unreadable files at the end of the log, whose contents are unknown. */
   readonly unreadable: readonly string[]
 }
 
@@ -53,7 +53,7 @@ export function accept(evidence: Evidence): Accepted {
       cursor = endLsn
       if (run.firstLsn > cursor) break
     }
-    // In mid-group and above S*: a fault lies between, and nothing says that this was synced.
+    // This run follows a fault in a group that is not known to be synced: a torn write.
     if (run.midGroup && run.firstLsn >= syncedEnd) break
     runs.push({ run, firstLsn: cursor, endLsn: run.endLsn })
     cursor = run.endLsn

@@ -2,8 +2,8 @@
 //
 //   seal, fence:  16B topic id | u32 range | u64 segment | u64 end
 //
-// seal: the segment has `end` entries, for ever; replay drops entries at or above it. fence: from here on nothing is taken
-// from the segment's leader; `end` is the number of its entries before this record in LSN order.
+// A seal fixes the segment's length at `end` entries; replay drops the rest. A fence records that
+// appends from the leader are rejected from now on; `end` is the entry count at that point.
 
 import { toHex } from '../../base/bytes.ts'
 import { ByteReader, ByteWriter } from '../../base/cursor.ts'
@@ -19,7 +19,7 @@ export function encodeSegmentEnd(key: SegmentKey, end: number): Uint8Array {
   return new ByteWriter(36).hex(key.topicId).u32(key.range).i64(key.segment).i64(end).finish()
 }
 
-/** Throws Truncated on anything else than what encodeSegmentEnd made. */
+/** Throws Truncated if the payload is malformed. */
 export function decodeSegmentEnd(payload: Uint8Array): SegmentEnd {
   const reader = new ByteReader(payload)
   const id: TopicId = topicId(toHex(reader.raw(16)))

@@ -1,5 +1,5 @@
-// The data WAL: entries of all segments, and control records, in one group log. An entry's payload is its envelope,
-// written into the slab, and its batch, as it came. Per group each touched segment is told once how far it is durable.
+// The data WAL: entries and control records of all segments in one group-committed log. An entry's
+// payload is its envelope and its batch. Each affected segment is notified once per group.
 
 import { ENVELOPE_BYTES, type Entry, putEnvelope } from '../../model/entry.ts'
 import type { LogOptions } from './files.ts'
@@ -15,11 +15,11 @@ type Item = Entry | Uint8Array
 export interface DataWal extends Wal {
   /** Records below it are synced. */
   readonly syncedLsn: number
-  /** True while the disk gives no space for the next file. */
+  /** True while the disk has no space for the next file. */
   readonly blocked: boolean
   /** Resolves when everything appended so far is synced; rejects when the log has failed. */
   sync(): Promise<void>
-  /** Resolves when everything appended so far is synced, or cannot be. */
+  /** Resolves when the queue is synced, the disk is full or the log has failed. */
   drain(): Promise<void>
 }
 
@@ -101,7 +101,7 @@ class GroupedWal implements DataWal {
   }
 }
 
-/** The targets of the group on its way, in order of first LSN, and how far each will be durable. */
+/** The segments in the group in flight, ordered by first LSN, with their new durable ends. */
 class TouchedTargets {
   private targets: WalTarget[] = []
   private ends: number[] = []

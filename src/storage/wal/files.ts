@@ -1,14 +1,14 @@
-// The files of one log: one that takes groups, those before it that still hold something, and spares ahead.
+// Rotation, preallocation and recycling of a log's files.
 //
 //     live, oldest first                current            spares
 //   [ 7 ] [ 8 ] [ 9 ]                   [ 10 ]             [ 11 ]
 //     |  released                          ^ rotate: the header makes it live
 //     +---- rename to 12, a spare again ---------------------------^
 //
-// Files are taken in advance, whole, because writing over allocated blocks spares the file system its journal, and
-// because space must be there before an entry is numbered. A released file is renamed to the next free sequence and
-// keeps its old bytes; the salt of its next header makes them mean nothing. Renames happen one at a time, each followed
-// by a sync of the directory, so that the sequences on disk never have a gap that is not damage.
+// Files are preallocated because overwriting avoids file system journalling, and because space must
+// be guaranteed before an entry is numbered. A released file is renamed to the next sequence
+// number; a new salt invalidates its old records. Renames are synced one at a time, so a gap in the
+// sequence always means damage.
 
 import { assert } from '../../base/assert.ts'
 import { getU32 } from '../../base/bytes.ts'
@@ -26,17 +26,16 @@ import {
 import { GROUP_BYTES } from './record.ts'
 import type { LogIdentity } from './types.ts'
 
-/** The end of every file that no group takes, so that a mark always finds room. */
+/** Reserved at the end of every file, so that a sync mark always fits. */
 const TAIL_BYTES = HEADER_PAGE_BYTES
 const SPARES_AHEAD = 1
 /** More released files than this are deleted instead of kept. */
 const SPARES_MAX = 8
 const RETRY_MS = 1000
-/** Space is taken, and synced, so much at a time. */
+/** Preallocation writes and syncs this many bytes per step. */
 const SPACE_STEP_BYTES = 1024 * 1024
 export const TEMPORARY_NAME = 'new.tmp'
 
-/** What a log needs of the world, and where it lies. */
 export interface LogOptions {
   readonly disk: Disk
   readonly clock: Clock
@@ -45,7 +44,7 @@ export interface LogOptions {
   readonly dir: string
   readonly fileBytes: number
   readonly identity: LogIdentity
-  /** There may be space where there was none: ask again. */
+  /** Space may be available again, so a rejected append can be retried. */
   onSpace(): void
   /** Another file has become the current one. */
   onRotated(): void
@@ -61,12 +60,12 @@ export interface LogFilesOptions extends LogOptions {
 export interface IdleFile {
   readonly sequence: number
   readonly bytes: number
-  /** The length is durable for certain: not so of what an earlier process left. */
+  /** Set if the length is known to be durable. Not set for files left by an earlier process. */
   readonly sure?: true
 }
 
 interface ClosedFile extends IdleFile {
-  /** The first LSN behind it. */
+  /** The LSN after the file's last record. */
   readonly endLsn: number
 }
 
@@ -81,7 +80,7 @@ export class LogFiles {
   private open: OpenFile | undefined
   private readonly closed: ClosedFile[] = []
   private readonly released: IdleFile[]
-  /** Files of earlier generations: all that recovery has, until this generation has begun. */
+  /** Files of earlier generations. Recovery needs them until this generation has a file. */
   private held: readonly IdleFile[]
   private readonly spares: IdleFile[]
   private nextSequence: number
@@ -91,12 +90,12 @@ export class LogFiles {
   /** Where the next group goes in the current file. */
   position = 0
 
-  /** `used` are files of earlier generations, which become spares once the first file of this one is begun. */
+  /** `used` are files of earlier generations. They are recycled after the first rotation. */
   constructor(options: LogFilesOptions, used: readonly IdleFile[], spares: readonly IdleFile[]) {
     this.options = options
     this.held = used
-    // A log that went on in a spare below a used file would leave a gap above itself when that gets its new name, and a
-    // gap is a file that is missing. (A header that a power cut took back makes such a spare.)
+    // A spare numbered below a used file must be renamed too. Otherwise recycling the used file
+    // would leave a gap that looks like damage. A power loss that undoes a header causes this.
     const usedUpTo = Math.max(0, ...used.map((file) => file.sequence))
     this.spares = spares
       .filter((file) => file.sequence > usedUpTo)
@@ -116,7 +115,7 @@ export class LogFiles {
   get remaining(): number {
     return this.open === undefined ? 0 : usable(this.open.bytes) - this.position
   }
-  /** How many marks fit behind the last group. */
+  /** How many sync marks fit after the last group. */
   get marksLeft(): number {
     return Math.floor((this.current.bytes - this.position) / GROUP_BYTES)
   }
@@ -128,17 +127,17 @@ export class LogFiles {
   get inUse(): number {
     return this.closed.length + 1
   }
-  /** The first LSN behind the oldest file in use, if that is not the current one. */
+  /** The end LSN of the oldest file in use. Undefined if that is the current file. */
   get oldestEndLsn(): number | undefined {
     return this.closed[0]?.endLsn
   }
-  /** True when there is no spare and the disk gave no space for one. */
+  /** True when the disk has no space for the next file. */
   get blocked(): boolean {
     return this.noSpace
   }
 
   private get current(): OpenFile {
-    assert(this.open !== undefined, 'a log is used after its first file was begun')
+    assert(this.open !== undefined, 'the log must have a current file')
     return this.open
   }
 
@@ -189,8 +188,8 @@ export class LogFiles {
   }
 
   /**
-   * Makes sure of the file's length; a single record may be larger than a file, which is then made larger. Answers the
-   * length; undefined: no space.
+   * Makes the file's length durable, growing it if one record needs more. Returns the length, or
+   * undefined if the disk is full.
    */
   private async settleLength(
     file: DiskFile,
@@ -202,7 +201,7 @@ export class LogFiles {
     const bytes = fits ? spare.bytes : RECORDS_AT + groupBytes + TAIL_BYTES
     try {
       await file.allocate(bytes)
-      // The header will tell the length. It goes to the disk with the last page, which a sync alone may take for clean.
+      // The header records the length. Rewrite the last page, which a sync might skip as clean.
       if (spare.sure !== true) await file.write([new Uint8Array(TAIL_BYTES)], bytes - TAIL_BYTES)
       await file.sync()
       return bytes
@@ -213,7 +212,7 @@ export class LogFiles {
     }
   }
 
-  /** Frees the files that hold only records below `floorLsn`, which a header on disk must tell already. */
+  /** Frees files with only records below `floorLsn`. That floor must already be durable. */
   release(floorLsn: number): void {
     let oldest = this.closed[0]
     while (oldest !== undefined && oldest.endLsn <= floorLsn) {
@@ -224,7 +223,7 @@ export class LogFiles {
     void this.tend()
   }
 
-  /** Reuses what was released and takes space ahead, in the background, one step after another. */
+  /** Recycles released files and preallocates spares in the background, one at a time. */
   private tend(): Promise<void> {
     this.tending ??= this.tendAll().finally(() => {
       this.tending = undefined
@@ -240,7 +239,7 @@ export class LogFiles {
     }
   }
 
-  /** One file; false when there is nothing to do. */
+  /** Recycles, deletes or creates one file. False if no progress is possible. */
   private async tendOne(): Promise<boolean> {
     const file = this.released.shift()
     if (file !== undefined) {
@@ -285,7 +284,7 @@ export class LogFiles {
     this.spares.push({ sequence, bytes, ...(file.sure && { sure: file.sure }) })
   }
 
-  /** To the length that files have now; without space for more, a shorter file is good as it is. */
+  /** Resizes a file to the configured size. On a full disk it keeps its old size. */
   private async resize(path: string, bytes: number): Promise<number> {
     const { disk, fileBytes } = this.options
     const open = await disk.open(path, { mode: 'write' })
@@ -335,7 +334,7 @@ export class LogFiles {
     this.spares.push({ sequence, bytes: fileBytes, sure: true })
   }
 
-  /** In steps, and with pauses as long as these: groups that are written meanwhile would wait behind a whole file's sync. */
+  /** Preallocates in steps with pauses, so that commits do not wait for one large sync. */
   private async takeSpace(file: DiskFile): Promise<void> {
     const { clock, fileBytes } = this.options
     for (let at = 0; at < fileBytes; ) {
@@ -354,7 +353,7 @@ export class LogFiles {
     return `${this.options.dir}/${fileName(sequence)}`
   }
 
-  /** Resolves when the background has nothing more to do. */
+  /** Waits for background recycling and preallocation. */
   async settled(): Promise<void> {
     await this.tending
   }

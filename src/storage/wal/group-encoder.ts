@@ -1,16 +1,16 @@
-// Turns queued records into the buffers of one vectored write. Heads and small tails go into a slab that
-// is used again for every group; a large tail goes by reference, so that a batch of 64 KiB is never copied:
+// Encodes a group of records for one vectored write. Record heads and small tails are copied into a
+// reused slab. Large tails (batches) are passed by reference:
 //
 //   slab:     | group header | frame head tail | frame head |          | frame head tail |
 //   written:  |--------------------- slab -----------------|-- batch --|----- slab ------|
 
 import { FRAME_BYTES, GROUP_BYTES, type GroupHeader, putFrame, putGroup } from './record.ts'
 
-/** Tails below this are copied: one more buffer in the write costs more than copying so few bytes. */
+/** Smaller tails are copied, which is cheaper than another buffer in the vectored write. */
 const COPY_BELOW = 4096
 const SLAB_BYTES_LEAST = 16 * 1024
 
-/** How a log's records become bytes: a head that is written in place, and a tail that exists already. */
+/** A record's encoding: a head written into the slab, followed by an existing tail buffer. */
 export interface RecordShape<Target, Item> {
   headBytes(kind: number): number
   putHead(into: Uint8Array, at: number, kind: number, target: Target, item: Item): void
@@ -19,10 +19,10 @@ export interface RecordShape<Target, Item> {
 
 export class GroupEncoder<Target, Item> {
   private readonly shape: RecordShape<Target, Item>
-  /** As large as the largest group so far needed, about. */
+  /** Grows to fit the largest group so far. */
   private slab: Uint8Array = new Uint8Array(0)
   private buffers: Uint8Array[] = []
-  /** Where the slab is free, and from where it is not in `buffers` yet. */
+  /** `at` is the slab's write position. Bytes [from, at) are not in `buffers` yet. */
   private at = 0
   private from = 0
 

@@ -1,15 +1,14 @@
-// Group commit. Everything that is queued goes out in one write that is durable when it returns; while it runs, the next
-// group gathers. No timer: under load the disk sets the pace, and a lone record waits for nothing.
+// Group commit. Queued records go out in one durable write while the next group accumulates. There
+// is no linger timer: a single record is written at once, and groups grow with load.
 //
-//   append ──> queue ──commit──> [ group g: write + sync ] ──> synced(), waiters ──> queue empty? ── for a while ──> mark
-//                ^                        |                            |  no
-//                └── appends meanwhile ───┘                            └──> group g+1 at once
+//   append ──> queue ──commit──> [ group g: write + sync ] ──> notify ──> idle? ──> sync mark
+//                ^                        |                                 | no
+//                └── appends meanwhile ───┘                                 └──> group g+1
 //
-// What must hold, and where:
-//   - the first byte of group g+1 is written after the sync of g returned: `run` awaits the write, so at a power cut only one
-//     group can be torn (recovery relies on it);
-//   - a mark is written over by the next group, and never at the same time as it: `run` awaits `marking`;
-//   - nothing is reported after a failure, and nothing is tried again: `fail` is final.
+// Invariants:
+//   - Group g+1 is written only after g is synced, so a power loss tears at most one group.
+//   - The next group overwrites a sync mark, but never concurrently: `run` awaits `marking`.
+//   - After a failure nothing is acknowledged or retried.
 
 import { assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -19,11 +18,11 @@ import { type IdleFile, LogFiles, type LogFilesOptions } from './files.ts'
 import { GroupEncoder, type RecordShape } from './group-encoder.ts'
 import { FRAME_BYTES, GROUP_BYTES, type GroupHeader, putGroup } from './record.ts'
 
-/** When no group has followed for so long, a mark says that the last one was synced: damage to it is known as such. */
+/** Idle time before a sync mark, which lets recovery tell corruption from a torn last group. */
 const MARK_AFTER_MS = 20
-/** Room for control records when there is none for entries; less where files are small. */
+/** Space reserved for control records. Less is reserved if files are small. */
 const CONTROL_BYTES = 256 * 1024
-/** A larger group is one record whose tail goes by reference. */
+/** A larger group consists of one record, whose tail is not copied into the slab. */
 const SLAB_BYTES_MAX = WAL_GROUP_BYTES_MAX + GROUP_BYTES
 
 export type GroupLogOptions = LogFilesOptions
@@ -59,21 +58,21 @@ export class GroupLog<Target, Item> {
   private syncedEnd: number
   private group = 1
   private floor: number
-  /** The floor that the last synced header tells. */
+  /** The floor in the last synced group header. */
   private floorOnDisk: number
   private running: Promise<void> | undefined
   private marking: Promise<void> | undefined
-  /** When what is being written was begun. */
+  /** Monotonic start time of the write in flight. */
   private busySince: number | undefined
   private failure: Error | undefined
   /** No space for the next file. */
   private stalled = false
-  /** Nobody waits for space any more. */
+  /** Set at shutdown: waiters fail instead of waiting for disk space. */
   private hurried = false
   private markTimer = false
-  /** When the last group was synced, while nothing runs. */
+  /** Monotonic time at which the log last became idle. */
   private idleSinceMs = 0
-  /** Somebody was told that there is no room while others were queued; told again when a group has left. */
+  /** A capacity check failed, so call `onSpace` after the next group completes. */
   private refused = false
   private closing = false
 
@@ -131,7 +130,7 @@ export class GroupLog<Target, Item> {
     const reserve = Math.min(CONTROL_BYTES, fileBytes >> 4)
     const need = payloadBytes + records * FRAME_BYTES + GROUP_BYTES
     const spare = this.files.spareBytes
-    // A record that fits no file gets a larger one; whether the disk has space for that shows then.
+    // A very large record may need a larger file. Rotation finds out if the disk has space.
     if (need > fileBytes >> 1) return spare > 0 && !this.files.blocked
     const fits = this.queuedBytes + need + reserve <= Math.max(this.files.remaining, spare)
     if (!fits) this.refused = true
@@ -139,7 +138,7 @@ export class GroupLog<Target, Item> {
   }
 
   append(kind: number, target: Target, item: Item): number {
-    assert(!this.closing, 'nothing is appended to a closed log')
+    assert(!this.closing, 'cannot append to a closed log')
     this.kinds.push(kind)
     this.targets.push(target)
     this.items.push(item)
@@ -166,12 +165,12 @@ export class GroupLog<Target, Item> {
   }
 
   releaseBelow(lsn: number): void {
-    assert(lsn <= this.next, 'what was not appended cannot be released')
+    assert(lsn <= this.next, 'cannot release beyond the end of the log')
     if (lsn <= this.floor || this.failure !== undefined) return
     this.floor = lsn
     const frees = (this.files.oldestEndLsn ?? Number.MAX_SAFE_INTEGER) <= lsn
-    // With a group on its way or a queue, the next header tells the new floor. Otherwise a mark has to, before
-    // a file may go: recovery takes missing records above the floor for damage.
+    // The floor must be durable before a file is recycled, or recovery would report its records as
+    // lost. The next group header carries the floor; an idle log writes a sync mark instead.
     if (frees && this.running === undefined && !this.closing) this.running = this.run()
   }
 
@@ -198,7 +197,7 @@ export class GroupLog<Target, Item> {
     const least = GROUP_BYTES + size
     if (least > this.files.remaining) {
       if (!(await this.files.rotate(this.firstQueuedLsn, this.floor, least))) {
-        // The records keep their numbers and wait for `space`.
+        // The records keep their LSNs and wait for disk space.
         this.stalled = true
         if (this.hurried) this.refuse(noSpace())
         return
@@ -262,7 +261,7 @@ export class GroupLog<Target, Item> {
       return
     }
     this.head = end
-    // A queue that never runs empty must not keep what has gone.
+    // Compact the queue, which may never become empty under load.
     if (end > WAL_GROUP_ENTRIES_MAX) {
       this.kinds = this.kinds.slice(end)
       this.targets = this.targets.slice(end)
@@ -307,7 +306,7 @@ export class GroupLog<Target, Item> {
     return bytes
   }
 
-  /** A mark that must be on disk, and stay there: files go because of its floor, so no torn group may take its place. */
+  /** Persists the floor in a mark that is never overwritten, so a torn group cannot erase it. */
   private async writeFloor(): Promise<void> {
     const floor = this.floor
     const at = this.files.position
@@ -361,13 +360,13 @@ export class GroupLog<Target, Item> {
     if (this.stalled) this.refuse(noSpace())
   }
 
-  /** Resolves when all that was queued is synced, or cannot be: the log has failed, or there is no space. */
+  /** Resolves when the queue is synced, the disk is full or the log has failed. */
   async drain(): Promise<void> {
     this.commit()
     while (this.running !== undefined) await this.running
   }
 
-  /** Resolves when the files ahead are prepared. */
+  /** Resolves when the spare files are prepared. */
   settled(): Promise<void> {
     return this.files.settled()
   }
@@ -387,7 +386,7 @@ export class GroupLog<Target, Item> {
     const { dir, log } = this.options
     const records = this.items.length - this.head
     const what =
-      'a log ends without its last records, for the disk has no space for them: none was acknowledged, and what was is there'
+      'the disk is full: unacknowledged log records were dropped at shutdown; acknowledged records are safe'
     log.warn(what, { dir, records, hint: 'free space on the disk, then start the broker again' })
   }
 }

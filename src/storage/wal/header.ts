@@ -1,24 +1,22 @@
-// The header of a log file: two pages with the same bytes, written one after the other, each synced before the next.
-// So at every moment one of them is whole, and a file with two bad pages was damaged, not torn.
-//
-//   page 1 is written first, then page 0         crash between: page 1 is new, page 0 old; the newer counts
+// The log file header: two identical pages, written and synced one after the other. At most one can
+// be torn, so two invalid pages mean damage. Page 1 is written first; the newer page wins.
 //
 //   0  8B   magic
 //   8  u32  CRC32C over byte 12 to 100
 //  12  u32  format version
 //  16  16B  node id
-//  32  u64  boot count             of the start of the broker that wrote it
+//  32  u64  boot count             of the broker that wrote the header
 //  40  u64  generation             a restart begins a new one; 0: a spare that was never used
 //  48  u64  sequence               grows from file to file; also the file's name
 //  56  u32  salt                   random, seeds every CRC in this file
 //  60  u64  first LSN
 //  68  u64  floor                  as in group headers (record.ts)
-//  76  u64  file length            so that a file which was cut off is known; 0: written before this was kept
+//  76  u64  file length            detects truncation; 0 in older files
 //  84  16B  reserved, 0
 // 100
 //
-// A file is live when it bears its own sequence as its name and the newest generation. A file whose header tells
-// another sequence waits to be reused under its present name: nothing behind its header counts.
+// A file is live if its header has the newest generation and the sequence in the file's name. A
+// file with a different sequence is a spare, and its records are ignored.
 
 import { equalBytes, getI64, getU32, putI64, putU32, utf8 } from '../../base/bytes.ts'
 import { crc32c } from '../../base/checksum.ts'
@@ -41,7 +39,7 @@ export interface FileHeader {
   readonly salt: number
   readonly firstLsn: number
   readonly floorLsn: number
-  /** The file was this long, durably, when the header was written; 0 is not known. */
+  /** The file's durable length when the header was written; 0 if unknown. */
   readonly fileBytes: number
 }
 
@@ -89,7 +87,7 @@ export function decodeHeader(bytes: Uint8Array): FileHeader | undefined {
   return secondIsNewer ? second : first
 }
 
-/** `file` was opened durable: each page is on disk before the next is touched. */
+/** `file` must be opened as durable, so that each page is synced before the next is written. */
 export async function writeHeader(file: DiskFile, header: FileHeader): Promise<void> {
   const page = encodeHeader(header)
   await file.write([page], HEADER_PAGE_BYTES)
@@ -102,7 +100,7 @@ export function fileName(sequence: number): string {
   return `${String(sequence).padStart(20, '0')}.wal`
 }
 
-/** Undefined for what is not a log file's name. */
+/** Parses a log file name. Undefined if it has another form. */
 export function sequenceOf(name: string): number | undefined {
   const match = NAME.exec(name)
   return match === null ? undefined : Number(match[1])

@@ -1,11 +1,11 @@
-// A log of opaque records, for the metadata journal: the group log with payloads as they come.
+// A group-committed log of opaque records, used by the metadata journal.
 //
 //   const found = await recoverLog(disk, 'journal')     nothing is written yet
 //   for await (const chunk of found.replay()) ...       make what it held durable elsewhere, then
 //   const log = await beginRecordLog(found, options)    a new generation; the old files are free
 //
-// What was recovered is readable but perhaps not durable (a killed process leaves unsynced pages behind), so that
-// the order of these three is the point: rewrite, sync, then begin.
+// This order matters. A killed process leaves unsynced pages, so recovered records may not be
+// durable until they are rewritten and synced.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { directoryOf } from '../checked-file.ts'
@@ -14,7 +14,7 @@ import { GroupLog, type GroupLogHooks } from './group-log.ts'
 import type { RecoveredLog } from './recover.ts'
 import type { RecordLog } from './types.ts'
 
-/** Begins a new generation behind what was recovered, with a first file that is on disk. */
+/** Starts a new generation after the recovered records, with a durable first file. */
 export async function beginGroupLog<Target, Item>(
   found: RecoveredLog,
   options: LogOptions,
@@ -22,8 +22,7 @@ export async function beginGroupLog<Target, Item>(
 ): Promise<GroupLog<Target, Item>> {
   const { disk, dir } = options
   await disk.makeDir(dir)
-  // No file is more durable than its name and its directory's: the process that made them may have been killed before it
-  // had synced them.
+  // The previous process may have been killed before it synced these directories.
   await disk.syncDir(directoryOf(dir))
   await disk.syncDir(dir)
   await disk.remove(`${dir}/${TEMPORARY_NAME}`)

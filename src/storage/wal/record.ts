@@ -1,8 +1,8 @@
-// Records and group headers: the bytes of a log behind the file header.
+// The format of records and group headers, which follow a log file's header.
 //
 //   group header | record | record | ... | group header | record | ...        (groups never cross files)
 //
-// Both are frames of one form, so that a reader needs to know only one:
+// Both use the same frame:
 //
 //   0  u32  CRC32C over byte 4 to the end of the payload, seeded with the file's salt
 //   4  u32  payload length
@@ -12,16 +12,16 @@
 //
 // The payload of a group header:
 //
-//   0  8B   magic             to find the next group behind damaged bytes
+//   0  8B   magic             to find the next group after damaged bytes
 //   8  u64  group number
 //  16  u64  S                 the last LSN known to be synced when this was written
 //  24  u64  floor             records below it were released: they are no longer needed from this log
 //  32  u32  records in the group; 0: a mark
 //
-// The salt is what makes the frames safe: neither bytes in a payload nor those that an earlier use left in the file can
-// imitate one, since the CRC of equal bytes differs with every other seed. A mark is not followed by
-// records of its own: it only says that all before it was synced, and the next group is written over it. But for a mark
-// that tells a floor because of which files were given up: the next group comes behind it.
+// The salt keeps payload bytes, and stale records in a recycled file, from passing as valid frames.
+//
+// A (sync) mark is an empty group that records that everything before it was synced. The next group
+// overwrites it, unless files were released because of the floor that it carries.
 
 import { getI64, getU32, putI64, putU32, utf8 } from '../../base/bytes.ts'
 import { crc32c, crc32cOf } from '../../base/checksum.ts'
@@ -33,8 +33,8 @@ const GROUP_PAYLOAD_BYTES = 36
 export const GROUP_BYTES: number = FRAME_BYTES + GROUP_PAYLOAD_BYTES
 
 /**
- * Writes the frame of a record whose first payload bytes stand behind it in `into` already, up to `end`; `tail` is the
- * rest of the payload, which the caller writes from where it lies.
+ * Writes a record's frame header. The start of the payload must already be in `into`, up to `end`.
+ * `tail` is the rest, which is checksummed but not copied.
  */
 export function putFrame(
   into: Uint8Array,

@@ -1,10 +1,10 @@
-// Opening a log directory: which files are live, what they hold, and what is lost. Nothing is written here: a crash
-// while recovering leaves everything as it was, so that recovering again finds the same.
+// Log recovery: finds the live files, their records and any losses. It writes nothing, so it can be
+// repeated after a crash.
 //
 //   list names -> headers -> newest generation -> scan each file -> accept (accept.ts) -> replay
 //
-// One file is in memory at a time, whole: scanning needs to look ahead, and a start has memory to spare. The thread is lent to
-// others every megabyte or so: a broker that recovers its records has shards to lead and to vote in already.
+// One whole file is in memory at a time, because the scan looks ahead. Recovery yields to the event
+// loop about once per MiB, since the broker is already taking part in Raft.
 
 import { getU32 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -26,11 +26,11 @@ import type { LogIdentity, LogRecord, LogRecovery, LostRecord, LostSpan } from '
 
 const CHUNK_BYTES = 1024 * 1024
 
-/** Resolves when what is ready now has had its turn. */
+/** Yields to the event loop. */
 type Turn = () => Promise<void>
 
 interface FoundFile extends IdleFile {
-  /** Undefined: neither header page is good. */
+  /** Undefined if both header pages are invalid. */
   readonly header: FileHeader | undefined
 }
 
@@ -86,7 +86,7 @@ export class RecoveredLog implements LogRecovery {
       const bytes = await readWhole(this.disk, `${this.dir}/${fileName(place.sequence)}`)
       const { position } = place
       if (position + FRAME_BYTES > bytes.length) continue
-      // With nothing valid behind it, only a frame that names itself and its length can be it.
+      // With no valid frame after it, trust the record's length only if its LSN matches.
       if (place.endPosition === undefined && frameLsn(bytes, position) !== fromLsn) continue
       const end = place.endPosition ?? position + FRAME_BYTES + getU32(bytes, position + 4)
       yield { lsn: fromLsn, payload: bytes.subarray(position + FRAME_BYTES, end) }
@@ -122,7 +122,7 @@ interface Place {
   readonly turn: Turn
 }
 
-/** `turn`: for whoever has others to answer meanwhile. */
+/** Pass `turn` to yield to the event loop during recovery. */
 export async function recoverLog(
   disk: Disk,
   dir: string,
@@ -152,7 +152,7 @@ async function scanned(bytes: Uint8Array, header: FileHeader, turn: Turn): Promi
   }
 }
 
-/** A file is as long as it will be before it is used. Behind what is missing of an older one, the next one's records tell. */
+/** Detects truncation of the last file by its size. In earlier files it shows as an LSN gap. */
 function cutOff(last: LiveFile | undefined): readonly string[] {
   if (last === undefined || last.bytes >= last.header.fileBytes) return []
   return [
@@ -160,7 +160,7 @@ function cutOff(last: LiveFile | undefined): readonly string[] {
   ]
 }
 
-/** Whose log is in `dir`, and of which start; undefined when there is none. Reads headers only. */
+/** The node id and boot count in the log's file headers. Undefined if `dir` has no log. */
 export async function readLogIdentity(disk: Disk, dir: string): Promise<LogIdentity | undefined> {
   return classify(await findFiles(disk, dir)).live.at(-1)?.header.identity
 }
@@ -176,7 +176,7 @@ async function findFiles(disk: Disk, dir: string): Promise<readonly FoundFile[]>
       const got = await file.read(pages, 0)
       const header = decodeHeader(pages.subarray(0, got))
       if (header !== undefined && header.version !== LOG_FORMAT_VERSION) {
-        const known = `this version knows ${LOG_FORMAT_VERSION}`
+        const known = `this version supports ${LOG_FORMAT_VERSION}`
         throw new EastGuardError(
           'DATA_DIR_NEWER',
           `${dir}/${name} has format ${header.version}, ${known}`,
@@ -208,7 +208,7 @@ interface Classified {
   readonly used: readonly IdleFile[]
   readonly spares: readonly IdleFile[]
   readonly generation: number
-  /** What is wrong behind the last live file. */
+  /** Describes missing or unreadable files after the last live file. */
   readonly unreadable: readonly string[]
 }
 
@@ -227,7 +227,7 @@ function classify(files: readonly FoundFile[]): Classified {
       unreadable.push(`log file ${file.sequence} has no readable header`)
     }
   }
-  // Sequences on disk have no gap above the oldest live file, whatever happens: one that is missing was taken away.
+  // A crash never leaves a gap above the oldest live file, so a gap means a deleted file.
   let expected = last + 1
   for (const file of files) {
     if (live.length === 0 || file.sequence <= last) continue

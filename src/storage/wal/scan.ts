@@ -1,12 +1,11 @@
-// Reading one log file's records, good and bad. A file is a chain of frames with growing LSNs; a *run* is a piece of
-// the chain without a fault:
+// Scans a log file for runs: unbroken sequences of valid frames with consecutive LSNs.
 //
 //   | header | g r r r | g r x r r | g r r | torn or old bytes |
 //              \____ run 1 ____/ ^     ^
 //                                |     +-- run 3: found by the magic of its group header
 //                                +-------- run 2: found by its LSN, inside the damaged group
 //
-// Nothing is judged here: whether a fault is damage or the torn end of the last group depends on all files (accept.ts).
+// accept.ts decides whether a fault is damage or a torn write, since that depends on all files.
 
 import { putI64 } from '../../base/bytes.ts'
 import { type FileHeader, RECORDS_AT } from './header.ts'
@@ -27,21 +26,21 @@ export interface Run {
   readonly position: number
   readonly endPosition: number
   readonly firstLsn: number
-  /** LSN behind its last record. */
+  /** The LSN after the run's last record. */
   readonly endLsn: number
-  /** Begins with a record in mid-group: what came before is certainly lost. */
+  /** The run starts inside a group, directly after a fault. */
   readonly midGroup: boolean
 }
 
 export interface FileScan {
   readonly runs: readonly Run[]
-  /** S + 1 over the group headers found: records below it were synced. 0: none found. */
+  /** The group headers show that records below this LSN were synced. 0 if there are none. */
   readonly syncedEnd: number
   readonly floorLsn: number
   readonly groups: number
 }
 
-/** Frames looked at in one go: even the smallest are checked within milliseconds. */
+/** Bytes scanned between yields. This takes milliseconds even with the smallest frames. */
 const STEP_BYTES = 1024 * 1024
 
 /** `bytes` is the whole file. */
@@ -53,7 +52,7 @@ export function scanFile(bytes: Uint8Array, header: FileHeader): FileScan {
   }
 }
 
-/** The same, step by step: between two the caller may let others have the thread. */
+/** Like `scanFile`, but in steps, so that the caller can yield to the event loop. */
 export function* scanSteps(bytes: Uint8Array, header: FileHeader): Generator<undefined, FileScan> {
   const { salt, sequence } = header
   const end = contentEnd(bytes)
@@ -86,7 +85,7 @@ export function* scanSteps(bytes: Uint8Array, header: FileHeader): Generator<und
       runs.push({ sequence, position, endPosition: at, firstLsn, endLsn: lsn, midGroup })
     }
     yield
-    // Forward by at least a byte, past whatever does not fit the chain.
+    // Skip at least one byte and search for the next valid frame.
     const next = resync(bytes, end, at + 1, lsn, salt)
     if (next === undefined) break
     position = next
@@ -97,8 +96,8 @@ export function* scanSteps(bytes: Uint8Array, header: FileHeader): Generator<und
 }
 
 /**
- * Behind the last byte that is not zero. A file is as long as it will be before it is used: nearly all of a young one is
- * zeros, in which a search for an LSN, which begins with zeros, takes longest. No magic and no LSN is all zeros.
+ * The position after the last non-zero byte. Searching preallocated zeros for an LSN is slow,
+ * because LSNs start with zeros, and pointless, because no LSN or magic is all zeros.
  */
 function contentEnd(bytes: Uint8Array): number {
   let end = bytes.length
@@ -111,7 +110,7 @@ function contentEnd(bytes: Uint8Array): number {
   return end
 }
 
-/** The next valid frame at or behind `from`: a group header, or one of the two records that come next in the chain. */
+/** The next valid frame from `from` on: a group header, or record `lsn` or `lsn + 1`. */
 function resync(
   bytes: Uint8Array,
   end: number,
@@ -121,7 +120,7 @@ function resync(
 ): number | undefined {
   const group = find(bytes, GROUP_MAGIC, FRAME_BYTES, from, end, salt, isGroup)
   const until = group ?? end
-  // Damage to a group header leaves its first record intact, damage to a record the one behind it.
+  // Record `lsn` follows a damaged group header; record `lsn + 1` follows a damaged record.
   const same = find(bytes, lsnBytes(lsn), 12, from, until, salt, isRecord)
   const following = find(bytes, lsnBytes(lsn + 1), 12, from, same ?? until, salt, isRecord)
   return following ?? same ?? group
@@ -133,8 +132,8 @@ function lsnBytes(lsn: number): Uint8Array {
   return bytes
 }
 
-// Clients choose the bytes of their batches: a payload full of magics, each in a frame that says it is as long as the file,
-// would cost a checksum over the file for each. A group's frame is short.
+// Check the kind before the checksum. A client's batch could contain many fake frames that each
+// claim to span the file, making the scan quadratic. Group frames have a short, fixed size.
 function isGroup(kind: number): boolean {
   return kind === KIND_GROUP
 }
