@@ -130,7 +130,7 @@ test('a leader that is told to stop has another lead first', async () => {
   assert.notEqual((await replicas())[0], leader)
   // Only a leader that still runs gives an end for this reason: after one that is gone it is `leader-failed`.
   const logs = processes.map((one) => one.log()).join('')
-  assert.match(logs, /a segment has ended: drained/)
+  assert.match(logs, /rolled a segment: drained/)
   await cluster.start(leader)
   await leader.ready()
   await fullyReplicated()

@@ -194,5 +194,5 @@ test('a broker that restarts many times on its own disk is refused by nobody', a
   cluster.cutOff(2, false)
   await cluster.until('it is up', () => cluster.machine(2).ready)
   await cluster.works(2)
-  assert.ok(!cluster.story.some((line) => line.includes('a broker is refused')))
+  assert.ok(!cluster.story.some((line) => line.includes('refused a broker handshake')))
 })

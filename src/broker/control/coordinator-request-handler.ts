@@ -88,7 +88,7 @@ export class CoordinatorRequestHandler {
         if (!(error instanceof EastGuardError || error instanceof DiskError)) throw error
         const { topicId, range, segment } = asked.key
         const fields = { topicId, range, segment, node: from, why: error.message }
-        this.log.debug(`a coordinator's ${asked.kind} is not answered`, fields)
+        this.log.debug(`could not serve a coordinator's ${asked.kind} request`, fields)
       },
     )
   }

@@ -102,7 +102,7 @@ export class LocalReplicas implements Replicas {
 
   private async prove(key: SegmentKey): Promise<InspectAnswer> {
     // Check again: the wait for the semaphore may have been long.
-    if (this.options.stopped()) throw new EastGuardError('NOT_READY', 'the broker stops')
+    if (this.options.stopped()) throw new EastGuardError('NOT_READY', 'the broker is shutting down')
     const found = this.look(key)
     if ('kind' in found) return found
     try {
@@ -178,8 +178,5 @@ async function fenceLive(copy: RangeReplica): Promise<void> {
 
 function notHeld({ topicId, range, segment }: SegmentKey): EastGuardError {
   const what = `segment ${segment} of range ${range} of the topic with the id ${topicId}`
-  return new EastGuardError(
-    'METADATA_CONFLICT',
-    `this broker knows of no part of its own in ${what}`,
-  )
+  return new EastGuardError('METADATA_CONFLICT', `this broker has no replica of ${what}`)
 }

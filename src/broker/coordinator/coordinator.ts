@@ -108,19 +108,27 @@ export class Coordinator {
     })
     this.unlisten = metadata.onChange((changed, shard) => this.changed(changed, shard))
     const { metrics } = ports
-    metrics.gauge('eastguard_ranges_under_care', 'Ranges that this coordinator sees to', () => {
+    metrics.gauge('eastguard_ranges_under_care', 'Ranges being reconciled', () => {
       return this.cares.size
     })
-    metrics.gauge('eastguard_ranges_waiting', 'Ranges that wait to be seen to', () => {
+    metrics.gauge('eastguard_ranges_waiting', 'Ranges queued for reconciliation', () => {
       return this.cares.waits
     })
-    metrics.gauge('eastguard_sealed_segments_under_care', 'Sealed segments seen to', () => {
-      return this.sealed.size
-    })
-    metrics.gauge('eastguard_sealed_segments_waiting', 'Sealed segments to be seen to', () => {
-      return this.sealed.waits
-    })
-    metrics.gauge('eastguard_ranges_in_trouble', 'Ranges that this coordinator cannot help', () => {
+    metrics.gauge(
+      'eastguard_sealed_segments_under_care',
+      'Sealed segments being reconciled',
+      () => {
+        return this.sealed.size
+      },
+    )
+    metrics.gauge(
+      'eastguard_sealed_segments_waiting',
+      'Sealed segments queued for reconciliation',
+      () => {
+        return this.sealed.waits
+      },
+    )
+    metrics.gauge('eastguard_ranges_in_trouble', 'Ranges with an unresolved fault', () => {
       return this.troubles().length
     })
     this.arm()
@@ -345,7 +353,10 @@ export class Coordinator {
     if (!stuck) this.stuck.delete(from)
     else if (!this.stuck.has(from)) {
       this.stuck.add(from)
-      ports.log.warn('a broker gets no leases: its disk is stuck', { node: from, oldestSyncMs })
+      ports.log.warn('withholding leases from a broker: its disk is stuck', {
+        node: from,
+        oldestSyncMs,
+      })
     }
     const answer = confirmed.map((shard): ShardAt => {
       const { appliedIndex: index } = shards.copyOf(shard)

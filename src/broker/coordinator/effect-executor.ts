@@ -159,7 +159,7 @@ export class EffectExecutor {
 
   private cancelled({ topicName: topic }: Wanted, { range, segment }: SegmentKey): void {
     this.counters.cancels.add(1)
-    this.options.ports.log.info('the end of a segment is taken back', { topic, range, segment })
+    this.options.ports.log.info('cancelled a segment roll', { topic, range, segment })
   }
 
   private rolled(
@@ -171,7 +171,7 @@ export class EffectExecutor {
     const { replicas } = placement
     this.counters.rolls.add(1)
     if (!PLANNED.has(why)) this.counters.failovers.add(1)
-    log.info(`a segment has ended: ${why}`, {
+    log.info(`rolled a segment: ${why}`, {
       topic,
       range,
       segment,
@@ -183,7 +183,7 @@ export class EffectExecutor {
 
   private refused(topic: string, { kind, range, segment }: SegmentCommand, why: string): void {
     this.counters.refusals.add(1)
-    const text = 'a change of a segment that its coordinator wants took no effect'
+    const text = 'a segment change proposed by the coordinator failed'
     this.options.ports.log.info(text, { topic, range, segment, change: kind, why })
   }
 
@@ -214,13 +214,13 @@ function makeCounters(metrics: Metrics): Counters {
   const counter = (name: string, help: string): Counter =>
     metrics.counter(`eastguard_coordinator_${name}_total`, help)
   return {
-    rolls: counter('rolls', 'Segments that this broker, as their coordinator, ended'),
-    failovers: counter('unplanned_rolls', 'Of these, those that could not go on or should not'),
-    cancels: counter('cancelled_ends', 'Ends of segments that were taken back'),
-    refusals: counter('refused_changes', 'Changes of segments that took no effect'),
-    fences: counter('fences', 'Rounds of fencing segments whose leader cannot go on'),
-    stageOrders: counter('stage_orders', 'Orders to stage the successor of a segment'),
-    settlings: counter('settlings', 'Sealed segments whose replicas were found equal'),
+    rolls: counter('rolls', 'Segment rolls committed by this coordinator'),
+    failovers: counter('unplanned_rolls', 'Segment rolls not caused by size, age or policy'),
+    cancels: counter('cancelled_ends', 'Segment rolls cancelled'),
+    refusals: counter('refused_changes', 'Proposed segment changes that failed'),
+    fences: counter('fences', 'Fencing rounds for segments with a failed leader'),
+    stageOrders: counter('stage_orders', 'Requests to stage the next segment of a range'),
+    settlings: counter('settlings', 'Sealed segments whose replica digests matched'),
     repairs: counter('reassignments', 'Replicas of sealed segments that were added or dropped'),
   }
 }

@@ -20,7 +20,7 @@ export function forceEnd(
     const why = one?.care.trouble
     const message =
       why === undefined
-        ? `nothing is known that keeps ${what} from being ended or written; answers of its replicas may be waited for still`
+        ? `${what} is not known to be stuck; the coordinator may still be waiting for its replicas`
         : `${what} cannot be ended by force: ${why}`
     throw new EastGuardError('END_NOT_FORCED', message)
   }
@@ -32,6 +32,6 @@ export function forceEnd(
   if (refused === undefined) return known
   throw new EastGuardError(
     'END_NOT_FORCED',
-    `segment ${segment} is not ended at ${end}: ${refused}`,
+    `segment ${segment} cannot be ended at ${end}: ${refused}`,
   )
 }

@@ -27,7 +27,7 @@ export interface UnhealthyRange {
 }
 
 export function findUnhealthyRanges(topic: Topic, facts: SurveyFacts): readonly UnhealthyRange[] {
-  const unwell: UnhealthyRange[] = []
+  const unhealthy: UnhealthyRange[] = []
   const wanted = Math.min(topic.policy.replicationFactor, facts.healthy)
   for (const { range, segments } of topic.active) {
     const replicas = segments.at(-1)?.replicas ?? []
@@ -40,9 +40,9 @@ export function findUnhealthyRanges(topic: Topic, facts: SurveyFacts): readonly 
     const lost = replicas.some((node) => {
       return !facts.alive(node) || facts.leaving(node)
     })
-    if (urgent || lost || replicas.length < wanted) unwell.push({ range, urgent })
+    if (urgent || lost || replicas.length < wanted) unhealthy.push({ range, urgent })
   }
-  return unwell
+  return unhealthy
 }
 
 /** Sealed segments that need digest verification or replica reassignment. */
@@ -50,7 +50,7 @@ export function findUnhealthySegments(
   topic: Topic,
   facts: SurveyFacts,
 ): readonly { readonly range: number; readonly segment: number }[] {
-  const unwell: { range: number; segment: number }[] = []
+  const unhealthy: { range: number; segment: number }[] = []
   const wanted = Math.min(topic.policy.replicationFactor, facts.healthy)
   for (const { range, segments } of topic.ranges) {
     for (const { segment, state, replicas, digest } of segments) {
@@ -67,8 +67,8 @@ export function findUnhealthySegments(
         digest === '' &&
         staying.length >= Math.max(1, topic.policy.minInsyncReplicas) &&
         staying.every((node) => facts.alive(node))
-      if (short || many || moves || unsettled) unwell.push({ range, segment })
+      if (short || many || moves || unsettled) unhealthy.push({ range, segment })
     }
   }
-  return unwell
+  return unhealthy
 }

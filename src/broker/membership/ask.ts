@@ -30,19 +30,20 @@ export async function ask(options: AskOptions): Promise<Uint8Array> {
       signal.removeEventListener('abort', abort)
       ended.destroy()
     }
-    const abort = (): void => fail('the sync was given up')
+    const abort = (): void => fail('the membership sync was cancelled')
     const timer = ports.clock.after(until - ports.clock.monotonic(), () =>
-      fail(`no answer in ${timeoutMs} ms`),
+      fail(`sync timed out after ${timeoutMs} ms`),
     )
     connection.handle({
       onData: (chunk) => {
         const found = reader.read(chunk)
         if (found === undefined) return
-        if ('fault' in found) return fail(`the answer is no sync: ${found.fault}`)
+        if ('fault' in found) return fail(`membership sync failed: ${found.fault}`)
         end(connection)
         resolve(found.bytes)
       },
-      onClose: (error) => fail(error?.message ?? 'the other side closed without an answer'),
+      onClose: (error) =>
+        fail(error?.message ?? 'the peer closed the connection without responding'),
     })
     signal.addEventListener('abort', abort)
     if (signal.aborted) return abort()

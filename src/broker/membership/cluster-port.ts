@@ -107,7 +107,7 @@ export class ClusterPort {
   private link(onConnection: (connection: Connection) => void): Listener {
     const { address } = this
     if (address === undefined || this.onLink !== undefined) {
-      throw new Error('cannot listen: the cluster port is closed, or has its listener already')
+      throw new Error('cannot listen: the cluster port is closed or already has a listener')
     }
     this.onLink = onConnection
     return {

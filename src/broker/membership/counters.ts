@@ -6,22 +6,22 @@ import type { MemberState } from '../../model/swim.ts'
 import type { Counter, Metrics } from '../../ports/metrics.ts'
 
 const COUNTED: readonly (readonly [kept: keyof Counters, name: string, help: string])[] = [
-  ['probes', 'probes', 'Probes of other brokers'],
-  ['probesFailed', 'failed_probes', 'Probes that nothing came back from'],
-  ['suspicions', 'suspicions', 'Brokers that this broker suspected by its own probe'],
-  ['refutations', 'refutations', 'Suspicions of this broker that it contradicted'],
-  ['syncs', 'syncs', 'Syncs that this broker asked for'],
-  ['syncsFailed', 'failed_syncs', 'Syncs that were not answered'],
-  ['foreign', 'foreign_packets', 'Packets and syncs of other clusters'],
-  ['outdated', 'outdated_packets', 'Packets and syncs of earlier lives of their senders'],
+  ['probes', 'probes', 'SWIM probes sent to other brokers'],
+  ['probesFailed', 'failed_probes', 'SWIM probes that timed out'],
+  ['suspicions', 'suspicions', 'Suspicions raised after a failed probe by this broker'],
+  ['refutations', 'refutations', 'Suspicions about this broker that it refuted'],
+  ['syncs', 'syncs', 'Membership syncs started by this broker'],
+  ['syncsFailed', 'failed_syncs', 'Membership syncs that failed'],
+  ['foreign', 'foreign_packets', 'Membership messages from other clusters'],
+  ['outdated', 'outdated_packets', 'Membership messages from an earlier boot of the sender'],
   ['misdirected', 'misdirected_pings', 'Pings that were meant for another broker'],
-  ['dropped', 'dropped_news', 'News and requests for which there was no room'],
+  ['dropped', 'dropped_news', 'Membership updates and requests dropped at a size limit'],
 ]
 
 const STATES: readonly (readonly [state: MemberState, help: string])[] = [
-  ['alive', 'Other brokers that are there'],
-  ['suspect', 'Other brokers that do not answer'],
-  ['dead', 'Other brokers that did not answer for long'],
+  ['alive', 'Other brokers that are alive'],
+  ['suspect', 'Other brokers suspected of having failed'],
+  ['dead', 'Other brokers declared dead'],
   ['left', 'Other brokers that left'],
 ]
 
@@ -38,11 +38,11 @@ export class MembersMetrics {
     this.told = { ...swim.counters }
     this.malformed = metrics.counter(
       'eastguard_members_malformed_packets_total',
-      'Packets and syncs that no broker writes',
+      'Malformed membership packets and syncs',
     )
     this.unopened = metrics.counter(
       'eastguard_members_unopened_packets_total',
-      'Packets that were not sealed with a cluster key of this broker',
+      'Membership packets that no configured cluster key could decrypt',
     )
     this.counters = COUNTED.map(([kept, name, help]) => [
       kept,

@@ -158,7 +158,7 @@ export class Members {
   join(seeds: readonly Address[]): Promise<ClusterIdentity> {
     assert(
       this.port !== undefined && this.joining === undefined,
-      'a member listens, and joins once',
+      'join is called once, after listen',
     )
     this.seeds = seeds
     if (this.cluster === undefined) {
@@ -405,12 +405,12 @@ export class Members {
       case 'held':
         return tellHeld(log, event)
       case 'forgotten':
-        return log.info('a broker is forgotten: it was gone for long', { node: event.node })
+        return log.info('removed a long-absent broker from the member list', { node: event.node })
       case 'hint':
         return hooks.onHint?.(event.hint)
       case 'foreign-cluster': {
         const { cluster, from, yields } = event
-        log.warn('brokers of another cluster are there', { cluster: cluster.id, yields, from })
+        log.warn('detected brokers of another cluster', { cluster: cluster.id, yields, from })
         return hooks.onForeign(cluster, yields, from)
       }
       case 'refused': {
@@ -431,9 +431,9 @@ export class Members {
 
   private tellJoined(): void {
     const { cluster } = this.swim
-    assert(cluster !== undefined, 'whoever has joined belongs to a cluster')
+    assert(cluster !== undefined, 'a joined broker has a cluster identity')
     const brokers = this.swim.table.liveCount
-    this.options.ports.log.info('the broker is in its cluster', { cluster: cluster.id, brokers })
+    this.options.ports.log.info('joined the cluster', { cluster: cluster.id, brokers })
     this.joining?.resolve(cluster)
   }
 
@@ -470,5 +470,5 @@ function isEmpty({ packets, syncs, events }: Effects): boolean {
 }
 
 function stopped(): EastGuardError {
-  return new EastGuardError('BROKER_STOPPED', 'the broker stops')
+  return new EastGuardError('BROKER_STOPPED', 'the broker is shutting down')
 }

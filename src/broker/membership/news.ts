@@ -28,15 +28,15 @@ function changeOf(
 ): Line | undefined {
   const wasThere = was === 'alive' || was === 'suspect'
   if (now === 'dead') {
-    const message = 'a broker is found dead: it has not answered anybody'
+    const message = 'a broker was declared dead after failed probes'
     return was === 'dead' ? undefined : { level: 'warn', message }
   }
   if (now === 'left') {
     return was === 'left' ? undefined : { level: 'info', message: 'a broker has left the cluster' }
   }
-  if (was === undefined) return { level: 'info', message: 'a broker is in the cluster' }
-  if (restarted) return { level: 'info', message: 'a broker has started anew' }
-  return wasThere ? undefined : { level: 'info', message: 'a broker is back' }
+  if (was === undefined) return { level: 'info', message: 'discovered a broker' }
+  if (restarted) return { level: 'info', message: 'a broker restarted' }
+  return wasThere ? undefined : { level: 'info', message: 'a broker is reachable again' }
 }
 
 function fieldsOf({ node, boot, profile }: Member): Readonly<Record<string, unknown>> {
@@ -48,14 +48,14 @@ export function tellHeld(
   { node, holdMs, leftOut }: Extract<SwimEvent, { readonly kind: 'held' }>,
 ): void {
   const message = leftOut
-    ? 'a broker comes and goes again and again: it is not counted on'
-    : 'a broker comes and goes: it is not counted on for a while'
+    ? 'a broker keeps flapping and is excluded from the membership view'
+    : 'a broker is flapping and is temporarily excluded from the membership view'
   log.warn(message, { node, holdMs: Math.round(holdMs) })
 }
 
 /** `seeded`: seeds were given, and all of them were this broker itself. */
 export function tellFounded(log: Log, { id, shards }: ClusterIdentity, seeded: boolean): void {
-  const why = seeded ? ', since join_seed_nodes names nobody but this broker' : ''
+  const why = seeded ? ', since join_seed_nodes lists only this broker' : ''
   log[seeded ? 'warn' : 'info'](`a new cluster was founded${why}`, {
     cluster: id,
     shards,
@@ -75,13 +75,13 @@ export class SeedNews {
   silent({ host, port }: Address, why: string): void {
     const seed = `${host}:${port}`
     if (!this.isNew(`silent ${seed}`)) return
-    this.log.warn('a seed does not answer: all seeds are asked until one does', { seed, why })
+    this.log.warn('a seed is unavailable; retrying all seeds until one responds', { seed, why })
   }
 
   answered(to: Address, answer: SyncAnswer, bootstrap: Bootstrap | undefined): void {
     if (answer.kind !== 'sync-refused') return
     if (answer.reason === 'no-member') {
-      this.silent(to, 'it belongs to no cluster itself, or is leaving its cluster')
+      this.silent(to, 'the seed has not joined a cluster, or is leaving it')
     }
     if (answer.reason !== 'empty' || bootstrap === undefined) return
     const seed = `${to.host}:${to.port}`
@@ -111,7 +111,7 @@ export class SeedNews {
 export function refusedAsOld(node: NodeId, own: number, remembered: number): EastGuardError {
   return new EastGuardError(
     'DATA_DIR_MISMATCH',
-    `this is start ${own} of node ${node}, and other brokers have met its start ${remembered}: the data directory is an ` +
+    `this is boot ${own} of node ${node}, but other brokers have seen boot ${remembered}: the data directory is an ` +
       'older copy, or another process runs on a copy of it',
     {
       detail: { node, bootCount: own, remembered },
@@ -128,7 +128,7 @@ export function foundedByMistake(
   const where = from === undefined ? '' : `, at ${from.host}:${from.port}`
   return new EastGuardError(
     'CLUSTER_MISMATCH',
-    `this broker founded cluster ${own.id}, is alone in it, and has met cluster ${other.id}${where}, which is older or has more brokers`,
+    `this broker founded cluster ${own.id}, is alone in it, and has discovered cluster ${other.id}${where}, which is older or has more brokers`,
     {
       detail: { cluster: own.id, other: other.id },
       hint: 'to join the other cluster, name its brokers in join_seed_nodes and give this broker an empty data directory; to keep topics that this broker has, start it without seeds',

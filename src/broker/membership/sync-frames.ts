@@ -45,8 +45,8 @@ export class SyncReader {
 
   private opened(frame: Uint8Array): OneFrame {
     const { kind, body } = openFrame(frame)
-    if (kind === FRAME.REFUSAL) return { fault: `it is a refusal: ${readRefusal(body).text}` }
-    if (kind !== this.kind) return { fault: `a frame of kind ${kind} came, not ${this.kind}` }
+    if (kind === FRAME.REFUSAL) return { fault: `refused by the peer: ${readRefusal(body).text}` }
+    if (kind !== this.kind) return { fault: `expected frame kind ${this.kind}, got ${kind}` }
     return { bytes: body.raw(body.left) }
   }
 }

@@ -57,7 +57,7 @@ export class Syncs {
     signal: AbortSignal,
   ): Promise<SyncAnswer> {
     const { clock, streams, timeoutMs, malformed } = this.options
-    if (this.underWay.size > AT_ONCE_MAX) throw new Error('too many syncs are under way')
+    if (this.underWay.size > AT_ONCE_MAX) throw new Error('too many membership syncs in flight')
     const bytes = writeSyncRequest(request)
     const ports = { clock, streams: streams() }
     const answer = await ask({ ports, to, request: bytes, timeoutMs, signal })

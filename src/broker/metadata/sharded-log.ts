@@ -122,7 +122,7 @@ export class ShardedLog implements MetadataLog {
       waiting = waiting.filter((_, i) => failures[i] !== undefined)
       const failure = failures.find((one) => one !== undefined)
       if (failure === undefined) return
-      if (round === 0) this.log.warn(`the broker waits for its metadata: ${failure.message}`)
+      if (round === 0) this.log.warn(`waiting for metadata: ${failure.message}`)
       if (waiting.length < this.shards.count) partialRounds++
       if (mayDefer && partialRounds >= ROUNDS_BEFORE_DEFERRING) return this.defer(waiting)
     }

@@ -84,12 +84,14 @@ export function decodeEntries(frame: Uint8Array, from: number, count: number): E
     checkBatch(entry, frame, at)
     if (place === undefined) place = decoded.place
     else if (!samePlace(place, decoded.place)) {
-      throw new Truncated(`entry ${entry.entryNumber} is of another segment than those before it`)
+      throw new Truncated(
+        `entry ${entry.entryNumber} belongs to a different segment than the previous entries`,
+      )
     }
     entries.push(entry)
     at += ENVELOPE_BYTES + entry.batch.length
   }
-  if (at !== frame.length) throw new Truncated(`${frame.length - at} bytes behind the last entry`)
+  if (at !== frame.length) throw new Truncated(`${frame.length - at} bytes after the last entry`)
   return { place, entries }
 }
 
@@ -98,7 +100,7 @@ function checkBatch({ batch, entryNumber }: Entry, frame: Uint8Array, at: number
     batch.length < BATCH_HEADER_BYTES ||
     batchSize(batch) !== getU32(frame, at + BATCH_LENGTH_AT)
   ) {
-    throw new Truncated(`the batch of entry ${entryNumber} is not as long as it says`)
+    throw new Truncated(`the batch of entry ${entryNumber} does not match its length field`)
   }
   if (!batchCrcMatches(batch)) {
     throw new Truncated(`the checksum of the batch of entry ${entryNumber} does not match`)

@@ -17,7 +17,7 @@ export function readKey(r: ByteReader): SegmentKey {
 
 export function readToken(r: ByteReader): string {
   const token = r.text()
-  if (!isToken(token)) throw new Truncated('a token that no broker makes')
+  if (!isToken(token)) throw new Truncated('invalid staging token')
   return token
 }
 

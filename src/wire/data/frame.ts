@@ -89,8 +89,8 @@ export function openFrame(frame: Uint8Array): OpenedFrame {
   const headAt = r.at
   r.raw(headBytes)
   if (crc32cOf(frame, KIND_AT - LENGTH_BYTES, r.at) !== crc) {
-    throw new Truncated('a checksum does not match')
+    throw new Truncated('frame checksum does not match')
   }
-  if (kind === undefined) throw new Truncated('a frame of an unknown kind')
+  if (kind === undefined) throw new Truncated('unknown frame kind')
   return { kind, head: new ByteReader(frame, headAt, r.at), entries, entriesAt: r.at }
 }

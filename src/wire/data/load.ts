@@ -62,7 +62,7 @@ export function readDataMessage(frame: Uint8Array): DataFrame {
   const found = decodeEntries(frame, entriesAt, entries)
   const message = isLoad(kind) ? readLoad(kind, head, found) : readWord(kind, head)
   head.done()
-  if (entries > 0 && !isLoad(kind)) throw new Truncated(`entries behind ${kind}`)
+  if (entries > 0 && !isLoad(kind)) throw new Truncated(`unexpected entries in ${kind} message`)
   return message
 }
 
@@ -92,9 +92,11 @@ function readStage(r: ByteReader): Omit<Stage, keyof Entries> {
   const stateBytes = r.u53()
   const stateOffset = r.u53()
   const state = r.blob()
-  if (tailFrom > end) throw new Truncated(`a tail from ${tailFrom} to ${end}`)
+  if (tailFrom > end) throw new Truncated(`tail starts at ${tailFrom}, after its end ${end}`)
   if (stateOffset + state.length > stateBytes) {
-    throw new Truncated(`a part of a state ends at ${stateOffset + state.length} of ${stateBytes}`)
+    throw new Truncated(
+      `state chunk ends at ${stateOffset + state.length}, past the total of ${stateBytes}`,
+    )
   }
   return {
     kind: 'stage',

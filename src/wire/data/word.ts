@@ -145,6 +145,6 @@ function readResult(r: ByteReader): OpenedResult {
     case REFUSED:
       return { kind: 'refused', why: r.text() }
     default:
-      throw new Truncated(`an open is answered with ${code}`)
+      throw new Truncated(`unknown open result ${code}`)
   }
 }

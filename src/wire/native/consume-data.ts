@@ -79,7 +79,10 @@ export interface ConsumeData extends Redirecting {
 /** Throws DECODE_FAILED. */
 export function readConsumeData(frame: Uint8Array): ConsumeData {
   if (frame.length < RESPONSE_BODY_AT + FIXED_BYTES) {
-    throw new EastGuardError('DECODE_FAILED', `a push of ${frame.length} bytes is too short`)
+    throw new EastGuardError(
+      'DECODE_FAILED',
+      `a CONSUME_DATA frame of ${frame.length} bytes is too short`,
+    )
   }
   const status = statusOf(frame)
   const error = status === 0 ? undefined : errorCodeOf(status)
@@ -109,6 +112,8 @@ function redirectAt(
     return redirect
   } catch (cause) {
     if (!(cause instanceof Truncated)) throw cause
-    throw new EastGuardError('DECODE_FAILED', `a push is malformed: ${cause.message}`, { cause })
+    throw new EastGuardError('DECODE_FAILED', `CONSUME_DATA is malformed: ${cause.message}`, {
+      cause,
+    })
   }
 }

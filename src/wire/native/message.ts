@@ -14,13 +14,13 @@ export interface Message<Request, Response> {
 /** Reads a list, rejecting an excessive count before allocating. */
 export function readBounded<T>(
   r: ByteReader,
-  leastBytes: number,
-  most: number,
+  minBytes: number,
+  max: number,
   what: string,
   read: (r: ByteReader) => T,
 ): readonly T[] {
-  const count = r.count(leastBytes)
-  if (count > most) throw new Truncated(`${count} ${what}, at most ${most} are taken`)
+  const count = r.count(minBytes)
+  if (count > max) throw new Truncated(`${count} ${what}, at most ${max} are allowed`)
   return readItems(r, count, read)
 }
 
@@ -28,6 +28,6 @@ export function readBounded<T>(
 export function readChoice<T>(r: ByteReader, words: readonly T[], what: string): T {
   const place = r.u8()
   const word = words[place]
-  if (word === undefined) throw new Truncated(`${what} ${place} of ${words.length}`)
+  if (word === undefined) throw new Truncated(`${what} ${place} must be below ${words.length}`)
   return word
 }

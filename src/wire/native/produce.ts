@@ -53,7 +53,7 @@ export function produceFrame(
   timeoutMs: number,
   slots: readonly ProduceSlot[],
 ): Uint8Array[] {
-  assert(slots.length <= REQUEST_PARTITIONS_MAX, 'a PRODUCE has no more batches than are taken')
+  assert(slots.length <= REQUEST_PARTITIONS_MAX, 'a PRODUCE request is within the batch limit')
   let length = REQUEST_HEADER_BYTES - LENGTH_BYTES + HEAD_BYTES
   let copied = 0
   for (const { batch } of slots) {
@@ -111,7 +111,7 @@ export function produceCount(frame: Uint8Array): number {
   if (frame.length < PRODUCE_SLOTS_AT) throw malformed('it is too short')
   const count = getU16(frame, REQUEST_BODY_AT + 5)
   if (count > REQUEST_PARTITIONS_MAX) {
-    throw malformed(`${count} batches, at most ${REQUEST_PARTITIONS_MAX} are taken`)
+    throw malformed(`${count} batches, at most ${REQUEST_PARTITIONS_MAX} are allowed`)
   }
   let at = PRODUCE_SLOTS_AT
   for (let i = 0; i < count; i++) {

@@ -55,7 +55,7 @@ export function readPayload(r: ByteReader): Payload {
     case MEMBERS:
       return { kind: 'members', id: r.text(), members: readMembers(r) }
     default:
-      throw new Truncated(`a payload of the unknown kind ${kind}`)
+      throw new Truncated(`unknown payload kind ${kind}`)
   }
 }
 
@@ -79,7 +79,7 @@ export function readEntries(r: ByteReader, first?: number): readonly Entry[] {
   for (let left = r.count(ENTRY_BYTES_MIN); left > 0; left--) {
     const entry = readEntry(r)
     if (index !== undefined && entry.index !== index) {
-      throw new Truncated(`entry ${entry.index} stands where ${index} belongs`)
+      throw new Truncated(`expected entry ${index}, got ${entry.index}`)
     }
     index = entry.index + 1
     entries.push(entry)

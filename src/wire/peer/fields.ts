@@ -26,9 +26,9 @@ export function readNumber(r: ByteReader): number {
   let value = 0
   for (;;) {
     const byte = r.u8()
-    if (value === 0 && byte === GROUP) throw new Truncated('a number begins with a zero')
+    if (value === 0 && byte === GROUP) throw new Truncated('varint has a leading zero')
     value = value * GROUP + (byte % GROUP)
-    if (value > Number.MAX_SAFE_INTEGER) throw new Truncated('a number is beyond 2^53')
+    if (value > Number.MAX_SAFE_INTEGER) throw new Truncated('varint exceeds 2^53 - 1')
     if (byte < GROUP) return value
   }
 }
@@ -47,13 +47,13 @@ export function readOptional<T>(r: ByteReader, read: (r: ByteReader) => T): T | 
 
 export function writeChoice<T>(w: ByteWriter, words: readonly T[], word: T): void {
   const place = words.indexOf(word)
-  if (place < 0) assert(false, `${String(word)} is one of the words`)
+  if (place < 0) assert(false, `${String(word)} is a known enum value`)
   w.u8(place)
 }
 export function readChoice<T>(r: ByteReader, words: readonly T[]): T {
   const place = r.u8()
   const word = words[place]
-  if (word === undefined) throw new Truncated(`choice ${place} of ${words.length}`)
+  if (word === undefined) throw new Truncated(`enum index ${place} must be below ${words.length}`)
   return word
 }
 
@@ -88,7 +88,9 @@ export function readPart(r: ByteReader): Part {
   const offset = readNumber(r)
   const bytes = r.blob()
   if (offset + bytes.length > totalBytes) {
-    throw new Truncated(`a part ends at ${offset + bytes.length} of ${totalBytes} bytes`)
+    throw new Truncated(
+      `chunk ends at ${offset + bytes.length}, past the total of ${totalBytes} bytes`,
+    )
   }
   return { totalBytes, offset, bytes }
 }

@@ -77,7 +77,8 @@ export function frameOf(kind: number, write: (w: ByteWriter) => void): Uint8Arra
 export function openFrame(frame: Uint8Array): { readonly kind: number; readonly body: ByteReader } {
   const r = new ByteReader(frame)
   const crc = r.u32()
-  if (crc32cOf(frame, r.at, frame.length) !== crc) throw new Truncated('a checksum does not match')
+  if (crc32cOf(frame, r.at, frame.length) !== crc)
+    throw new Truncated('frame checksum does not match')
   return { kind: r.u8(), body: r }
 }
 

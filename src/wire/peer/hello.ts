@@ -105,7 +105,7 @@ function writeIdentity(w: ByteWriter, magic: number, version: number, identity: 
 }
 function readIdentity(r: ByteReader, magic: number): Welcome {
   const told = r.u32()
-  if (told !== magic) throw new Truncated(`the magic is 0x${told.toString(16)}`)
+  if (told !== magic) throw new Truncated(`unexpected magic number 0x${told.toString(16)}`)
   return {
     version: r.u16(),
     clusterId: readClusterId(r),
@@ -115,13 +115,13 @@ function readIdentity(r: ByteReader, magic: number): Welcome {
 }
 
 function writeStarts(w: ByteWriter, starts: Starts): void {
-  assert(starts.length <= STARTS_MAX, `at most ${STARTS_MAX} starts are told`)
+  assert(starts.length <= STARTS_MAX, `the boot history has at most ${STARTS_MAX} entries`)
   w.u8(starts.length)
   for (const { bootCount, id } of starts) w.i64(bootCount).hex(id)
 }
 function readStarts(r: ByteReader): Starts {
   const count = r.u8()
-  if (count === 0 || count > STARTS_MAX) throw new Truncated(`${count} starts are told`)
+  if (count === 0 || count > STARTS_MAX) throw new Truncated(`invalid boot history length ${count}`)
   const first = readStart(r, 0)
   const later: Start[] = []
   let last = first
@@ -133,6 +133,7 @@ function readStarts(r: ByteReader): Starts {
 }
 function readStart(r: ByteReader, after: number): Start {
   const bootCount = r.u53()
-  if (bootCount <= after) throw new Truncated(`start ${bootCount} is told behind start ${after}`)
+  if (bootCount <= after)
+    throw new Truncated(`boot history out of order: ${bootCount} after ${after}`)
   return { bootCount, id: toHex(r.raw(START_ID_BYTES)) }
 }

@@ -23,7 +23,7 @@ export function keyHelloFrame({ name, chance }: KeyHello): Uint8Array {
 }
 export function readKeyHello(r: ByteReader): KeyHello {
   const version = r.u8()
-  if (version !== KEY_VERSION) throw new Truncated(`a key hello has version ${version}`)
+  if (version !== KEY_VERSION) throw new Truncated(`unsupported key hello version ${version}`)
   const hello = { name: r.raw(KEY_NAME_BYTES), chance: r.raw(KEY_CHANCE_BYTES) }
   r.done()
   return hello

@@ -155,6 +155,6 @@ function readResult(r: ByteReader): AppendAnswer['result'] {
         hintTerm: readNumber(r),
       }
     default:
-      throw new Truncated(`an append was answered with ${result}`)
+      throw new Truncated(`unknown append result ${result}`)
   }
 }

@@ -26,7 +26,7 @@ const KIND_AT = 4
 /** Returns undefined for other frame kinds. `magic` identifies the port. Throws Truncated. */
 export function readLinkFrame(frame: Uint8Array, magic: number): LinkFrame | undefined {
   const kind = frame[KIND_AT]
-  if (kind === undefined) throw new Truncated('a frame without a kind')
+  if (kind === undefined) throw new Truncated('frame too short to have a kind')
   switch (kind) {
     case FRAME.HELLO:
       return { kind: 'hello', hello: readHello(openFrame(frame).body, magic) }
@@ -50,6 +50,6 @@ export function readMessagesFrame(
   to: NodeId,
 ): readonly PeerMessage[] {
   const { kind, body } = openFrame(frame)
-  if (kind !== FRAME.MESSAGES) throw new Truncated(`a frame of the unknown kind ${kind}`)
+  if (kind !== FRAME.MESSAGES) throw new Truncated(`unknown frame kind ${kind}`)
   return readMessages(body, from, to)
 }

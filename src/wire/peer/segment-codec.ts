@@ -213,7 +213,7 @@ function readKey(r: ByteReader): SegmentKey {
 
 function readToken(r: ByteReader): string {
   const token = r.text()
-  if (!isToken(token)) throw new Truncated('a token that no broker makes')
+  if (!isToken(token)) throw new Truncated('invalid staging token')
   return token
 }
 
@@ -235,7 +235,7 @@ function readUnfit(r: ByteReader): UnfitSegment {
 }
 
 function writeFailed(w: ByteWriter, failed: readonly FailedReplica[]): void {
-  assert(failed.length <= FAILED_MAX, 'a segment has fewer replicas than a byte counts')
+  assert(failed.length <= FAILED_MAX, 'the failed replica count fits in a byte')
   w.u8(failed.length)
   for (const { node, why } of failed) {
     writeId(w, node)
@@ -266,7 +266,7 @@ function readGiven(r: ByteReader): LeadersEnd {
 function readCode(r: ByteReader): ErrorCode {
   const number = r.u16()
   const code = errorCodeOf(number)
-  if (ERRORS[code].number !== number) throw new Truncated(`there is no error ${number}`)
+  if (ERRORS[code].number !== number) throw new Truncated(`unknown error number ${number}`)
   return code
 }
 
@@ -308,7 +308,7 @@ function readReport(r: ByteReader): StageReport {
     case MOVED:
       return { moved: readNumber(r) }
     default:
-      throw new Truncated(`a staging is reported with ${kind}`)
+      throw new Truncated(`unknown stage report kind ${kind}`)
   }
 }
 
@@ -355,6 +355,6 @@ function readInspected(r: ByteReader): InspectAnswer {
     case DAMAGED:
       return { kind: 'damaged', why: r.text() }
     default:
-      throw new Truncated(`a segment was inspected with ${kind}`)
+      throw new Truncated(`unknown inspect result ${kind}`)
   }
 }

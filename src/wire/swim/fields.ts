@@ -56,19 +56,19 @@ export function addressBytes({ host }: Address): number {
   return 3 + utf8(host).length
 }
 
-function writeText(w: ByteWriter, text: string, most: number): void {
+function writeText(w: ByteWriter, text: string, max: number): void {
   const bytes = utf8(text)
-  if (bytes.length > most) throw new RangeError(`${text} is longer than ${most} bytes`)
+  if (bytes.length > max) throw new RangeError(`${text} is longer than ${max} bytes`)
   w.u8(bytes.length).raw(bytes)
 }
-function readText(r: ByteReader, most: number): string {
+function readText(r: ByteReader, max: number): string {
   const length = r.u8()
-  if (length > most) throw new Truncated(`a text of ${length} bytes, of at most ${most}`)
+  if (length > max) throw new Truncated(`string of ${length} bytes exceeds the limit of ${max}`)
   const bytes = r.raw(length)
   try {
     return fromUtf8(bytes)
   } catch (cause) {
-    throw new Truncated('a text is not UTF-8', { cause })
+    throw new Truncated('string is not UTF-8', { cause })
   }
 }
 
@@ -107,7 +107,7 @@ function writeBeside(w: ByteWriter, { host, port }: Address, other: Address): vo
 }
 function readBeside(r: ByteReader, other: Address): Address {
   const host = r.bool() ? undefined : readText(r, HOST_BYTES_MAX)
-  if (host === other.host) throw new Truncated(`the host ${host} is told twice`)
+  if (host === other.host) throw new Truncated(`the host ${host} is encoded twice`)
   return { host: host ?? other.host, port: r.u16() }
 }
 /** Extra bytes needed when the host differs from that of `other`. */
@@ -151,14 +151,14 @@ export function readUpdate(r: ByteReader): Update {
   const node = readNodeId(r)
   const life = readLife(r)
   const incarnation = r.u53()
-  if (incarnation > INCARNATION_MAX) throw new Truncated(`incarnation ${incarnation}`)
+  if (incarnation > INCARNATION_MAX) throw new Truncated(`incarnation ${incarnation} is too large`)
   const code = r.u8()
   const state = MEMBER_STATES[code]
-  if (state === undefined) throw new Truncated(`state ${code} of a member`)
+  if (state === undefined) throw new Truncated(`unknown member state ${code}`)
   const profile = readProfile(r)
   const count = r.u8()
   if (count > (state === 'suspect' ? SUSPECTERS_MAX : 0)) {
-    throw new Truncated(`${count} suspecters of a member that is ${state}`)
+    throw new Truncated(`too many suspecters (${count}) for a member that is ${state}`)
   }
   const suspectedBy = readItems(r, count, readNodeId)
   return { member: { node, ...life, incarnation, state, profile }, suspectedBy }
@@ -170,6 +170,6 @@ export function writeHint(w: ByteWriter, { shard, term, leader }: ShardHint): vo
 }
 export function readHint(r: ByteReader): ShardHint {
   const shard = r.u32()
-  if (shard >= SHARDS_MAX) throw new Truncated(`shard ${shard}, of at most ${SHARDS_MAX}`)
+  if (shard >= SHARDS_MAX) throw new Truncated(`shard ${shard} must be below ${SHARDS_MAX}`)
   return { shard, term: r.u53(), leader: readNodeId(r) }
 }

@@ -89,18 +89,19 @@ export function writePacket(packet: Packet): Uint8Array {
   for (const update of updates) writeUpdate(w, update)
   w.u8(hints.length)
   for (const hint of hints) writeHint(w, hint)
-  if (w.size > PLAIN_BYTES_MAX) throw new RangeError(`a packet of ${w.size} bytes`)
+  if (w.size > PLAIN_BYTES_MAX) throw new RangeError(`packet too large: ${w.size} bytes`)
   w.setU32(0, crc32c(w.finish().subarray(4)))
   return w.finish()
 }
 
 /** Throws Truncated on malformed input. */
 export function readPacket(bytes: Uint8Array): Packet {
-  if (bytes.length > PLAIN_BYTES_MAX) throw new Truncated(`a packet of ${bytes.length} bytes`)
+  if (bytes.length > PLAIN_BYTES_MAX) throw new Truncated(`packet too large: ${bytes.length} bytes`)
   const r = new ByteReader(bytes)
-  if (r.u32() !== crc32c(bytes.subarray(4))) throw new Truncated('a packet with a wrong checksum')
+  if (r.u32() !== crc32c(bytes.subarray(4))) throw new Truncated('packet checksum does not match')
   const version = r.u8()
-  if (version !== VERSION) throw new Truncated(`a packet of version ${version}, not ${VERSION}`)
+  if (version !== VERSION)
+    throw new Truncated(`unsupported packet version ${version}, expected ${VERSION}`)
   const kind = r.u8()
   const cluster = readCluster(r)
   const from = readNodeId(r)
@@ -112,9 +113,9 @@ export function readPacket(bytes: Uint8Array): Packet {
   return { cluster, from, body, updates, hints, ...life }
 }
 
-function atMost(r: ByteReader, leastBytes: number): number {
+function atMost(r: ByteReader, minBytes: number): number {
   const count = r.u8()
-  if (count * leastBytes > r.left) {
+  if (count * minBytes > r.left) {
     throw new Truncated(`${count} elements announced, ${r.left} bytes left`)
   }
   return count
@@ -158,7 +159,7 @@ function readBody(r: ByteReader, kind: PacketBody['kind'] | undefined): PacketBo
     case 'refused':
       return { kind, refused: readLife(r), boot: r.u32() }
     case undefined:
-      throw new Truncated('a packet of an unknown kind')
+      throw new Truncated('unknown packet kind')
     default:
       return unreachable(kind)
   }

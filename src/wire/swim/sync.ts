@@ -131,14 +131,15 @@ function readAnswer(r: ByteReader, code: number): SyncAnswer {
       return { kind, reason: 'empty', node, seeds, vote: r.bool() ? readNodeId(r) : undefined }
     }
     default:
-      throw new Truncated(`a sync is answered with ${code}`)
+      throw new Truncated(`unknown sync result ${code}`)
   }
 }
 
 function begin(bytes: Uint8Array): ByteReader {
   const r = new ByteReader(bytes)
   const version = r.u8()
-  if (version !== VERSION) throw new Truncated(`a sync of version ${version}, not ${VERSION}`)
+  if (version !== VERSION)
+    throw new Truncated(`unsupported sync version ${version}, expected ${VERSION}`)
   return r
 }
 
@@ -160,8 +161,8 @@ function readState(r: ByteReader): SyncState {
   return { from, ...life, updates: read, hints: Array.from({ length: hints }, () => readHint(r)) }
 }
 
-function many(r: ByteReader, leastBytes: number, most: number): number {
-  const count = r.count(leastBytes)
-  if (count > most) throw new Truncated(`${count} elements, of at most ${most}`)
+function many(r: ByteReader, minBytes: number, max: number): number {
+  const count = r.count(minBytes)
+  if (count > max) throw new Truncated(`${count} elements exceed the limit of ${max}`)
   return count
 }

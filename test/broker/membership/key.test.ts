@@ -41,7 +41,7 @@ function recorded(packets: Uint8Array[]): (ports: ProcessPorts) => ProcessPorts 
 /** Found dead, or back from it. */
 function troubles(brokers: readonly Broker[]): readonly string[] {
   return brokers.flatMap(({ log }) =>
-    log.filter((line) => /dead|is back|comes and goes/.test(line)),
+    log.filter((line) => /dead|reachable again|flapping/.test(line)),
   )
 }
 
@@ -103,10 +103,12 @@ test('both sides of a refusal log what has to hold, and not again at every attem
       .sort()
   const SAME = 'all brokers of a cluster need the same cluster_key, or cluster_key_file'
   assert.deepEqual(why(a), [
-    `a broker that has no cluster key speaks to one that has: ${SAME}`,
+    `the connecting broker has no cluster key, but its peer requires one: ${SAME}`,
     `two brokers have different cluster keys: ${SAME}`,
   ])
-  assert.deepEqual(why(n), [`a broker that has a cluster key speaks to one that has none: ${SAME}`])
+  assert.deepEqual(why(n), [
+    `the connecting broker has a cluster key, but its peer has none: ${SAME}`,
+  ])
   for (const broker of [x, m, y]) {
     const [line, ...more] = why(broker)
     assert.ok(line?.includes(SAME), line)

@@ -20,7 +20,7 @@ test('a broker that is killed is found dead in bounded time, and its address sta
   await net.until('it is found dead', () => agreed(living), DEATH_MS)
   for (const one of living) {
     assert.deepEqual(one.members.addressOf(idOf('c')), { host: 'c', port: 2922 })
-    assert.ok(one.log.includes('warn: a broker is found dead: it has not answered anybody: c'))
+    assert.ok(one.log.includes('warn: a broker was declared dead after failed probes: c'))
     assert.equal(await one.metric('dead'), 1)
     assert.equal(await one.metric('alive'), 3)
   }
@@ -35,7 +35,7 @@ test('a broker that comes back with a higher boot count is counted on again', as
   const again = await net.start('c', ['a', 'b'])
   await net.until('all see it', () => agreed([...living, again]), 5000)
   assert.equal(again.kept.boot, 2)
-  for (const one of living) assert.ok(one.log.includes('info: a broker has started anew: c'))
+  for (const one of living) assert.ok(one.log.includes('info: a broker restarted: c'))
 })
 
 test('a broker that leaves is gone at once, and nobody suspects it', async () => {
@@ -99,7 +99,7 @@ test('leaving ends at once for a broker that is alone, or takes no part', async 
   await joining.members.stop()
   await joining.members.leave()
   await settle()
-  assert.match(String(joining.failed), /the broker stops/)
+  assert.match(String(joining.failed), /the broker is shutting down/)
 })
 
 test('a partition that outlasts the suspicion heals: each side takes the other back', async () => {
@@ -167,8 +167,8 @@ test('a copy of a disk that is restored to an earlier start is refused, and stop
   const copy = await net.start('b', ['a', 'c'])
   await net.until('it is refused', () => copy.failed !== undefined, 5000)
   assert.deepEqual(copy.refusals, [2])
-  assert.match(String(copy.failed), /start 2 of node .* have met its start 2/)
-  assert.ok(copy.log.some((line) => line.startsWith('error: this is start 2 of node')))
+  assert.match(String(copy.failed), /boot 2 of node .* have seen boot 2/)
+  assert.ok(copy.log.some((line) => line.startsWith('error: this is boot 2 of node')))
   await copy.members.leave()
   copy.process.kill()
   // What it was refused for it does not spoil: a good start is let in.

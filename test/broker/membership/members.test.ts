@@ -66,7 +66,10 @@ test('a founder by mistake hears of the other cluster, and what to do; that one 
   assert.deepEqual(restarted.foreign, [{ cluster: { ...lost.joined, lone: true }, yields: false }])
   const error = foundedByMistake(lost.joined, a.joined, { host: 'a', port: 2922 })
   assert.equal(error.code, 'CLUSTER_MISMATCH')
-  assert.match(error.message, /founded cluster .* alone in it, and has met cluster .* at a:2922/)
+  assert.match(
+    error.message,
+    /founded cluster .* alone in it, and has discovered cluster .* at a:2922/,
+  )
   assert.match(error.hint, /join_seed_nodes/)
   await net.until('the other cluster is whole', () => agreed([a, restarted]))
 })

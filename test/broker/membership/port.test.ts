@@ -141,7 +141,7 @@ test('whoever is asked and does not answer is waited for as long as was said, an
   await net.run(690)
   assert.deepEqual([failure, open], ['', 1])
   await net.run(20)
-  assert.deepEqual([failure, open], ['Error: no answer in 700 ms', 0])
+  assert.deepEqual([failure, open], ['Error: sync timed out after 700 ms', 0])
 })
 
 test('whoever waits for seeds that do not answer says so once, and joins when one does', async () => {
@@ -150,12 +150,11 @@ test('whoever waits for seeds that do not answer says so once, and joins when on
   const c = await net.start('c', ['b'])
   await net.run(30_000)
   assert.equal(b.joined, undefined)
-  const silent = (one: Broker): readonly string[] =>
-    one.log
-      .filter((line) => line.startsWith('warn: a seed does not answer'))
-      .map((line) => line.slice(-6))
-  assert.deepEqual([...silent(b)].sort(), ['a:2922', 'c:2922'])
-  assert.deepEqual(silent(c), ['b:2922'])
+  const warned = (one: Broker, text: string): readonly string[] =>
+    one.log.filter((line) => line.startsWith(`warn: a seed ${text}`)).map((line) => line.slice(-6))
+  assert.deepEqual(warned(b, 'is unavailable'), ['a:2922'])
+  assert.deepEqual(warned(b, 'is empty and has a different seed list'), ['c:2922'])
+  assert.deepEqual(warned(c, 'is empty and has a different seed list'), ['b:2922'])
   const a = await net.start('a')
   await net.until('all join', () => agreed([a, b, c]), 25_000)
 })
@@ -175,7 +174,9 @@ test('a broker all of whose seeds are itself under other names founds a cluster'
   })
   await net.until('it founds', () => a.joined !== undefined, 5000)
   assert.ok(a.kept.founder)
-  assert.ok(a.log.some((line) => /^warn: a new cluster was founded.*but this broker/.test(line)))
+  assert.ok(
+    a.log.some((line) => /^warn: a new cluster was founded.*lists only this broker/.test(line)),
+  )
 })
 
 test('a seed that is a client port is asked whether it is a cluster port', async () => {

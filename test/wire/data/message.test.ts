@@ -134,7 +134,7 @@ describe('entries in a frame', () => {
     for (const wrong of [longer, batch.subarray(0, 40)]) {
       const frame = appendFrame(append, encodeEntries(at, [{ ...entryOf(3, 0), batch: wrong }]))
       const bytes = Buffer.concat(frame).subarray(LENGTH_BYTES)
-      assert.throws(() => readDataMessage(bytes), /not as long as it says/)
+      assert.throws(() => readDataMessage(bytes), /does not match its length field/)
     }
   })
 
@@ -148,7 +148,7 @@ describe('entries in a frame', () => {
         pieces: [...one.pieces, ...two.pieces],
       }
       const bytes = Buffer.concat(appendFrame(append, both)).subarray(LENGTH_BYTES)
-      assert.throws(() => readDataMessage(bytes), /entry 4 is of another segment/)
+      assert.throws(() => readDataMessage(bytes), /entry 4 belongs to a different segment/)
     })
     fc.assert(holds, { numRuns: 20 })
   })
@@ -160,7 +160,7 @@ describe('entries in a frame', () => {
       assert.throws(() => readDataMessage(bytes), Truncated)
     }
     const word = Buffer.concat(frameOf('acks', (w) => w.u32(0), one)).subarray(LENGTH_BYTES)
-    assert.throws(() => readDataMessage(word), /entries behind acks/)
+    assert.throws(() => readDataMessage(word), /unexpected entries in acks/)
   })
 })
 

@@ -43,7 +43,7 @@ test('a request that lists too much is refused by its count, and told how much i
       }
       return 'it was read'
     }
-    assert.match(refusal(1001), new RegExp(`1001 ${what}, at most 1000 are taken`))
+    assert.match(refusal(1001), new RegExp(`1001 ${what}, at most 1000 are allowed`))
     assert.doesNotMatch(refusal(1000), /at most/)
   }
 })
@@ -52,6 +52,6 @@ test('a produce with too many batches is refused, and told how many are taken', 
   const head = Uint8Array.from([...HEADER, 255, 0, 0, 0, 9, 0x03, 0xe9])
   assert.throws(() => produceCount(head), {
     code: 'MALFORMED_REQUEST',
-    message: 'a produce request is malformed: 1001 batches, at most 1000 are taken',
+    message: 'a produce request is malformed: 1001 batches, at most 1000 are allowed',
   })
 })

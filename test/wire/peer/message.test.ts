@@ -164,7 +164,10 @@ describe('what is read', () => {
       bytes: new Uint8Array(4),
     }
     const bytes = written(writeMessage, message)
-    assert.throws(() => readMessage(new ByteReader(bytes), FROM, TO), /a part ends at 11 of 10/)
+    assert.throws(
+      () => readMessage(new ByteReader(bytes), FROM, TO),
+      /chunk ends at 11, past the total of 10/,
+    )
   })
 })
 

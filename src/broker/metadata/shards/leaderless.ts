@@ -28,8 +28,7 @@ export class Leaderless {
   }
 
   private well(): void {
-    if (this.told)
-      this.log.info('every shard of the metadata that this broker keeps has a leader again')
+    if (this.told) this.log.info('all metadata shards on this broker have a leader again')
     this.sinceMs = undefined
     this.told = false
   }
@@ -38,11 +37,8 @@ export class Leaderless {
     this.sinceMs ??= now
     if (this.told || now - this.sinceMs < TELL_MS) return
     this.told = true
-    this.log.warn(
-      'shards of the metadata have no leader: too few of the brokers that keep them answer',
-      {
-        shards,
-      },
-    )
+    this.log.warn('metadata shards have no leader: a quorum of their replicas is unreachable', {
+      shards,
+    })
   }
 }

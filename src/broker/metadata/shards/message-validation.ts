@@ -27,7 +27,7 @@ export class InvalidMessageReporter {
     this.ports = ports
     this.count = ports.metrics.counter(
       'eastguard_peer_doubted_messages_total',
-      'Messages of other brokers about metadata that were dropped because they cannot be so, or cannot be read',
+      'Metadata messages from peers dropped as invalid or undecodable',
     )
   }
 
@@ -36,7 +36,7 @@ export class InvalidMessageReporter {
     const more = this.seldom.next(from, this.ports.clock.monotonic())
     if (more === undefined) return
     this.ports.log.warn(
-      'a message of another broker is dropped: it is of a newer version, or no broker of this cluster. Upgrade this one, or set cluster_key',
+      'dropped an invalid metadata message: the sender runs a newer version or is not part of this cluster. Upgrade this broker, or set cluster_key',
       { node: from, shard, why, ...(more > 0 && { alsoSinceLastLine: more }) },
     )
   }
@@ -45,7 +45,7 @@ export class InvalidMessageReporter {
 /** Returns why the message is invalid for this replica, or undefined if it is valid. */
 export function raftFault(message: Message, raft: Raft): string | undefined {
   const { kind, term } = message
-  if (term > raft.term + TERMS_AHEAD_MAX) return `term ${term} comes after ${raft.term}`
+  if (term > raft.term + TERMS_AHEAD_MAX) return `term ${term} is too far ahead of ${raft.term}`
   if (term !== raft.term || raft.role !== 'leader') {
     return kind === 'append' ? entriesFault(message.entries, term) : undefined
   }
@@ -54,12 +54,14 @@ export function raftFault(message: Message, raft: Raft): string | undefined {
     case 'heartbeat':
     case 'snapshot':
     case 'timeout-now':
-      return `it says that it leads in term ${term}, in which this broker does`
+      return `the sender claims to lead term ${term}, which this broker leads`
     case 'append-answer': {
       const { result } = message
       const match = result.ok ? (result.match ?? 0) : 0
       const { lastIndex } = raft.log
-      return match > lastIndex ? `it has entry ${match}, the last is ${lastIndex}` : undefined
+      return match > lastIndex
+        ? `the sender acknowledged entry ${match}, but the log ends at ${lastIndex}`
+        : undefined
     }
     case 'snapshot-answer':
     case 'vote':
@@ -74,7 +76,8 @@ export function entriesFault(
   term: number = Number.POSITIVE_INFINITY,
 ): string | undefined {
   for (const entry of entries) {
-    if (entry.term > term) return `entry ${entry.index} is of the later term ${entry.term}`
+    if (entry.term > term)
+      return `entry ${entry.index} has term ${entry.term}, later than the sender's`
     const fault = entry.payload.kind === 'command' ? commandFault(entry.payload.data) : undefined
     if (fault !== undefined) return fault
   }

@@ -89,7 +89,7 @@ export class Proposals {
    */
   propose(shard: number, command: Uint8Array, onlyTerm?: number): Promise<Result> {
     if (this.pending.size >= PROPOSALS_MAX) {
-      const message = `${PROPOSALS_MAX} metadata changes are under way already`
+      const message = `${PROPOSALS_MAX} metadata changes are already in flight`
       return Promise.reject(new EastGuardError('TOO_MANY_REQUESTS', message))
     }
     const { clock, timeoutMs, proposer } = this.host
@@ -104,7 +104,7 @@ export class Proposals {
         deadlineMs: now + timeoutMs,
         offered: undefined,
         dueMs: now,
-        why: 'nobody is known to lead it',
+        why: 'no leader is known',
         resolve,
         reject,
       }
@@ -136,7 +136,7 @@ export class Proposals {
     const { shard, offered, onlyTerm } = pending
     const leader = host.leaderOf(shard)
     const over = offered === undefined && onlyTerm !== undefined && leader?.term !== onlyTerm
-    if (over) return this.refuse(pending, 'the term of whoever wants the change is over')
+    if (over) return this.refuse(pending, 'the term of the proposing leader has ended')
     if (leader === undefined) {
       pending.dueMs = now + ASK_MS
       this.askWhoLeads(pending)
@@ -242,25 +242,25 @@ export class Proposals {
 
   private lose(id: ProposalId, pending: Pending): void {
     this.forget(id)
-    const message = `nobody knows whether a change of metadata shard ${pending.shard} has taken effect: its leader was lost meanwhile`
+    const message = `a change to metadata shard ${pending.shard} may or may not have been applied: contact with its leader was lost`
     pending.reject(new EastGuardError('TIMEOUT', message, { detail: { shard: pending.shard } }))
   }
 }
 
 const REASONS: Readonly<Record<NonNullable<ProposeAnswer['refusal']>, string>> = {
-  'not-leader': 'whoever was asked does not lead it',
+  'not-leader': 'the contacted broker is not its leader',
   'term-not-begun': 'its leader has just been elected',
   'change-under-way': 'its members are changing',
   'no-such-member': 'its members have changed',
   'not-caught-up': 'its members have not caught up',
-  'leadership-is-leaving': 'its leader hands over',
-  'too-much-under-way': 'its leader has too much under way',
+  'leadership-is-leaving': 'its leadership is being transferred',
+  'too-much-under-way': 'its leader has too many uncommitted changes',
   'storage-full': 'there is no space for more metadata',
-  'not-understood': 'its leader is of an older version, which does not know this change',
+  'not-understood': 'its leader runs an older version that does not support this change',
 }
 
 export function unavailable(shard: number, why: string): EastGuardError {
-  const message = `metadata shard ${shard} cannot be asked: ${why}`
+  const message = `metadata shard ${shard} is unavailable: ${why}`
   return new EastGuardError('METADATA_UNAVAILABLE', message, { detail: { shard } })
 }
 

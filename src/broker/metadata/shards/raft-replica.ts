@@ -101,7 +101,7 @@ export class RaftReplica {
       if (!foundNoRoom(error) || this.closing) throw error
       const { shard, waits } = this
       const message =
-        'No disk space for the snapshot of a metadata shard; it is taken up when there is'
+        'No disk space for the snapshot of a metadata shard; retrying until space is free'
       if (!waits) this.host.log.warn(message, { shard, err: error })
       this.waits = true
       return false

@@ -94,7 +94,7 @@ export class ReadBarriers {
     for (const [id, read] of this.reads) {
       if (now >= read.deadlineMs) {
         this.reads.delete(id)
-        const why = read.index === undefined ? 'no leader answers' : 'this broker lags behind'
+        const why = read.index === undefined ? 'no leader responded' : 'this broker lags behind'
         for (const one of read.waiting) one.reject(unavailable(read.shard, why))
       } else if (read.index === undefined && now >= read.dueMs) this.send(id, read)
     }

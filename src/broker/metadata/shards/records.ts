@@ -85,7 +85,7 @@ function restore({ snapshot: bytes, records }: RecoveredShard): Restored {
       if (entries[entry.index - (entries[0]?.index ?? 0)]?.term === entry.term) continue
       while ((entries.at(-1)?.index ?? 0) >= entry.index) entries.pop()
       entries.push(entry)
-    } else throw new Truncated(`a record of kind ${kind}`)
+    } else throw new Truncated(`unknown record kind ${kind}`)
     r.done()
   }
   return { hardState, snapshot, entries, members }
@@ -102,7 +102,7 @@ function decodeShardSnapshot(bytes: Uint8Array): {
 } {
   const r = new ByteReader(bytes)
   const version = r.u16()
-  if (version !== VERSION) throw new Truncated(`a shard's snapshot of version ${version}`)
+  if (version !== VERSION) throw new Truncated(`unsupported shard snapshot version ${version}`)
   const hardState = readHardState(r)
   const index = r.i64()
   const term = r.i64()

@@ -179,7 +179,7 @@ export class ShardRebalancer {
       kind === 'hand-over' ? shards.handOver(shard, node) : shards.change(shard, { kind, node })
     if (refusal !== undefined) return false
     if (kind === 'hand-over') this.noteHandOver(shard)
-    this.options.log.debug('a shard changes its members', { shard, step: kind, node })
+    this.options.log.debug('rebalancing a metadata shard', { shard, step: kind, node })
     return true
   }
 

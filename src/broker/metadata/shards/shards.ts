@@ -139,12 +139,12 @@ export class Shards {
     )
     metrics.gauge(
       'eastguard_shards_without_leader',
-      'Metadata shards of this broker that nobody is known to lead',
+      'Metadata shards on this broker with no known leader',
       withoutLeader,
     )
     metrics.gauge(
       'eastguard_metadata_proposals',
-      'Metadata changes under way',
+      'Metadata proposals in flight',
       () => this.proposals.size,
     )
     return new Leaderless(log, withoutLeader)
@@ -398,5 +398,5 @@ export class Shards {
 }
 
 function stopped(): EastGuardError {
-  return new EastGuardError('BROKER_STOPPED', 'the broker stops')
+  return new EastGuardError('BROKER_STOPPED', 'the broker is shutting down')
 }

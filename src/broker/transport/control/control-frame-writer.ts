@@ -48,7 +48,7 @@ export class ControlFrameWriter implements FrameWriter {
   }
 
   private tellTooLarge(messages: number): void {
-    this.options.log.error('messages to a broker are dropped: no frame can hold them', {
+    this.options.log.error('dropping messages to a broker: they exceed the frame size limit', {
       node: this.to,
       messages,
       bytesMax: PEER_MESSAGE_BYTES_MAX,
@@ -67,7 +67,7 @@ export class ControlFrameWriter implements FrameWriter {
     }
     if (!this.full) {
       this.full = true
-      log.warn('messages to a broker are dropped: it takes them too slowly', {
+      log.warn('dropping messages to a broker: the send queue is full', {
         node: this.to,
         waitingBytes,
       })
@@ -93,7 +93,7 @@ export class ControlFrameWriter implements FrameWriter {
   }
 
   open(connection: Connection): void {
-    assert(this.connection === undefined, 'an outbox has one connection at a time')
+    assert(this.connection === undefined, 'a frame writer has one connection at a time')
     this.connection = connection
     this.full = false
     this.flush()

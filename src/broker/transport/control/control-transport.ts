@@ -48,7 +48,7 @@ const PROTOCOL: Protocol<PeerMessage> = {
   version: PEER_VERSION,
   frameBytesMax: PEER_FRAME_BYTES_MAX,
   decoder: () => (frame, from, to, way) => {
-    if (way === 'out') throw new Truncated('messages came on a link that is up')
+    if (way === 'out') throw new Truncated('unexpected messages on an outbound link')
     return readMessagesFrame(frame, from, to)
   },
 }
@@ -77,7 +77,11 @@ export class ControlTransport {
       onRefusedAsOld: (by) => options.onRefusedAsOld(by),
     })
     const { links } = this
-    metrics.gauge('eastguard_peer_links', 'Links to other brokers that are up', () => links.upCount)
+    metrics.gauge(
+      'eastguard_peer_links',
+      'Established outbound links to brokers',
+      () => links.upCount,
+    )
     metrics.gauge(
       'eastguard_peer_connections',
       'Connections from other brokers',
@@ -95,7 +99,7 @@ export class ControlTransport {
    * callback synchronously.
    */
   send(to: NodeId, messages: readonly PeerMessage[]): boolean {
-    assert(to !== this.options.identity.nodeId, 'a broker sends itself nothing')
+    assert(to !== this.options.identity.nodeId, 'the recipient is another broker')
     if (messages.length === 0) return true
     const outbox = this.outboxOf(to)
     return this.links.ask(to) === 'away' ? outbox.drop(messages.length) : outbox.send(messages)

@@ -20,7 +20,7 @@ export async function openDataPort(streams: Streams, address: Address): Promise<
     closeUnused(connection)
   })
   const taken = (onConnection: (connection: Connection) => void): Listener => {
-    if (handOn !== undefined) throw new Error('the data port has its listener already')
+    if (handOn !== undefined) throw new Error('the data port already has a listener')
     handOn = onConnection
     return {
       address: listener.address,

@@ -77,11 +77,12 @@ const PROTOCOL: Protocol<Heard> = {
 }
 
 function heard(message: DataFrame, way: Way): Heard {
-  if (message.kind === 'slice') throw new Truncated('a slice came within a slice')
+  if (message.kind === 'slice') throw new Truncated('nested slice frame')
   if (message.kind === 'mark' || message.kind === 'receipt') {
     return { kind: 'pacing', way, pacing: message }
   }
-  if (WAYS[message.kind] === way) throw new Truncated(`${message.kind} came the wrong way`)
+  if (WAYS[message.kind] === way)
+    throw new Truncated(`${message.kind} message sent in the wrong direction`)
   return message
 }
 
@@ -102,7 +103,7 @@ export class DataTransport implements DataLinks {
   constructor(options: DataPeersOptions) {
     const { metrics } = options.ports
     this.options = options
-    this.counters = makeLinkCounters(metrics, 'data', ', for what is replicated')
+    this.counters = makeLinkCounters(metrics, 'data', ' (data port)')
     const links = new Links<Heard>({
       ...options,
       port: 'data',
@@ -123,12 +124,12 @@ export class DataTransport implements DataLinks {
     this.links = links
     metrics.gauge(
       'eastguard_data_links',
-      'Links to other brokers that are up, for what is replicated',
+      'Established outbound links to brokers (data port)',
       () => links.upCount,
     )
     metrics.gauge(
       'eastguard_data_connections',
-      'Connections from other brokers, for what is replicated',
+      'Inbound connections from brokers (data port)',
       () => links.inboundCount,
     )
   }
@@ -138,7 +139,7 @@ export class DataTransport implements DataLinks {
   }
 
   flow(to: NodeId, options: FlowOptions): Flow {
-    assert(to !== this.options.identity.nodeId, 'a broker sends itself nothing')
+    assert(to !== this.options.identity.nodeId, 'the recipient is another broker')
     const peer = this.peerOf(to)
     const turn = peer[options.way].add(options)
     const wants = options.way === 'out'
@@ -156,7 +157,7 @@ export class DataTransport implements DataLinks {
   }
 
   send(to: NodeId, message: DataWord): boolean {
-    assert(to !== this.options.identity.nodeId, 'a broker sends itself nothing')
+    assert(to !== this.options.identity.nodeId, 'the recipient is another broker')
     const way = WAYS[message.kind]
     if (way === 'out') this.links.ask(to)
     const outlet = this.peerOf(to)[way]

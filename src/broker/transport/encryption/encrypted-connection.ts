@@ -142,8 +142,8 @@ export class EncryptedConnection implements Connection {
       this.agree(this.keys.first, this.chance, readKeyWelcome(body))
     } else if (kind === FRAME.REFUSAL) {
       const { reason, text } = readRefusal(body)
-      this.fail(`it refuses: ${text} (${reason})`)
-    } else throw new Truncated(`a frame of kind ${kind} came instead of a key welcome`)
+      this.fail(`refused by the peer: ${text} (${reason})`)
+    } else throw new Truncated(`expected a key welcome, got frame kind ${kind}`)
   }
 
   private agree(key: ClusterKey, dialer: Uint8Array, acceptor: Uint8Array): void {
@@ -161,7 +161,7 @@ export class EncryptedConnection implements Connection {
   private unsealed(record: Uint8Array): Uint8Array {
     const way = this.in
     const plain = way && this.keys.secrets.open(way.key, way.count, record)
-    if (way === undefined || plain === undefined) throw new Truncated('a record does not open')
+    if (way === undefined || plain === undefined) throw new Truncated('record decryption failed')
     way.count++
     return plain
   }
@@ -193,8 +193,8 @@ export class EncryptedConnection implements Connection {
     }
     this.fail(
       proved
-        ? `bytes came that no broker writes: ${fault}`
-        : `it does not prove that it has the cluster key: ${fault}`,
+        ? `the peer sent invalid data: ${fault}`
+        : `cluster key authentication failed: ${fault}`,
     )
   }
 
@@ -208,7 +208,7 @@ export class EncryptedConnection implements Connection {
     this.state = 'closed'
     this.waiting = []
     this.waitingBytes = 0
-    const cut = early ? new Error('it closed before it had proved the cluster key') : undefined
+    const cut = early ? new Error('connection closed during cluster key authentication') : undefined
     const why = this.fault ?? error ?? cut
     if (this.handlers === undefined) this.unheard = { error: why }
     else this.handlers.onClose(why)

@@ -20,26 +20,27 @@ const CHANCE_BYTES = PACKET_SEAL_BYTES - TAG_BYTES
 export interface PacketSeal {
   seal(packet: Uint8Array): Uint8Array
   /** Returns the plaintext, or undefined if authentication fails. */
-  open(sealed: Uint8Array): Uint8Array | undefined
+  open(encrypted: Uint8Array): Uint8Array | undefined
 }
 
 /** Without `keys`, packets pass through as plaintext. */
 export function packetSeal(keys: ClusterKeys | undefined): PacketSeal {
   if (keys === undefined) return { seal: (packet) => packet, open: (packet) => packet }
   const { secrets, random } = keys
-  const keyOf = ({ secret }: ClusterKey, chance: Uint8Array): Uint8Array =>
-    secrets.derive(secret, chance, LABEL)
+  const keyOf = ({ secret }: ClusterKey, nonce: Uint8Array): Uint8Array =>
+    secrets.derive(secret, nonce, LABEL)
   return {
     seal: (packet) => {
-      const chance = random.bytes(CHANCE_BYTES)
-      return concatBytes([chance, ...secrets.seal(keyOf(keys.first, chance), 0, [packet])])
+      const nonce = random.bytes(CHANCE_BYTES)
+      return concatBytes([nonce, ...secrets.seal(keyOf(keys.first, nonce), 0, [packet])])
     },
-    open: (sealed) => {
-      if (sealed.length < PACKET_SEAL_BYTES || sealed.length > PACKET_BYTES_MAX) return undefined
-      const chance = sealed.subarray(0, CHANCE_BYTES)
-      const rest = sealed.subarray(CHANCE_BYTES)
+    open: (encrypted) => {
+      if (encrypted.length < PACKET_SEAL_BYTES || encrypted.length > PACKET_BYTES_MAX)
+        return undefined
+      const nonce = encrypted.subarray(0, CHANCE_BYTES)
+      const rest = encrypted.subarray(CHANCE_BYTES)
       for (const key of keys.all) {
-        const packet = secrets.open(keyOf(key, chance), 0, rest)
+        const packet = secrets.open(keyOf(key, nonce), 0, rest)
         if (packet !== undefined) return packet
       }
       return undefined

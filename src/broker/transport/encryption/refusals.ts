@@ -10,11 +10,11 @@ const SAME = 'all brokers of a cluster need the same cluster_key, or cluster_key
 
 export const KEY_NEEDED: HelloRefusal = {
   reason: 'key-needed',
-  text: `a broker that has no cluster key speaks to one that has: ${SAME}`,
+  text: `the connecting broker has no cluster key, but its peer requires one: ${SAME}`,
 }
 export const NO_KEY: HelloRefusal = {
   reason: 'no-key',
-  text: `a broker that has a cluster key speaks to one that has none: ${SAME}`,
+  text: `the connecting broker has a cluster key, but its peer has none: ${SAME}`,
 }
 export const OTHER_KEY: HelloRefusal = {
   reason: 'other-key',
@@ -34,17 +34,13 @@ export class KeyRefusals {
     this.log = ports.log
     this.counter = ports.metrics.counter(
       'eastguard_cluster_key_refusals_total',
-      'Connections that were refused because the other side did not prove that it has the cluster key',
+      'Connections refused because cluster key authentication failed',
     )
   }
 
   /** Reports failed authentication: the peer lacks the key or the data was altered. */
   tellUnproved(from: Address, why: string): void {
-    this.count(
-      from,
-      'not-proved',
-      `the other side does not prove that it has the cluster key: ${why}`,
-    )
+    this.count(from, 'not-proved', `cluster key authentication failed: ${why}`)
   }
 
   tell(from: Address, { reason, text }: HelloRefusal): void {
@@ -57,7 +53,7 @@ export class KeyRefusals {
     if (this.told.has(about)) return
     if (this.told.size >= TOLD_MAX) this.told.clear()
     this.told.add(about)
-    this.log.warn('a connection to the cluster port is refused', {
+    this.log.warn('refused a peer connection', {
       address: from,
       reason,
       why: text,

@@ -57,7 +57,7 @@ export class Frames<M> {
     if (own?.kind === 'welcome' && this.way === 'out') this.greeted(own.welcome.nodeId)
     if (own !== undefined) return own
     const { from, self, way } = this
-    if (from === undefined) throw new Truncated('messages came before a hello')
+    if (from === undefined) throw new Truncated('unexpected messages before the handshake')
     return { kind: 'messages', messages: this.decode(frame, from, self, way) }
   }
 }

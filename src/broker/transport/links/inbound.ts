@@ -102,25 +102,25 @@ export class Inbound<M> {
   private onFrame(frame: AnyFrame<M>): void {
     const { from } = this
     if (this.state === 'remembering') {
-      this.bad(`a ${frame.kind} came before the welcome`)
+      this.bad(`unexpected ${frame.kind} frame before the welcome`)
       return
     }
     if (from === undefined) {
       if (frame.kind === 'hello') this.greet(frame.hello)
-      else this.bad(`a ${frame.kind} came before a hello`)
+      else this.bad(`expected a hello frame, got ${frame.kind}`)
       return
     }
     if (frame.kind === 'messages') this.shared.options.receive(from, this.boot, frame.messages)
     else if (frame.kind === 'ping') {
       this.shared.options.onWallClock?.(from, frame.ping.wallMs)
       this.answer(frame.ping.number)
-    } else this.bad(`a ${frame.kind} came behind a hello`)
+    } else this.bad(`unexpected ${frame.kind} frame after the handshake`)
   }
 
   private answer(ping: number): void {
     this.lastPing = ping
     this.gotBytes = false
-    if (this.outlet?.beat(pongFrame(ping)) === false) this.bad('it does not take its pongs')
+    if (this.outlet?.beat(pongFrame(ping)) === false) this.bad('the peer is not reading its pongs')
   }
 
   private greet(hello: Hello): void {
@@ -156,7 +156,7 @@ export class Inbound<M> {
   private refuse(hello: Hello, refusal: HelloRefusal): void {
     const { nodeId: node } = hello
     this.shared.options.counters.refusals.add(1)
-    this.tell('warn', `${node} ${refusal.reason}`, 'a broker is refused', {
+    this.tell('warn', `${node} ${refusal.reason}`, 'refused a broker handshake', {
       node,
       why: refusal.text,
     })
@@ -168,7 +168,7 @@ export class Inbound<M> {
   private unkept(hello: Hello, error: unknown): void {
     if (this.state !== 'remembering') return
     const { port, ports } = this.shared.options
-    ports.log.warn('a broker is not let in: that it was here cannot be kept', {
+    ports.log.warn('closed a broker connection: could not persist its boot id', {
       node: hello.nodeId,
       port,
       why: messageOf(error),
@@ -178,7 +178,7 @@ export class Inbound<M> {
 
   private bad(fault: string): void {
     this.shared.options.counters.badFrames.add(1)
-    const text = 'a connection is closed: it brought bytes that no broker writes'
+    const text = 'closed a connection after a protocol error'
     this.tell('warn', `garbage ${this.whose}`, text, {
       node: this.from,
       address: this.connection.remote,
@@ -220,7 +220,7 @@ export class Inbound<M> {
     this.tell(
       'info',
       `silence ${this.whose}`,
-      'a connection from a broker is closed: it is silent',
+      'closed an inbound broker connection that timed out',
       {
         node: this.from,
         address: this.connection.remote,

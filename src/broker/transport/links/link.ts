@@ -78,7 +78,7 @@ export class Link<M> {
 
   /** The peer connected to this broker: drops a link to its older boot and skips the back-off. */
   heardFrom(bootCount: number): void {
-    if (this.state === 'up' && bootCount > this.peerBoot) this.lose('the broker has started anew')
+    if (this.state === 'up' && bootCount > this.peerBoot) this.lose('the peer restarted')
     if (this.state !== 'pausing') return
     this.backoff.reset()
     this.timer?.cancel()
@@ -95,8 +95,10 @@ export class Link<M> {
     this.dial = dial
     this.askedWhilePausing = false
     const address = this.options.directory.addressOf(this.to)
-    if (address === undefined) return this.fail('its address is not known')
-    this.timer = clock.after(dialTimeoutMs, () => this.fail(`no welcome in ${dialTimeoutMs} ms`))
+    if (address === undefined) return this.fail('the peer address is unknown')
+    this.timer = clock.after(dialTimeoutMs, () =>
+      this.fail(`handshake timed out after ${dialTimeoutMs} ms`),
+    )
     streams.connect(address, { timeoutMs: dialTimeoutMs, signal: dial.signal }).then(
       (connection) => {
         if (this.dial === dial) this.greet(connection)
@@ -120,7 +122,8 @@ export class Link<M> {
       },
       onClose: (error) => {
         this.shared.closed(connection)
-        if (this.connection === connection) this.end(error?.message ?? 'the other side closed it')
+        if (this.connection === connection)
+          this.end(error?.message ?? 'connection closed by the peer')
       },
     })
     const hello = { version: protocol.version, ...identity, to: this.to }
@@ -142,24 +145,26 @@ export class Link<M> {
   private onFrame(connection: Connection, frame: AnyFrame<M>): void {
     if (this.state === 'up') {
       if (frame.kind === 'messages') this.options.receive(this.to, this.peerBoot, frame.messages)
-      else if (frame.kind !== 'pong') this.bad(`a ${frame.kind} came on a link that is up`)
+      else if (frame.kind !== 'pong') this.bad(`unexpected ${frame.kind} frame after the handshake`)
     } else if (frame.kind === 'welcome') this.onWelcome(connection, frame.welcome)
     else if (frame.kind === 'refusal') {
       const { reason, text } = frame.refusal
-      this.end(`it refuses: ${text} (${reason})`)
+      this.end(`refused by the peer: ${text} (${reason})`)
       if (reason === 'old-boot') this.shared.refusedAsOld(this.to)
-    } else this.bad(`a ${frame.kind} came instead of a welcome`)
+    } else this.bad(`expected a welcome frame, got ${frame.kind}`)
   }
 
   private onWelcome(connection: Connection, welcome: Welcome): void {
     const { identity, ports } = this.options
     if (welcome.nodeId !== this.to || welcome.clusterId !== identity.clusterId) {
-      return this.end(`node ${welcome.nodeId} of cluster ${welcome.clusterId} answers there`)
+      return this.end(
+        `the address belongs to node ${welcome.nodeId} of cluster ${welcome.clusterId}`,
+      )
     }
     const start = newestStart(welcome.starts)
     if (this.shared.isOld(welcome.nodeId, welcome.starts)) {
       return this.end(
-        `its start ${start.bootCount} answers, and another was met that is not before it`,
+        `the peer's data directory is stale: boot ${start.bootCount} conflicts with a known boot`,
       )
     }
     // No need to await this: the peer's requests use the inbound connection, which does wait.
@@ -175,7 +180,7 @@ export class Link<M> {
     connection.write([this.nextPing()])
     this.outlet.open(connection)
     const { bootCount } = start
-    ports.log.info('linked to a broker', { node: this.to, port: this.options.port, bootCount })
+    ports.log.info('connected to a broker', { node: this.to, port: this.options.port, bootCount })
     this.options.changed(this.to, 'out', true, this.peerBoot)
   }
 
@@ -183,7 +188,7 @@ export class Link<M> {
 
   private bad(fault: string): void {
     this.options.counters.badFrames.add(1)
-    this.end(`it sent bytes that no broker writes: ${fault}`)
+    this.end(`the peer sent invalid data: ${fault}`)
   }
 
   private end(why: string): void {
@@ -194,7 +199,7 @@ export class Link<M> {
   private lose(why: string): void {
     const { counters, port, ports, settings } = this.options
     counters.lostLinks.add(1)
-    ports.log.warn('the link to a broker is lost', { node: this.to, port, why })
+    ports.log.warn('lost the connection to a broker', { node: this.to, port, why })
     if (ports.clock.monotonic() - this.upSince >= settings.backoffMaxMs) this.backoff.reset()
     this.disconnect()
     this.pause()
@@ -234,7 +239,7 @@ export class Link<M> {
     if (this.state !== 'up') return
     const { pingMs, pongTimeoutMs } = this.options.settings
     if (this.silentTicks * pingMs >= pongTimeoutMs) {
-      this.lose(`it has not answered in ${pongTimeoutMs} ms`)
+      this.lose(`ping timed out after ${pongTimeoutMs} ms`)
       return
     }
     this.silentTicks++

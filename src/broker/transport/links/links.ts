@@ -43,8 +43,8 @@ export class Links<M> {
 
   constructor(options: LinksOptions<M>) {
     const { settings } = options
-    assert(settings.backoffMs <= settings.backoffMaxMs, 'a pause is no longer than the longest')
-    assert(settings.pingMs <= settings.pongTimeoutMs, 'a ping is not late before the next is due')
+    assert(settings.backoffMs <= settings.backoffMaxMs, 'backoffMs is at most backoffMaxMs')
+    assert(settings.pingMs <= settings.pongTimeoutMs, 'pingMs is at most pongTimeoutMs')
     this.options = options
     this.shared = {
       options,
@@ -129,7 +129,7 @@ export class Links<M> {
   // Links.
 
   private linkTo(to: NodeId): Link<M> {
-    assert(to !== this.options.identity.nodeId, 'a broker sends itself nothing')
+    assert(to !== this.options.identity.nodeId, 'the recipient is another broker')
     let link = this.links.get(to)
     if (link === undefined) {
       link = new Link(to, this.shared)
@@ -170,21 +170,24 @@ export class Links<M> {
     const { identity, protocol } = this.options
     const { clusterId, nodeId } = identity
     if (hello.version !== protocol.version) {
-      const text = `version ${hello.version} is spoken, here only ${protocol.version} is`
+      const text = `unsupported protocol version ${hello.version}, expected ${protocol.version}`
       return { reason: 'version', text }
     }
     if (hello.clusterId !== clusterId) {
-      return { reason: 'cluster', text: `it belongs to cluster ${hello.clusterId}` }
+      return {
+        reason: 'cluster',
+        text: `the connecting broker belongs to cluster ${hello.clusterId}`,
+      }
     }
     if (hello.nodeId === nodeId) {
-      return { reason: 'own-node', text: `it has this broker's own node id ${nodeId}` }
+      return { reason: 'own-node', text: `both brokers have node id ${nodeId}` }
     }
     if (hello.to !== nodeId) {
-      return { reason: 'wrong-node', text: `node ${hello.to} is meant, this is ${nodeId}` }
+      return { reason: 'wrong-node', text: `expected node ${hello.to}, but reached ${nodeId}` }
     }
     if (this.isOld(hello.nodeId, hello.starts)) {
       const { bootCount } = newestStart(hello.starts)
-      const text = `after its start ${bootCount}, or instead of it, another was met: it is an older copy`
+      const text = `the connecting broker's data directory is stale: boot ${bootCount} conflicts with a known boot`
       return { reason: 'old-boot', text }
     }
     return undefined

@@ -105,12 +105,12 @@ export function makeLinkCounters(metrics: Metrics, name: string, what: string): 
   const counter = (last: string, help: string): Counter =>
     metrics.counter(`eastguard_${name}_${last}_total`, `${help}${what}`)
   return {
-    sentBytes: counter('sent_bytes', 'Bytes given to links to other brokers'),
-    receivedBytes: counter('received_bytes', 'Bytes that came over links from other brokers'),
-    dropped: counter('dropped_messages', 'Messages that had no link or no room on it'),
-    failedDials: counter('failed_dials', 'Attempts to reach another broker that failed'),
-    lostLinks: counter('lost_links', 'Links to other brokers that broke'),
-    badFrames: counter('bad_frames', 'Links closed because of bytes that no broker writes'),
-    refusals: counter('refusals', 'Links that this broker refused'),
+    sentBytes: counter('sent_bytes', 'Bytes sent to other brokers'),
+    receivedBytes: counter('received_bytes', 'Bytes received from other brokers'),
+    dropped: counter('dropped_messages', 'Messages dropped because a link was down or full'),
+    failedDials: counter('failed_dials', 'Failed attempts to connect to other brokers'),
+    lostLinks: counter('lost_links', 'Lost connections to other brokers'),
+    badFrames: counter('bad_frames', 'Broker connections closed after a protocol error'),
+    refusals: counter('refusals', 'Handshakes refused by this broker'),
   }
 }

@@ -84,7 +84,7 @@ test('who waits for brokers that are away to know all says so once, and goes on 
     })
   await world.run(5000)
   assert.equal(fresh, false)
-  const said = late.logged.lines.filter((line) => line.includes('waits for its metadata'))
+  const said = late.logged.lines.filter((line) => line.includes('waiting for metadata'))
   assert.equal(said.length, 1)
   world.start(founder)
   assert.ok(await world.runUntil(() => fresh, 3000))
@@ -109,8 +109,8 @@ test('who is cut off counts its shards as without a leader, and says so once; wh
   await world.run(5000)
   const said = cutOff.logged.lines.filter((line) => line.includes('leader'))
   assert.deepEqual(said, [
-    'shards of the metadata have no leader: too few of the brokers that keep them answer',
-    'every shard of the metadata that this broker keeps has a leader again',
+    'metadata shards have no leader: a quorum of their replicas is unreachable',
+    'all metadata shards on this broker have a leader again',
   ])
   assert.ok(!removed.logged.lines.some((line) => line.includes('leader')))
 })

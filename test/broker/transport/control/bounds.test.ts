@@ -30,7 +30,7 @@ describe('what waits for a peer that takes nothing', () => {
     assert.ok(taken * 100 * KIB <= most, `${taken} taken`)
     assert.ok(taken * 100 * KIB > most - 200 * KIB, `${taken} taken`)
     assert.equal(await a.metric('dropped_messages_total'), 100 - taken)
-    assert.equal(a.log.filter((line) => line.includes('takes them too slowly')).length, 1)
+    assert.equal(a.log.filter((line) => line.includes('the send queue is full')).length, 1)
     b.process.resume()
     await net.run(500)
     const expected = Array.from({ length: taken + 1 }, (_, number) => number)
@@ -113,7 +113,7 @@ describe('a message that no frame can hold', () => {
     await net.run(1000)
     assert.deepEqual(b.numbersFrom(a), [0, 1, 3])
     assert.equal(await a.metric('dropped_messages_total'), 1)
-    assert.ok(a.log.some((line) => line.includes('no frame can hold them')))
+    assert.ok(a.log.some((line) => line.includes('exceed the frame size limit')))
   })
 
   it('arrives when it is almost so large', async () => {

@@ -55,7 +55,9 @@ describe('a broker that is met', () => {
     await net.run(200)
     assert.equal(a.peers.linked(b.id), false)
     assert.equal(await b.metric('connections'), 0)
-    assert.ok(b.log.some((line) => line.endsWith('cannot be kept: the disk is full')))
+    assert.ok(
+      b.log.some((line) => line.endsWith('could not persist its boot id: the disk is full')),
+    )
     assert.deepEqual(a.refusedBy, [])
     memory.keep = () => Promise.resolve()
     await net.until('it is let in', () => a.send(b, 2) && b.numbersFrom(a).length > 0)
@@ -119,7 +121,7 @@ describe('an older copy of a broker', () => {
       b.send(a, 1)
       await net.run(300)
       assert.deepEqual(b.events, [])
-      assert.ok(b.log.some((line) => /another was met that is not before it/.test(line)))
+      assert.ok(b.log.some((line) => /the peer's data directory is stale/.test(line)))
       assert.deepEqual(a.received, [])
       assert.deepEqual(memory.met(a.id), startNumber(5))
     })

@@ -76,11 +76,13 @@ function messageFrame(number: number): Uint8Array {
 
 describe('a broker refuses, and says why', () => {
   const cases: Readonly<Record<string, (to: Node) => Partial<Hello>>> = {
-    'it belongs to cluster dddd': () => ({ clusterId: clusterId('d'.repeat(32)) }),
-    'own node id': (to) => ({ nodeId: to.id }),
-    'is meant, this is': () => ({ to: nodeId('e'.repeat(32)) }),
-    'version 1 is spoken': () => ({ version: 1 }),
-    'version 9 is spoken': () => ({ version: 9 }),
+    'the connecting broker belongs to cluster dddd': () => ({
+      clusterId: clusterId('d'.repeat(32)),
+    }),
+    'both brokers have node id': (to) => ({ nodeId: to.id }),
+    ', but reached': () => ({ to: nodeId('e'.repeat(32)) }),
+    'unsupported protocol version 1': () => ({ version: 1 }),
+    'unsupported protocol version 9': () => ({ version: 9 }),
   }
   for (const [why, wrong] of Object.entries(cases)) {
     it(`who says wrongly: ${why}`, async () => {
@@ -104,7 +106,7 @@ describe('a broker refuses, and says why', () => {
     const old = await Stranger.dial(net, b)
     old.send(helloFrame(helloOf('a', b, { starts: startsTo(4) })))
     await net.run(50)
-    assert.match(old.text, /after its start 4, or instead of it, another was met/)
+    assert.match(old.text, /boot 4 conflicts with a known boot/)
     assert.equal(old.closed, true)
     await Stranger.greeted(net, 'a', b, 5)
     await Stranger.greeted(net, 'a', b, 6)
@@ -119,7 +121,7 @@ describe('a broker refuses, and says why', () => {
     const old = await Stranger.dial(net, b)
     old.send(helloFrame(helloOf('a', b, { starts: startsTo(2) })))
     await net.run(50)
-    assert.match(old.text, /it is an older copy/)
+    assert.match(old.text, /directory is stale/)
   })
 
   it('more connections than it keeps', async () => {
@@ -159,10 +161,14 @@ describe('a dialer that is refused', () => {
       await net.run(100)
     }
     assert.deepEqual(b.received, [])
-    assert.ok(a.log.some((line) => line.includes('it refuses: it belongs to cluster dddd')))
+    assert.ok(
+      a.log.some((line) =>
+        line.includes('refused by the peer: the connecting broker belongs to cluster dddd'),
+      ),
+    )
     const refusals = await b.metric('refusals_total')
     assert.ok(refusals >= 8 && refusals < 20, `${refusals} refusals in 10 s`)
-    const told = (): number => b.lines('a broker is refused').length
+    const told = (): number => b.lines('refused a broker handshake').length
     assert.equal(told(), 1)
     for (let number = 0; number < 120; number++) {
       a.send(b, number)
@@ -170,7 +176,7 @@ describe('a dialer that is refused', () => {
     }
     assert.equal(told(), 3, 'once a minute')
     assert.deepEqual(
-      new Set(b.lines('a broker is refused').map(({ port }) => port)),
+      new Set(b.lines('refused a broker handshake').map(({ port }) => port)),
       new Set(['cluster']),
     )
   })
@@ -269,9 +275,9 @@ describe('bytes that no broker writes', () => {
     starts: startsTo(1),
   })
   const misplaced: Readonly<Record<string, readonly Uint8Array[]>> = {
-    'a ping came before a hello': [pingFrame({ number: 1, wallMs: 0 })],
-    'messages came before a hello': [messageFrame(1)],
-    'a welcome came before a hello': [welcome],
+    'expected a hello frame, got ping': [pingFrame({ number: 1, wallMs: 0 })],
+    'unexpected messages before the handshake': [messageFrame(1)],
+    'expected a hello frame, got welcome': [welcome],
   }
   for (const [why, frames] of Object.entries(misplaced)) {
     it(`are told in the log: ${why}`, async () => {
@@ -297,7 +303,7 @@ describe('bytes that no broker writes', () => {
       await net.run(1000)
       assert.equal(stranger.closed, true)
     }
-    const told = b.lines('brought bytes that no broker writes')
+    const told = b.lines('after a protocol error')
     assert.deepEqual(
       told.map(({ port, alsoSinceLastLine }) => [port, alsoSinceLastLine]),
       [
@@ -320,7 +326,7 @@ describe('bytes that no broker writes', () => {
     stranger.send(pingFrame({ number: 1, wallMs: 0 }))
     await net.run(50)
     assert.equal(stranger.closed, true)
-    assert.ok(b.log.some((line) => line.endsWith('a ping came before the welcome')))
+    assert.ok(b.log.some((line) => line.endsWith('unexpected ping frame before the welcome')))
   })
 
   it('are frames in the wrong place, too, from one that was greeted', async () => {
@@ -338,10 +344,10 @@ describe('bytes that no broker writes', () => {
   it('end a link when they come from whom it dialled', async () => {
     const refusal = refusalFrame({ reason: 'cluster', text: 'no' })
     for (const [answers, why] of [
-      [[new Uint8Array(40).fill(7)], 'is announced'],
-      [[pongFrame(1)], 'a pong came instead of a welcome'],
-      [[welcome], 'answers there'],
-      [[refusal], 'it refuses: no (cluster)'],
+      [[new Uint8Array(40).fill(7)], 'exceeds the limit of 1024 bytes'],
+      [[pongFrame(1)], 'expected a welcome frame, got pong'],
+      [[welcome], 'the address belongs to node'],
+      [[refusal], 'refused by the peer: no (cluster)'],
     ] as const) {
       const net = new Net(7)
       const a = await net.start('a')
@@ -438,6 +444,6 @@ describe('a peer that does not take its pongs', () => {
     // A window of the network's and what may wait.
     const pongBytes = sent * 1000 * pongFrame(0).length
     assert.ok(pongBytes < 500_000, `${pongBytes} bytes of pongs`)
-    assert.ok(b.log.some((line) => line.endsWith('it does not take its pongs')))
+    assert.ok(b.log.some((line) => line.endsWith('the peer is not reading its pongs')))
   })
 })

@@ -78,7 +78,7 @@ describe('a broker that does not belong here', () => {
     await net.run(500)
     assert.deepEqual(wrong.events, [])
     assert.deepEqual(b.events, ['a in up 1'])
-    assert.ok(b.log.some((line) => line.includes('the magic is')))
+    assert.ok(b.log.some((line) => line.includes('unexpected magic number')))
     await wrong.peers.stop()
   })
 
@@ -121,7 +121,7 @@ describe('a message that goes the wrong way', () => {
       assert.equal((await b.metric('bad_frames_total')) - before, times)
     }
     assert.deepEqual(b.words, ['watermarks'])
-    assert.ok(b.log.some((line) => line.endsWith('acks came the wrong way')))
+    assert.ok(b.log.some((line) => line.endsWith('acks message sent in the wrong direction')))
   })
 })
 

@@ -247,7 +247,7 @@ for (const [name, secrets] of [
     const { dialer } = ends(secrets)
     for (const bytes of caught) dialer.wire.deliver(bytes)
     assert.equal(dialer.heard.length, 0)
-    assert.match(dialer.error ?? '', /does not prove that it has the cluster key/)
+    assert.match(dialer.error ?? '', /cluster key authentication failed/)
   })
 
   test(`${name}: what a broker has said is not taken when it is thrown back at it`, () => {
@@ -359,7 +359,7 @@ test('what was written before the proof goes out before the end', () => {
 test('an end that comes before the proof says so, also to who listens later', async () => {
   const { dialer } = ends(nodeSecrets)
   dialer.wire.closed()
-  assert.match(dialer.error ?? '', /before it had proved/)
+  assert.match(dialer.error ?? '', /closed during cluster key authentication/)
   const wire = new WireEnd('b')
   const ports = { secrets: nodeSecrets, random: simRandom(prng(1)) }
   const refusals = new KeyRefusals({ log: simLog(), metrics: simMetrics() })
