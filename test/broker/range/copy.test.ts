@@ -33,7 +33,7 @@ test('who is woken by a roll, and loads the range, asks for the state of the seg
       },
     },
   } as unknown as RangeContext
-  const topic = { topicId: '0'.repeat(32), name: 't' } as unknown as Topic
+  const topic = { topicId: '0'.repeat(32), name: 't', policy: {} } as unknown as Topic
   const copy = new RangeReplica(context, topic, rangeAt(1), false)
   copy.watchers.add(0, { wake: () => void copy.ensureLoaded() })
   assert.ok(copy.update(topic, rangeAt(2)))

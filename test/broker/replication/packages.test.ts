@@ -110,7 +110,7 @@ test('a tail of another segment than the one before the successor is not stored'
   receiver.receive(HOLDER, { ...stage, place: placeOfKey(key) })
   await turn()
   assert.equal(writes.length, 0)
-  assert.match(JSON.stringify(told), /something else/)
+  assert.match(JSON.stringify(told), /another snapshot/)
   receiver.receive(HOLDER, { ...stage, order: 2, place: placeOfKey({ ...key, segment: 1 }) })
   assert.equal(writes.length, 1)
 })
