@@ -27,7 +27,7 @@ import type { Entry } from '../../model/entry.ts'
 import { PRODUCER_WINDOW, RANGE_PRODUCERS_MAX } from '../../model/limits.ts'
 import { PARTITIONS_MAX } from '../../model/policy.ts'
 import { mix, type Producer, ProducerTable, WINDOW_STRIDE } from './producer-table.ts'
-import type { RangeFold, Verdict } from './types.ts'
+import type { Verdict } from './types.ts'
 
 const VERSION = 1
 const HEAD_BYTES = 30
@@ -51,7 +51,7 @@ interface Pending {
   producer: Producer | undefined
 }
 
-export class RangeState implements RangeFold {
+export class RangeState {
   readonly firstPartition: number
   readonly endPartition: number
   /** Next offsets, indexed relative to the range's first partition. */
@@ -82,10 +82,12 @@ export class RangeState implements RangeFold {
     this.expiryMs = expiryMs
   }
 
+  /** The greatest log time appended so far. Log time never decreases. */
   get logTimeMs(): number {
     return this.greatestTime
   }
 
+  /** Entries appended and not committed. */
   get pendingEntries(): number {
     return this.waiting
   }
@@ -95,10 +97,15 @@ export class RangeState implements RangeFold {
     return this.commitEntry + this.waiting
   }
 
+  /**
+   * The offset that the next batch of the partition gets: entries appended but not committed are
+   * counted.
+   */
   nextOffset(partition: number): number {
     return this.next[this.at(partition)] as number
   }
 
+  /** The partition's first uncommitted offset. */
   committedOffset(partition: number): number {
     return this.committed[this.at(partition)] as number
   }
@@ -108,6 +115,7 @@ export class RangeState implements RangeFold {
     return Array.from(this.committed)
   }
 
+  /** Checks a batch without allocating. The verdict fields are valid until the next call. */
   check(partition: number, batch: Uint8Array): Verdict {
     const id = producerId(batch)
     if (id < 0) return 'accept'
@@ -118,6 +126,7 @@ export class RangeState implements RangeFold {
     return producers.check(at, id, epoch, baseSequence(batch), count, greatestExpired, this)
   }
 
+  /** Adds an uncommitted entry. Its number must be `nextEntry`. */
   append(entry: Entry): void {
     const at = this.at(entry.partition)
     const { batch, recordCount: records } = entry
@@ -139,6 +148,7 @@ export class RangeState implements RangeFold {
     if (entry.logTimeMs > this.greatestTime) this.greatestTime = entry.logTimeMs
   }
 
+  /** Commits the entries below `endEntry`, updating the producer table. */
   commit(endEntry: number): void {
     assert(endEntry <= this.commitEntry + this.waiting, 'only appended entries are committed')
     while (this.commitEntry < endEntry) {
@@ -149,11 +159,13 @@ export class RangeState implements RangeFold {
     }
   }
 
+  /** Appends and commits one entry. Used by recovery and followers. */
   fold(entry: Entry): void {
     this.append(entry)
     this.commit(entry.entryNumber + 1)
   }
 
+  /** A new segment: entries are numbered from 0 again (or `fromEntry`). Nothing may be pending. */
   begin(fromEntry: number = 0): void {
     assert(this.waiting === 0, 'a segment begins with nothing pending')
     this.commitEntry = fromEntry

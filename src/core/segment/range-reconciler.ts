@@ -292,7 +292,7 @@ export class RangeReconciler {
     out: ReconcilerEffect[],
   ): void {
     const { minInsyncReplicas: min } = this.view.policy
-    const stopped = this.open.replicas.filter((node) => candidates.stopping?.(node) === true).length
+    const stopped = this.open.replicas.filter((node) => candidates.stopping(node)).length
     const few = `too few brokers: ${healthy} can hold a segment that needs ${min}`
     // A shortage caused by graceful shutdowns is intended, so it is only a warning.
     const meant = healthy + stopped >= min

@@ -38,15 +38,15 @@ export interface Candidates {
   /** Whether SWIM considers the broker alive or suspect. */
   alive(node: NodeId): boolean
   /** When the broker died or left, if known. */
-  deadSince?(node: NodeId): number | undefined
+  deadSince(node: NodeId): number | undefined
   /** Whether the broker is draining or removed, so that its replicas must move. */
   leaving(node: NodeId): boolean
   /** Number of permanent cluster members, including dead, stopped and full ones. */
   members(): number
   /** Whether the broker is shutting down gracefully, or did so and has not returned. */
-  stopping?(node: NodeId): boolean
+  stopping(node: NodeId): boolean
   /** Whether the broker's disk is full. Its open segments then move if possible. */
-  diskFull?(node: NodeId): boolean
+  diskFull(node: NodeId): boolean
   /** The broker's current boot count, if known. */
   boot(node: NodeId): number | undefined
 }

@@ -79,11 +79,11 @@ function whatWouldBeBetter(
 ): AskReason | undefined {
   const { replicas } = view.segment
   if (replicas.some((node) => candidates.leaving(node))) {
-    const awaited = replicas.some((node) => candidates.stopping?.(node) === true)
+    const awaited = replicas.some((node) => candidates.stopping(node))
     return { why: 'drained', urgent: false, awaited }
   }
   // If no other broker has space, the segment stays open and resumes when space is freed.
-  if (possible && replicas.some((node) => candidates.diskFull?.(node) === true)) {
+  if (possible && replicas.some((node) => candidates.diskFull(node))) {
     return { why: 'disk-full', urgent: true }
   }
   if (picked > replicas.length) return { why: 'under-replicated', urgent: false }

@@ -109,7 +109,7 @@ export class SealedSegmentReconciler {
       this.inspections.bootIs(node, candidates.boot(node))
       if (candidates.alive(node)) this.deadSinceMs.delete(node)
       else if (!this.deadSinceMs.has(node)) {
-        this.deadSinceMs.set(node, candidates.deadSince?.(node) ?? nowMs)
+        this.deadSinceMs.set(node, candidates.deadSince(node) ?? nowMs)
         this.inspections.forget(node)
       }
     }

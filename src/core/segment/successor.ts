@@ -82,7 +82,7 @@ function fullReplicas(facts: Facts, alive: readonly NodeId[]): readonly NodeId[]
   if (end === 0 || !mayCramp) return []
   const failed = [...facts.without]
   return alive
-    .filter((node) => candidates.diskFull?.(node) === true && !candidates.leaving(node))
+    .filter((node) => candidates.diskFull(node) && !candidates.leaving(node))
     .toSorted((a, b) => failed.indexOf(b) - failed.indexOf(a))
 }
 

@@ -86,6 +86,8 @@ export class CareScript {
 
   private candidates(): Candidates {
     return {
+      deadSince: () => undefined,
+      diskFull: () => false,
       alive: (node) => !this.dead.has(node),
       leaving: (node) => this.leaving.has(node),
       stopping: (node) => this.stopping.has(node),

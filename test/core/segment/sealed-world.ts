@@ -53,6 +53,9 @@ export class World {
   candidates(): Candidates {
     const good = (id: NodeId): boolean => !this.dead.has(id) && !this.leaving.has(id)
     return {
+      deadSince: () => undefined,
+      diskFull: () => false,
+      stopping: () => false,
       alive: (node) => !this.dead.has(node),
       leaving: (node) => this.leaving.has(node),
       members: () => this.members,

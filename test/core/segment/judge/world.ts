@@ -321,6 +321,9 @@ export class World {
 
   candidates(): Candidates {
     return {
+      deadSince: () => undefined,
+      diskFull: () => false,
+      stopping: () => false,
       // Whose disk is lost is removed by whoever runs the cluster.
       members: () => this.brokers.filter(({ disk, draining }) => !disk.lost && !draining).length,
       pick: (n, keep, first, without) => {
