@@ -1,46 +1,53 @@
-// A bounded FIFO queue in a ring buffer. The caller decides what to do when it is full.
+// A queue with an optional bound, indexed access and removal at both ends. It is an array with a
+// moving head, compacted when more than half is unused, so memory is released after a burst.
+
+const COMPACT_FROM = 64
 
 export class Fifo<T> {
-  private ring: (T | undefined)[]
+  private items: (T | undefined)[] = []
   private head = 0
-  private count = 0
   readonly limit: number
 
-  constructor(limit: number) {
+  constructor(limit: number = Number.POSITIVE_INFINITY) {
     this.limit = limit
-    this.ring = Array.from({ length: Math.min(16, Math.max(1, limit)) })
   }
 
   get size(): number {
-    return this.count
+    return this.items.length - this.head
   }
 
-  /** False when the queue is full; then nothing was added. */
-  push(value: T): boolean {
-    if (this.count === this.limit) return false
-    if (this.count === this.ring.length) this.grow()
-    this.ring[(this.head + this.count) % this.ring.length] = value
-    this.count++
+  /** Returns false, and adds nothing, if the queue is full. */
+  push(item: T): boolean {
+    if (this.size >= this.limit) return false
+    this.items.push(item)
     return true
   }
 
   peek(): T | undefined {
-    return this.count === 0 ? undefined : this.ring[this.head]
+    return this.size === 0 ? undefined : this.items[this.head]
+  }
+
+  /** Index 0 is the oldest item. */
+  at(index: number): T | undefined {
+    return this.items[this.head + index]
   }
 
   shift(): T | undefined {
-    if (this.count === 0) return undefined
-    const value = this.ring[this.head]
-    this.ring[this.head] = undefined
-    this.head = (this.head + 1) % this.ring.length
-    this.count--
-    return value
+    if (this.size === 0) return undefined
+    const item = this.items[this.head]
+    this.items[this.head++] = undefined
+    if (this.head >= COMPACT_FROM && this.head * 2 > this.items.length) {
+      this.items = this.items.slice(this.head)
+      this.head = 0
+    }
+    return item
   }
 
-  private grow(): void {
-    const larger = Array.from<T | undefined>({ length: Math.min(this.limit, 2 * this.ring.length) })
-    for (let i = 0; i < this.count; i++) larger[i] = this.ring[(this.head + i) % this.ring.length]
-    this.ring = larger
-    this.head = 0
+  pop(): T | undefined {
+    return this.size === 0 ? undefined : this.items.pop()
+  }
+
+  slice(from: number, end: number): T[] {
+    return this.items.slice(this.head + from, this.head + end) as T[]
   }
 }

@@ -13,9 +13,9 @@
 
 import { assert } from '../base/assert.ts'
 import { EastGuardError } from '../base/errors.ts'
+import { Fifo } from '../base/fifo.ts'
 import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../model/entry.ts'
 import { placeOfKey, type SegmentKey } from '../model/segment-key.ts'
-import { Queue } from './cache/queue.ts'
 import { Tail } from './cache/tail.ts'
 import { IndexSlot } from './index/index-file.ts'
 import { discardsCommitted } from './quarantine.ts'
@@ -67,7 +67,7 @@ export class Segment implements StoredSegment {
   tail: Tail
   files: SegmentFiles | undefined
   /** LSNs of the entries from syncedEnd on. */
-  readonly lsns: Queue<number> = new Queue()
+  readonly lsns: Fifo<number> = new Fifo()
   private readonly listener: SegmentListener | undefined
   readonly reads: SegmentReads
   /** Whether the segment was found at start-up. No leader appends to such a segment. */
@@ -240,7 +240,7 @@ export class Segment implements StoredSegment {
     if (end >= this.end) return
     this.writer.forget(end)
     this.bytes -= this.tail.dropFrom(end) + (this.end - end) * ENVELOPE_BYTES
-    while (this.lsns.length > end - this.writer.syncedEnd) this.lsns.pop()
+    while (this.lsns.size > end - this.writer.syncedEnd) this.lsns.pop()
     this.end = end
     this.durableEnd = Math.min(this.durableEnd, end)
   }

@@ -7,14 +7,14 @@
 // records" from a cache miss.
 
 import { assert } from '../../base/assert.ts'
+import { Fifo } from '../../base/fifo.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../model/entry.ts'
 import { type CacheBudget, ENTRY_OVERHEAD_BYTES } from './budget.ts'
-import { Queue } from './queue.ts'
 
 const NONE: readonly Entry[] = []
 
 interface PartitionTail {
-  readonly entries: Queue<Entry>
+  readonly entries: Fifo<Entry>
   /** Memory holds all of the partition's entries of this segment from this offset on. */
   reachesBack: number
   /** The offset after the newest entry, if known. */
@@ -24,7 +24,7 @@ interface PartitionTail {
 export class Tail {
   /** The number of the oldest entry held. */
   start: number
-  private readonly entries: Queue<Entry> = new Queue()
+  private readonly entries: Fifo<Entry> = new Fifo()
   private readonly partitions: Map<number, PartitionTail> = new Map()
   private readonly budget: CacheBudget
   /** Entries in the file when it was opened. If nonzero, it may hold uncached partitions. */
@@ -37,14 +37,14 @@ export class Tail {
   }
 
   get end(): number {
-    return this.start + this.entries.length
+    return this.start + this.entries.size
   }
 
   push(entry: Entry): void {
     let tail = this.partitions.get(entry.partition)
     if (tail === undefined) {
       const reachesBack = this.openedAt === 0 ? 0 : entry.baseOffset
-      tail = { entries: new Queue(), reachesBack, nextOffset: undefined }
+      tail = { entries: new Fifo(), reachesBack, nextOffset: undefined }
       this.partitions.set(entry.partition, tail)
     }
     assert(
@@ -72,7 +72,7 @@ export class Tail {
   /** Entries from `fromEntry` within `maxBytes`, envelopes included. The first always fits. */
   sliceBytes(fromEntry: number, maxBytes: number): readonly Entry[] {
     const first = fromEntry - this.start
-    const { length } = this.entries
+    const length = this.entries.size
     let next = first
     let bytes = 0
     for (; next < length; next++) {
@@ -111,7 +111,7 @@ export class Tail {
     if (tail === undefined) {
       // Cache the empty result, so that polling an idle partition needs no index lookup.
       this.partitions.set(partition, {
-        entries: new Queue(),
+        entries: new Fifo(),
         reachesBack: offset,
         nextOffset: undefined,
       })
@@ -169,13 +169,13 @@ export function entryMemory(entry: Entry): number {
 }
 
 function collect(
-  entries: Queue<Entry>,
+  entries: Fifo<Entry>,
   offset: number,
   maxBytes: number,
   highWatermark: number,
 ): readonly Entry[] {
   let low = 0
-  let high = entries.length
+  let high = entries.size
   while (low < high) {
     const middle = (low + high) >>> 1
     const entry = entries.at(middle) as Entry
@@ -184,7 +184,7 @@ function collect(
   }
   let end = low
   let bytes = 0
-  for (; end < entries.length; end++) {
+  for (; end < entries.size; end++) {
     const entry = entries.at(end) as Entry
     if (entry.entryNumber >= highWatermark) break
     bytes += entry.batch.length
