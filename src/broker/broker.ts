@@ -63,8 +63,8 @@ export class Broker {
     const channels = new Channels(data, clock, options.hwStaleMs)
     this.context = makeContext(options, parts, {
       control: () => this.control,
-      sendings: channels,
-      over: (key) => this.stager.forget(key),
+      replicators: channels,
+      onSegmentClosed: (key) => this.stager.forget(key),
       damaged: (key) => this.lifecycle.onSegmentDamaged(key),
       stored: (key, token) => this.collector.staged(key, token),
     })
@@ -127,7 +127,7 @@ export class Broker {
     const { options, parts, partitions, topics, control, scrubber, reads } = this
     const { nodeId, clusterId, version } = options
     const { store } = parts
-    const replicaIndex = this.context.census
+    const replicaIndex = this.context.replicaIndex
     return {
       identity: { nodeId, clusterId, version },
       records: recordsApi({ partitions, topics, store, reads }),
@@ -153,7 +153,7 @@ export class Broker {
       parked.delete(follower)
       follower.resume()
     }
-    for (const leader of this.context.holding.all()) leader.resumeHeld()
+    for (const leader of this.context.blockedLeaders.all()) leader.resumeHeld()
   }
 
   /** Fails waiting requests with BROKER_STOPPED. The caller closes `parts` afterwards. */
@@ -168,7 +168,7 @@ export class Broker {
     this.repairs.stop()
     this.staleWatch.stop()
     this.data.stop()
-    this.context.ticking.stop()
+    this.context.ticker.stop()
     for (const runtime of this.runtimes.all()) runtime.stop()
     await this.context.seals.stop()
     await Promise.allSettled(this.lifecycle.dropping.values())

@@ -15,8 +15,8 @@ import type { CoordinatorClient } from './range/types.ts'
 export interface ContextHooks {
   /** A getter, because the control plane is created after the context. */
   readonly control: () => CoordinatorClient
-  readonly sendings: Replicators
-  readonly over: RangeContext['over']
+  readonly replicators: Replicators
+  readonly onSegmentClosed: RangeContext['onSegmentClosed']
   readonly stored: RangeContext['stored']
   readonly damaged: RangeContext['damaged']
 }
@@ -24,7 +24,7 @@ export interface ContextHooks {
 export function makeContext(
   options: BrokerOptions,
   { store, metadata, ports }: BrokerParts,
-  { control, sendings, over, stored, damaged }: ContextHooks,
+  { control, replicators, onSegmentClosed, stored, damaged }: ContextHooks,
 ): RangeContext {
   const { clock, log, metrics } = ports
   return {
@@ -36,23 +36,23 @@ export function makeContext(
     producerIdExpiryMs: options.producerIdExpiryMs,
     timing: options.segmentTiming,
     hwStaleMs: options.hwStaleMs,
-    held: new ProduceQueueBudget(options.heldBytesMax),
-    holding: new BlockedLeaders(),
-    ticking: new LeaderTicker(clock),
+    produceBudget: new ProduceQueueBudget(options.heldBytesMax),
+    blockedLeaders: new BlockedLeaders(),
+    ticker: new LeaderTicker(clock),
     staged: new StagedSnapshots(),
-    census: new ReplicaIndex((topicId) => metadata.shardOf(topicId)),
+    replicaIndex: new ReplicaIndex((topicId) => metadata.shardOf(topicId)),
     seals: new SegmentSealer(clock, log),
     hooks: {
       gave: (key, given) => control().hooks.gave(key, given),
       staged: (key, token, report) => control().hooks.staged(key, token, report),
       waits: (key) => control().hooks.waits(key),
     },
-    sendings,
+    replicators,
     parked: new Set(),
     watched: new Set(),
     leased: (key) => control().leased(key),
     reachable: (nodes) => reachable(options, nodes),
-    over,
+    onSegmentClosed,
     stored,
     damaged,
     totals: { batches: 0, bytes: 0 },

@@ -6,7 +6,7 @@ import type { SegmentRepairer } from './repair/segment-repairer.ts'
 
 export function registerGauges(
   parts: BrokerParts,
-  context: Pick<RangeContext, 'held' | 'census' | 'totals'>,
+  context: Pick<RangeContext, 'produceBudget' | 'replicaIndex' | 'totals'>,
   repairs: SegmentRepairer,
 ): void {
   const { metrics } = parts.ports
@@ -14,7 +14,7 @@ export function registerGauges(
   metrics.gauge(
     'eastguard_produce_waiting_bytes',
     'Bytes of produce requests waiting for a writable range or storage capacity',
-    () => context.held.bytes,
+    () => context.produceBudget.bytes,
   )
   metrics.gauge(
     'eastguard_segments_under_repair',
@@ -24,7 +24,7 @@ export function registerGauges(
   metrics.gauge(
     'eastguard_segments_unfit',
     'Open segments whose local replica cannot accept appends',
-    () => context.census.unfit.size,
+    () => context.replicaIndex.unfit.size,
   )
   metrics.gauge('eastguard_disk_free_bytes', 'Free bytes of the disk', () => {
     return parts.store.freeBytes

@@ -76,7 +76,7 @@ export class LocalReplicas implements Replicas {
   private noteFenced(copy: RangeReplica): void {
     if (copy.fencedHere) return
     copy.fencedHere = true
-    this.options.context.census.note(copy, copy.role instanceof RangeLeader)
+    this.options.context.replicaIndex.note(copy, copy.role instanceof RangeLeader)
   }
 
   giveEndAsked(key: SegmentKey, attempt: number, why: EndReason): void {
@@ -144,19 +144,19 @@ export class LocalReplicas implements Replicas {
 
   /** Yields failed replicas, starting with those that block producers. */
   *unfit(): Generator<UnfitSegment> {
-    const { holding, census } = this.options.context
+    const { blockedLeaders, replicaIndex } = this.options.context
     const waited = new Set<RangeReplica>()
-    for (const { copy } of holding.all()) {
-      if (!census.unfit.has(copy)) continue
+    for (const { copy } of blockedLeaders.all()) {
+      if (!replicaIndex.unfit.has(copy)) continue
       waited.add(copy)
       yield unfitSegment(copy, true)
     }
-    for (const copy of census.unfit) if (!waited.has(copy)) yield unfitSegment(copy, false)
+    for (const copy of replicaIndex.unfit) if (!waited.has(copy)) yield unfitSegment(copy, false)
   }
 
   ledShards(): readonly ShardAt[] {
-    const { census } = this.options.context
-    return [...census.shards].map((shard) => this.options.shardAt(shard))
+    const { replicaIndex } = this.options.context
+    return [...replicaIndex.shards].map((shard) => this.options.shardAt(shard))
   }
 }
 

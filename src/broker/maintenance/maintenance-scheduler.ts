@@ -11,7 +11,7 @@ import { retain } from './retention.ts'
 
 type SchedulerDeps = Pick<
   RangeContext,
-  'clock' | 'holding' | 'log' | 'metadata' | 'nodeId' | 'producerIdExpiryMs' | 'store'
+  'clock' | 'blockedLeaders' | 'log' | 'metadata' | 'nodeId' | 'producerIdExpiryMs' | 'store'
 >
 
 type SchedulerOptions = Pick<BrokerOptions, 'retentionCheckMs' | 'others'>
@@ -42,7 +42,7 @@ export class MaintenanceScheduler {
   }
 
   start(): void {
-    this.context.holding.onFirst = () => this.checkHeld()
+    this.context.blockedLeaders.onFirst = () => this.checkHeld()
     this.schedulePass()
   }
 
@@ -52,8 +52,8 @@ export class MaintenanceScheduler {
     this.heldTimer ??= this.context.clock.after(HELD_CHECK_MS, () => {
       const now = this.context.clock.monotonic()
       this.heldTimer = undefined
-      for (const leader of this.context.holding.all()) leader.expireHeld(now)
-      if (this.context.holding.size > 0) this.checkHeld()
+      for (const leader of this.context.blockedLeaders.all()) leader.expireHeld(now)
+      if (this.context.blockedLeaders.size > 0) this.checkHeld()
     })
   }
 

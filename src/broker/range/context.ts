@@ -28,22 +28,22 @@ export interface RangeContext {
   readonly nodeId: NodeId
   readonly producerIdExpiryMs: number
   readonly timing: SegmentTiming
-  readonly held: ProduceQueueBudget
+  readonly produceBudget: ProduceQueueBudget
   /** Leaders with queued requests, so that resuming or expiring them needs no full scan. */
-  readonly holding: BlockedLeaders
+  readonly blockedLeaders: BlockedLeaders
   /** Time-out timer for leaders that wait for acknowledgements or a roll. */
-  readonly ticking: LeaderTicker
+  readonly ticker: LeaderTicker
   readonly staged: StagedSnapshots
   readonly seals: SegmentSealer
-  readonly census: ReplicaIndex
+  readonly replicaIndex: ReplicaIndex
   readonly hooks: ReplicaHooks
-  readonly sendings: Replicators
+  readonly replicators: Replicators
   /** True if this broker holds a valid leader lease for the segment. */
   leased(key: SegmentKey): boolean
   /** The known client addresses of these brokers. */
   reachable(nodes: readonly NodeId[]): readonly RedirectBroker[]
   /** Called when a segment is no longer open here: it rolled or its replica was closed. */
-  over(key: SegmentKey): void
+  onSegmentClosed(key: SegmentKey): void
   /** Called when the local copy of a segment is found damaged. */
   damaged(key: SegmentKey): void
   /** Called after an attempt to write a snapshot for the successor segment `key`. */

@@ -32,15 +32,15 @@ export type LeaderDeps = Pick<
   RangeContext,
   | 'clock'
   | 'counters'
-  | 'held'
-  | 'holding'
+  | 'produceBudget'
+  | 'blockedLeaders'
   | 'hooks'
   | 'leased'
   | 'log'
   | 'metadata'
-  | 'sendings'
+  | 'replicators'
   | 'store'
-  | 'ticking'
+  | 'ticker'
   | 'timing'
   | 'totals'
 >
@@ -75,9 +75,9 @@ export class RangeLeader implements RangeRole {
   constructor(context: LeaderDeps, copy: RangeReplica) {
     this.copy = copy
     this.context = context
-    this.held = new ProduceQueue(this.context.held)
+    this.held = new ProduceQueue(this.context.produceBudget)
     this.ends = new PendingRoll(this)
-    this.sending = this.context.sendings.of(this)
+    this.sending = this.context.replicators.of(this)
     this.opened()
     if (copy.state !== undefined) this.loaded()
   }
@@ -307,7 +307,7 @@ export class RangeLeader implements RangeRole {
     for (let h = this.held.shift(); h !== undefined; h = this.held.shift()) {
       h.sink.refused(h.slot, code, message, redirect)
     }
-    this.context.holding.delete(this)
+    this.context.blockedLeaders.delete(this)
   }
 
   /** Stops appends and returns the number of entries in the local segment. */
@@ -328,7 +328,7 @@ export class RangeLeader implements RangeRole {
       held.sink.refused(held.slot, 'TOO_MANY_REQUESTS', message)
       return
     }
-    this.context.holding.add(this)
+    this.context.blockedLeaders.add(this)
     this.wakeUp()
   }
 
@@ -359,7 +359,7 @@ export class RangeLeader implements RangeRole {
       this.held.shift()
       taken = true
     }
-    if (this.held.size === 0) this.context.holding.delete(this)
+    if (this.held.size === 0) this.context.blockedLeaders.delete(this)
     else if (this.copy.state === undefined) this.wakeUp()
     if (taken) this.context.store.commit()
   }

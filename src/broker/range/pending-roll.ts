@@ -29,7 +29,7 @@ export class PendingRoll implements Ticked {
     if (segment.given === undefined) this.toldAtMs = undefined
     // Without followers, only a roll can time out.
     const follows = copy.pending.size > 0 && copy.open.replicas.length > 1
-    if (segment.given !== undefined || follows) context.ticking.add(this)
+    if (segment.given !== undefined || follows) context.ticker.add(this)
   }
 
   private log({ end, highWatermark, failed }: LeadersEnd): void {
@@ -81,6 +81,6 @@ export class PendingRoll implements Ticked {
 
   clear(): void {
     this.toldAtMs = undefined
-    this.leader.context.ticking.delete(this)
+    this.leader.context.ticker.delete(this)
   }
 }

@@ -27,11 +27,11 @@ import { Watchers } from './watchers.ts'
 
 export type ReplicaDeps = Pick<
   RangeContext,
-  | 'census'
+  | 'replicaIndex'
   | 'clock'
   | 'hwStaleMs'
   | 'log'
-  | 'over'
+  | 'onSegmentClosed'
   | 'producerIdExpiryMs'
   | 'reachable'
   | 'seals'
@@ -201,7 +201,7 @@ export class RangeReplica implements SegmentListener {
     const goesOn = whole && open.segment === key.segment + 1 && this.foldedAlike(open)
     if (end !== undefined) context.seals.seal(key, log, end)
     this.refusePending(end)
-    context.over(key)
+    context.onSegmentClosed(key)
     this.log = undefined
     this.key = { ...key, segment: open.segment }
     this.fenced = !context.staged.has(this.key, open.token)
@@ -263,10 +263,10 @@ export class RangeReplica implements SegmentListener {
   /** Stops serving after topic deletion, reassignment, shutdown or damage. */
   stop(status: 'gone' | 'broken', fault: Fault): void {
     if (this.status === 'gone') return
-    if (status === 'gone') this.context.over(this.key)
+    if (status === 'gone') this.context.onSegmentClosed(this.key)
     this.status = status
     this.fault = fault
-    this.context.census.note(this, false)
+    this.context.replicaIndex.note(this, false)
     const { code, message, redirect } = fault
     this.pending.clear((sink, slot) => sink.refused(slot, code, message, redirect))
     this.role.ended(fault)

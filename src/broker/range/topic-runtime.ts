@@ -108,7 +108,7 @@ export class TopicRuntime {
   private takePart(copy: RangeReplica): boolean {
     const { role, open } = copy
     const leads = open.replicas[0] === this.context.nodeId
-    this.context.census.note(copy, leads)
+    this.context.replicaIndex.note(copy, leads)
     if (leads && role instanceof RangeLeader) {
       role.opened()
       return false

@@ -23,7 +23,7 @@ test('who is woken by a roll, and loads the range, asks for the state of the seg
   const context = {
     staged: new StagedSnapshots(),
     seals: { seal: () => {} },
-    over: () => {},
+    onSegmentClosed: () => {},
     reachable: () => [],
     store: {
       find: () => undefined,
