@@ -15,7 +15,7 @@ import type { LogStore } from '../../storage/types.ts'
 import type { CreateTopicRequest } from '../api/topics.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
-import { type NodeLoad, SegmentLoad } from '../metadata/segment-load.ts'
+import type { NodeLoad } from '../metadata/segment-load.ts'
 import type { MetadataLog, TopicRef } from '../metadata/types.ts'
 import type { CoordinatorClient } from '../range/types.ts'
 import { type Place, placeRanges, usablePlaces } from './placement.ts'
@@ -27,7 +27,7 @@ export interface TopicServiceDeps {
   readonly wallClocks: Pick<WallClocks, 'latest'>
 }
 
-type BrokerStatus = Pick<CoordinatorClient, 'isStopping' | 'diskFull'>
+type BrokerStatus = Pick<CoordinatorClient, 'isStopping' | 'diskFull' | 'loadOf'>
 
 export interface CreatedTopic {
   readonly topic: Topic
@@ -44,7 +44,6 @@ const OTHER_POLICY_HINT =
 export class TopicService {
   private readonly options: BrokerOptions
   private readonly parts: TopicServiceDeps
-  private readonly load: SegmentLoad
   private readonly brokers: BrokerStatus
   /** The cached result of `list`, cleared on any metadata change. */
   private sorted: readonly Topic[] | undefined
@@ -56,7 +55,6 @@ export class TopicService {
     this.options = options
     this.brokers = brokers
     this.parts = parts
-    this.load = new SegmentLoad(parts.metadata)
     parts.metadata.onChange(() => {
       this.sorted = undefined
     })
@@ -148,7 +146,7 @@ export class TopicService {
   }
 
   private placements(topicId: TopicId, ranges: number, policy: TopicPolicy): readonly Placement[] {
-    const load = (node: NodeId): NodeLoad => this.load.of(node)
+    const load = (node: NodeId): NodeLoad => this.brokers.loadOf(node)
     const places = this.fitPlaces(policy.minInsyncReplicas)
     const nodes = placeRanges(ranges, policy.replicationFactor, places, load, topicId)
     return nodes.map((chosen) => ({ replicas: chosen, token: '', stateDigest: '' }))

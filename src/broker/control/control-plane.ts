@@ -13,7 +13,8 @@ import { shardOfTopic } from '../../model/shards.ts'
 import type { PeerMessage } from '../../wire/peer/types.ts'
 import { Coordinator } from '../coordinator/coordinator.ts'
 import type { ControlOptions, RangeAlert } from '../coordinator/types.ts'
-import type { Elsewhere, ReplicaHooks } from '../range/types.ts'
+import type { NodeLoad } from '../metadata/segment-load.ts'
+import type { CoordinatorClient, Elsewhere, ReplicaHooks } from '../range/types.ts'
 import { AlertBroadcaster } from './alert-broadcaster.ts'
 import { CoordinatorRequestHandler } from './coordinator-request-handler.ts'
 import { LeaseRenewer } from './lease-renewer.ts'
@@ -24,9 +25,9 @@ const DRAIN_POLL_MS = 100
 /** A drain gives up after this long without progress if too few brokers can take over. */
 const DRAIN_STALL_MS = 2000
 
-export class ControlPlane {
+export class ControlPlane implements CoordinatorClient {
   /** Callbacks through which local replicas reach their coordinators. */
-  readonly hooks: Required<ReplicaHooks>
+  readonly hooks: ReplicaHooks
   private readonly options: ControlOptions
   private readonly post: MessageBatcher
   private readonly leases: LeaseRenewer
@@ -151,6 +152,10 @@ export class ControlPlane {
   private hasOthers(): boolean {
     const { nodeId } = this.options
     return this.options.brokers().some(({ node, alive }) => node !== nodeId && alive)
+  }
+
+  loadOf(node: NodeId): NodeLoad {
+    return this.coordinator.load.of(node)
   }
 
   stop(): void {

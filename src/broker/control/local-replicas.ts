@@ -21,7 +21,7 @@ import type { Stager } from '../staging/stager.ts'
 const DIGESTS_MAX = 2
 
 export interface LocalReplicasOptions {
-  readonly context: RangeContext
+  readonly context: Pick<RangeContext, 'blockedLeaders' | 'replicaIndex' | 'nodeId' | 'store'>
   readonly runtimes: TopicRuntimes
   readonly stager: Stager
   readonly repairs: SegmentRepairer

@@ -46,6 +46,8 @@ export type Report = Extract<
 >
 
 export class Coordinator {
+  /** Open segments per broker. Topic creation uses the same counts as rolls. */
+  readonly load: SegmentLoad
   private readonly options: ControlOptions
   private readonly send: (to: NodeId, message: SegmentMessage) => void
   private readonly brokers: BrokerStatusTracker
@@ -85,7 +87,7 @@ export class Coordinator {
         this.sealed.tell(one.key, (care, nowMs) => care.proposed(outcome, nowMs))
       },
     })
-    const load = new SegmentLoad(metadata)
+    this.load = new SegmentLoad(metadata)
     const among = {
       clock: ports.clock,
       timing,
@@ -94,7 +96,7 @@ export class Coordinator {
     const forAny =
       (state: 'open' | 'sealed') =>
       (range: string): Candidates =>
-        candidatesFor(this.brokers, load, range, state)
+        candidatesFor(this.brokers, this.load, range, state)
     this.cares = new RangeReconcileQueue({
       ...among,
       candidatesOf: forAny('open'),

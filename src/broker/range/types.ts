@@ -15,6 +15,7 @@ import type {
 } from '../../model/segment-ends.ts'
 import type { SegmentKey } from '../../model/segment-key.ts'
 import type { RangeAlert, ShardAt, StageOrder, UnfitSegment } from '../../wire/peer/segments.ts'
+import type { NodeLoad } from '../metadata/segment-load.ts'
 
 export interface Replicas {
   /**
@@ -71,5 +72,7 @@ export interface CoordinatorClient {
   diskFull(node: NodeId): boolean
   /** True if `node` has announced its shutdown to this broker. */
   isStopping(node: NodeId): boolean
+  /** The number of open segments that `node` holds and leads. */
+  loadOf(node: NodeId): NodeLoad
   stop(): void
 }

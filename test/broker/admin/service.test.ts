@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { TopicService, type TopicServiceDeps } from '../../../src/broker/admin/topic-service.ts'
 import type { BrokerOptions, PeerInfo } from '../../../src/broker/common/options.ts'
+import { SegmentLoad } from '../../../src/broker/metadata/segment-load.ts'
 import { type NodeId, nodeId } from '../../../src/model/ids.ts'
 import type { NodeRole } from '../../../src/model/metadata.ts'
 import { minInsyncDefault, POLICY_DEFAULTS, type TopicPolicy } from '../../../src/model/policy.ts'
@@ -63,7 +64,12 @@ function cluster({ others, minInsync, unfit = [] }: Cluster) {
     wallClocks,
     store: { room: () => 'free' },
   } as unknown as TopicServiceDeps
-  const brokers = { isStopping: (node: NodeId) => unfit.includes(node), diskFull: () => false }
+  const load = new SegmentLoad(metadata)
+  const brokers = {
+    loadOf: (node: NodeId) => load.of(node),
+    isStopping: (node: NodeId) => unfit.includes(node),
+    diskFull: () => false,
+  }
   return { metadata, topics: new TopicService(options, parts, brokers) }
 }
 

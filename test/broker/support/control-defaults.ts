@@ -3,9 +3,10 @@ import type { CoordinatorClient } from '../../../src/broker/range/types.ts'
 /** Defaults for a fake control plane: all brokers are healthy and no end can be forced. */
 export const CONTROL_DEFAULTS: Pick<
   CoordinatorClient,
-  'forceEnd' | 'troubles' | 'diskFull' | 'isStopping'
+  'forceEnd' | 'troubles' | 'diskFull' | 'isStopping' | 'loadOf'
 > = {
   forceEnd: () => ({ coordinator: undefined }),
+  loadOf: () => ({ held: 0, led: 0 }),
   troubles: () => [],
   diskFull: () => false,
   isStopping: () => false,
