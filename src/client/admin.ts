@@ -2,6 +2,7 @@
 
 import { toHex } from '../base/bytes.ts'
 import { EastGuardError } from '../base/errors.ts'
+import { FORCE_END_DRY_RUN } from '../model/cluster-admin.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { NodeRole, TopicView } from '../model/metadata.ts'
 import { checkTopicName } from '../model/topic-name.ts'
@@ -11,7 +12,7 @@ import { createTopic } from '../wire/native/create-topic.ts'
 import { deleteTopic } from '../wire/native/delete-topic.ts'
 import { describeCluster } from '../wire/native/describe-cluster.ts'
 import { DESCRIBE_TOPICS_MAX, describeTopics } from '../wire/native/describe-topics.ts'
-import { forceEnd, ONLY_TOLD } from '../wire/native/force-end.ts'
+import { forceEnd } from '../wire/native/force-end.ts'
 import { LIST_TOPICS_MAX, listTopics } from '../wire/native/list-topics.ts'
 import { setBrokerRole } from '../wire/native/set-broker-role.ts'
 import {
@@ -202,7 +203,7 @@ export class ClusterAdmin implements Admin {
   ): Promise<ForceableEnd> {
     const target = { topic: topicArgument(topic), range: wholeArgument('range', range) }
     const what = `asking for the end of range ${range} of '${topic}'`
-    const request = { ...target, segment: ONLY_TOLD, end: ONLY_TOLD }
+    const request = { ...target, segment: FORCE_END_DRY_RUN, end: FORCE_END_DRY_RUN }
     return this.cluster.call(what, forceEnd, request, this.deadline('describeForcedEnd', options))
   }
 

@@ -3,7 +3,7 @@
 import type { BrokerView, RangeIssue } from './metadata.ts'
 import type { Forceable } from './segment-ends.ts'
 
-export interface DescribedBroker extends BrokerView {
+interface DescribedBroker extends BrokerView {
   readonly version: string
   readonly diskTotalBytes: number
   readonly diskFreeBytes: number

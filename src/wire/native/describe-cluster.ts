@@ -12,35 +12,12 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { readList, writeList } from '../../base/cursor.ts'
+import type { DescribeClusterResponse } from '../../model/cluster-admin.ts'
 import { nodeId } from '../../model/ids.ts'
-import { type BrokerView, ISSUE_KINDS, NODE_ROLES, type RangeIssue } from '../../model/metadata.ts'
+import { ISSUE_KINDS, NODE_ROLES } from '../../model/metadata.ts'
 import { MEMBER_STATES } from '../../model/swim.ts'
 import { type Message, readChoice } from './message.ts'
 import { OPERATION } from './operations.ts'
-
-interface DescribedBroker extends BrokerView {
-  readonly version: string
-  readonly diskTotalBytes: number
-  readonly diskFreeBytes: number
-  /** The broker has reported that its disk is full. */
-  readonly diskFull: boolean
-}
-
-export interface DescribeClusterResponse {
-  readonly clusterId: string
-  readonly topics: number
-  readonly ranges: number
-  readonly segments: number
-  /** Number of metadata shards, and of those with a known leader. */
-  readonly shards: number
-  readonly shardsLed: number
-  /** Number of ranges that lack replicas, and of those not fully readable or writable. */
-  readonly underReplicated: number
-  readonly unavailable: number
-  /** A sample of unhealthy ranges, worst first. */
-  readonly issues: readonly RangeIssue[]
-  readonly brokers: readonly DescribedBroker[]
-}
 
 export const describeCluster: Message<object, DescribeClusterResponse> = {
   operation: OPERATION.DESCRIBE_CLUSTER,

@@ -6,24 +6,10 @@
 //   answer    16B node id │ i64 end │ text why it is unsure (empty: it is sure)
 
 import { readList, writeList } from '../../base/cursor.ts'
+import type { ForceEndRequest, ForceEndResponse } from '../../model/cluster-admin.ts'
 import { readNodeId, writeId } from '../../model/id-bytes.ts'
-import type { Forceable } from '../../model/segment-ends.ts'
 import type { Message } from './message.ts'
 import { OPERATION } from './operations.ts'
-
-/** Value of `segment` and `end` that requests a dry run. */
-export const ONLY_TOLD = -1
-
-export interface ForceEndRequest {
-  readonly topic: string
-  readonly range: number
-  readonly segment: number
-  readonly end: number
-}
-
-export interface ForceEndResponse extends Forceable {
-  readonly segment: number
-}
 
 export const forceEnd: Message<ForceEndRequest, ForceEndResponse> = {
   operation: OPERATION.FORCE_END,

@@ -2,10 +2,10 @@
 // everything; those of a cluster (fake-cluster.ts) know only what they have heard.
 
 import type { ErrorCode } from '../../../src/base/errors.ts'
+import type { DescribeClusterResponse } from '../../../src/model/cluster-admin.ts'
 import { type NodeId, nodeId } from '../../../src/model/ids.ts'
 import type { TopicView } from '../../../src/model/metadata.ts'
 import type { Address } from '../../../src/ports/streams.ts'
-import type { DescribeClusterResponse } from '../../../src/wire/native/describe-cluster.ts'
 import type { Redirecting } from '../../../src/wire/native/redirect.ts'
 import type { FakeTopic } from './fake-log.ts'
 import type { FakeStreams } from './fake-streams.ts'

@@ -106,8 +106,9 @@ test('a consumer that comes to lost records is told where it can go on', async (
   const before: string[] = []
   await assert.rejects(read(0, before), {
     code: 'RECORDS_LOST',
-    message: `consuming 't', partition 0, from 127.0.0.1:${running.port}: the records at this offset were lost, and an operator has accepted that; the next offset that can be read is 3`,
-    detail: { topic: 't', partition: 0, nextOffset: 3 },
+    message:
+      "offsets 1 to 2 of 't', partition 0: the records were lost; the next offset that can be read is 3",
+    detail: { topic: 't', partition: 0, offset: 1, nextOffset: 3 },
   })
   const behind: string[] = []
   await read(3, behind)
