@@ -428,9 +428,8 @@ test('a time is looked for where all is that is old', async () => {
   for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
   const key = { ...rig.key, segment: 1 }
   await rig.node(A).store.dropSegments([key])
-  await assert.rejects(rig.node(A).broker.partitions.findOffset(key.topicId, 0, 0), {
-    code: 'NOT_REPLICA',
-  })
+  const { partitions } = rig.node(A).broker
+  await assert.rejects(partitions.findOffset(key.topicId, 0, 0), { code: 'NOT_REPLICA' })
 })
 
 test('a damaged copy, when there is no other, is the best that an end by force can be made from, and is read up to it', async () => {
