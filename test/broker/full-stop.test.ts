@@ -66,7 +66,11 @@ test('a stop waits for no seal that finds no room in the log, and what was ackno
   for (let i = 0; i < 100 && !closed; i++) await settle()
   assert.ok(closed)
   await closing
-  assert.ok(first.log.lines.some((line) => /a log ends without its last records/.test(line)))
+  assert.ok(
+    first.log.lines.some((line) =>
+      /unacknowledged log records were dropped at shutdown/.test(line),
+    ),
+  )
 
   sim.crash({ keepUnsynced: false })
   sim.capacityBytes = Number.POSITIVE_INFINITY

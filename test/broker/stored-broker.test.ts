@@ -73,7 +73,7 @@ test('a journal that was cut off, or lost its records, stops the start, and no t
   for (const [harm, message] of [
     [cut(5000), /cut off: 5000 of 16384 bytes/],
     [cut(9000), /cut off: 9000 of 16384 bytes/],
-    [zeros, /journal\/ holds nothing, but topics\/ holds 1/],
+    [zeros, /journal\/ is empty, but topics\/ has data for 1/],
   ] as const) {
     sim.restore(whole)
     const disk = sim.mount()

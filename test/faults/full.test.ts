@@ -72,7 +72,7 @@ test('a full disk: producers wait, readers read on, and writing goes on by itsel
   await admin.deleteTopic('spare')
   assert.deepEqual(await admin.listTopics(), [PROBE, TOPIC])
   await empty(rig)
-  await logged(rig, /the disk has space again: writes are taken/)
+  await logged(rig, /the disk has space again: accepting writes/)
   assert.deepEqual(await shown(rig), { diskFull: false, metric: 0 })
   await admin.createTopic('new')
 

@@ -67,5 +67,5 @@ test('a recovery tells of each segment that it opens and writes out', async () =
   await (await open(disk, told)).close()
   const steps = (step: string): readonly string[] =>
     KEYS.map((_, done) => `${step}, ${done} of ${RANGES}`)
-  assert.deepEqual(told, [...steps('segments are opened'), ...steps('segments are written out')])
+  assert.deepEqual(told, [...steps('opening segments'), ...steps('flushing segments')])
 })

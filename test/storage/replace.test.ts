@@ -223,7 +223,7 @@ test('a copy that is made anew while the one before is being removed keeps its f
 test('an open segment is never given up: an empty copy of it would be believed', async () => {
   const disk = await written(40, true)
   const store = await open(disk, { elsewhere: true })
-  await assert.rejects(store.replaceSegment(KEY), /only of what is sealed/)
+  await assert.rejects(store.replaceSegment(KEY), /only a sealed segment/)
   await store.close()
 })
 

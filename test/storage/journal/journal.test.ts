@@ -227,7 +227,7 @@ function isDamage(error: unknown): boolean {
 test('topics without metadata are damage, unless other brokers may keep it', async () => {
   const disk = simDisk().mount()
   await disk.makeDir('topics/orders-0123456789abcdef0123456789abcdef')
-  await assert.rejects(open(disk, 1), /holds nothing, but topics\/ holds 1/)
+  await assert.rejects(open(disk, 1), /is empty, but topics\/ has data for 1/)
   const journal = await open(disk, 2, true)
   assert.equal(journal.recovered.size, 0)
   await journal.close()

@@ -135,7 +135,7 @@ describe('what is read', () => {
 
   it('takes no count on trust', () => {
     const many = new ByteWriter().u32(0xffff_ffff).raw(new Uint8Array(64)).finish()
-    assert.throws(() => readEntries(new ByteReader(many)), /elements announced/)
+    assert.throws(() => readEntries(new ByteReader(many)), /elements declared/)
   })
 
   it('is refused when entries leave a hole, repeat, or begin elsewhere', () => {

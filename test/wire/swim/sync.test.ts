@@ -81,5 +81,5 @@ it('what announces more than its bytes can hold takes no memory', () => {
   const bytes = new Uint8Array(1 + 1 + 16 + 8 + 4)
   bytes[0] = 3
   bytes.fill(0xff, bytes.length - 4)
-  assert.throws(() => readSyncRequest(bytes), /elements announced/)
+  assert.throws(() => readSyncRequest(bytes), /elements declared/)
 })
