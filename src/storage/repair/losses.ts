@@ -1,4 +1,4 @@
-// Finds the gaps between surviving entries and the placeholders that fill them. Entry numbers and
+// Finds the gaps between surviving entries and the holes that fill them. Entry numbers and
 // offsets are contiguous, so a gap's neighbours show what it contained:
 //
 //   entry        0      1      2      3      4      5
@@ -86,7 +86,7 @@ function missingOffsets(known: readonly Placed[], bounds: Bounds): Missing[] {
   return missing
 }
 
-/** Placeholder entries for a gap. Empty ones take the next offset of the first partition. */
+/** Hole entries for a gap. Empty ones take the next offset of the first partition. */
 export function fillsOf(gap: Gap, firstPartition: number, nextOffset: number): readonly Placed[] {
   const fills: Placed[] = []
   let standing = nextOffset

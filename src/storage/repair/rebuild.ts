@@ -98,7 +98,7 @@ async function* blocksOf(disk: Disk, what: Rebuild): AsyncGenerator<readonly Ent
   }
 }
 
-/** Yields surviving entries and placeholders by entry number. */
+/** Yields surviving entries and holes by entry number. */
 function* inOrder(what: Rebuild): Generator<LeftEntry | Placed> {
   const { entries, gaps, firstPartition } = what
   let nextOffset = what.firstOffset

@@ -130,7 +130,11 @@ for (const part of ['journal', 'wal']) {
     await copyDir(disk, part, 'backup')
     await (await start(disk)).close()
     await copyDir(disk, 'backup', part)
-    await refuses(open(disk), 'DATA_DIR_MISMATCH', new RegExp(`${part}/ is of start 1, behind`))
+    await refuses(
+      open(disk),
+      'DATA_DIR_MISMATCH',
+      new RegExp(`${part}/ is from boot 1, older than`),
+    )
 
     const other = simDisk().mount()
     await (await start(other)).close()
