@@ -1,4 +1,4 @@
-// What a client of a run was told. Anything but an error of ours is a mistake in the client itself, and ends the run.
+// Error helpers for simulated clients. Anything but an EastGuardError is a bug and fails the run.
 
 import { EastGuardError } from '../base/errors.ts'
 
@@ -11,7 +11,7 @@ export function codeOf(error: unknown): string {
   return asEastGuardError(error).code
 }
 
-/** Of a record that the producer gave up. */
+/** Describes why the producer rejected a record. */
 export function rejectionOf(error: unknown): { code: string; maybeStored: boolean } {
   const { code, detail } = asEastGuardError(error)
   const { maybeStored = true } = detail as { maybeStored?: boolean }

@@ -1,12 +1,14 @@
-// What must be true of records, kept in memory and apart from everything that it judges. It knows what was handed to
-// producers, what they were told, and what readers have seen:
+// Test oracle for records. Tracks sends, acknowledgements and reads, and checks that:
 //
-//   [I1]  what was acknowledged at an offset is there             [I10] no record is stored twice
-//   [I4]  offsets are dense from the log's start                  [I11] a producer's records lie in the order of sending
-//   [I5]  what was read once is read again, by everyone           and nothing is read that was never sent, or refused
+//   [I1]  an acknowledged record is at its offset
+//   [I4]  offsets have no gaps
+//   [I5]  reads are repeatable across consumers
+//   [I10] no record is stored twice
+//   [I11] each producer's records are in send order
 //
-// A record is named `log/producer/number`, a log being one life of one topic, and its value is derived from its name, so
-// that bytes out of place are seen as such.
+// Unsent and rejected records must never be read. A record is named `log/producer/number`, where a
+// log is one incarnation of a topic. Its value derives from the name, which exposes misplaced
+// bytes.
 
 import { concatBytes, fromUtf8, utf8 } from '../base/bytes.ts'
 
@@ -22,16 +24,16 @@ interface SentState {
   readonly producer: number
   readonly number: number
   readonly partition: number
-  /** Of its own: the sender may change what it was given. */
+  /** A copy, because the sender may modify its buffer. */
   readonly value: Uint8Array
-  /** Of an idempotent producer. */
+  /** Whether the producer is idempotent. */
   readonly once: boolean
   outcome: Outcome
   offset: number | undefined
 }
 
 interface PartitionTruth {
-  /** By offset: what was acknowledged or read there. */
+  /** Name of the record acknowledged or read at each offset. */
   readonly records: Map<number, string>
   /** One more than the greatest offset known. */
   end: number
@@ -46,8 +48,8 @@ export class Judge {
   private readonly logs = new Map<string, Map<number, PartitionTruth>>()
 
   /**
-   * The next record of a producer in a log. `padding`, or so many bytes derived from its name, follow the name. Without `once`
-   * it may be there several times, and behind others.
+   * Registers a new record. Its value is its name plus `padding` (bytes or a length). If `once` is
+   * false, duplicates and reordering are allowed.
    */
   send(
     log: string,
@@ -73,7 +75,7 @@ export class Judge {
     return { name, value }
   }
 
-  /** `offset` -1: stored, and nobody can say where. */
+  /** An `offset` of -1 means that the record is stored at an unknown offset. */
   acknowledge(name: string, partition: number, offset: number): void {
     const state = this.states.get(name) as SentState
     state.outcome = 'acknowledged'
@@ -86,7 +88,7 @@ export class Judge {
     if (offset >= 0) this.place(name, state, offset, 'acknowledged')
   }
 
-  /** Its sender was told that it is not stored (`maybeStored` false), or that it cannot be known. */
+  /** Registers a failed send. Unless `maybeStored`, the record must never be read. */
   reject(name: string, maybeStored: boolean): void {
     const state = this.states.get(name) as SentState
     if (maybeStored) return
@@ -96,7 +98,7 @@ export class Judge {
     }
   }
 
-  /** One reading of one log from `start`, which must reach what is known now. */
+  /** Begins a read pass from offset 0, which must reach every offset known now. */
   reading(log: string): Reading {
     return new Reading(this, log)
   }
@@ -117,7 +119,7 @@ export class Judge {
     truth.end = Math.max(truth.end, offset + 1)
   }
 
-  /** For a reading: what lies at an offset. Returns the record, if it is one. */
+  /** Checks a consumed record. Returns its state if it was sent to this partition. */
   found(log: string, partition: number, offset: number, value: Uint8Array): SentState | undefined {
     this.read++
     const wrong = (what: string): void => this.wrong(log, partition, offset, what)
@@ -155,7 +157,7 @@ export class Judge {
     return truth
   }
 
-  /** Per partition of a log: one more than the greatest offset known now. */
+  /** The known end offset (exclusive) of each partition. */
   ends(log: string): ReadonlyMap<number, number> {
     const ends = new Map<number, number>()
     for (const [partition, { end }] of this.logs.get(log) ?? []) ends.set(partition, end)
@@ -193,7 +195,7 @@ export class Reading {
     this.last.set(key, Math.max(before, state.number))
   }
 
-  /** The reader came to the end that it was told. */
+  /** Checks that the finished pass covered every offset known when it began. */
   end(): void {
     for (const [partition, due] of this.due) {
       const reached = this.next.get(partition) ?? 0

@@ -1,4 +1,4 @@
-// A broker of a run and the machine under it: starts it, kills it, and starts it again, as a supervisor would.
+// A simulated machine that supervises one broker and injects process and disk faults.
 //
 //   start ──> running ──kill, power cut, failed disk, stop──> down ──after downMs──> start
 //               │ ^
@@ -6,8 +6,8 @@
 //               v │
 //              paused
 //
-// A start that fails is tried again; one that fails although no fault was injected since it began is a violation. On a disk
-// that was restored a broker may be refused by the others as an older copy; it then stays down.
+// A failed start is retried, and is a violation unless a fault was injected during it. A broker
+// that is refused because its disk is a stale copy stays down.
 
 import type { EastGuardError } from '../base/errors.ts'
 import type { NodeId } from '../model/ids.ts'
@@ -20,14 +20,14 @@ import { type MachineClock, trueClock } from './ports/own-clock.ts'
 import type { SimProcess } from './process.ts'
 import type { DiskTiming, World } from './world.ts'
 
-/** Of a disk operation at most, while nothing slows the disk down. */
+/** Maximum latency of a healthy disk. */
 const CALM_LATENCY_MS = 1
-/** A supervisor's pause before it starts a process that ended by itself. */
+/** Delay before restarting a broker that exited. */
 const RESTART_MS = 50
 const START_MS_MAX = 20_000
 const STOP_MS_MAX = 20_000
 
-/** What a broker may answer to a start on damaged files. */
+/** Acceptable start-up errors when files are corrupt. */
 const DAMAGE: ReadonlySet<string> = new Set([
   'DAMAGED',
   'DATA_DIR_MISMATCH',
@@ -41,26 +41,26 @@ export interface Watcher {
 }
 
 export interface MachineOptions {
-  /** Its host, and its name in the story. */
+  /** Host name, also used in the trace. */
   readonly host: string
-  /** Of each start. */
+  /** Called on each start. */
   readonly settings: () => ServerSettings
-  /** Default: that of the world. */
+  /** Defaults to a clock without skew. */
   readonly clock?: MachineClock
-  /** A start that takes longer without a fault hangs. */
+  /** A start that takes longer is reported as a violation. */
   readonly startMsMax?: number
-  /** Before each start. */
+  /** Called before each start. */
   readonly onStart?: () => void
-  /** Asked before each start; default: it may. */
+  /** Return false to keep the broker down. */
   readonly mayStart?: () => boolean
-  /** A broker says that it cannot go on; it ends, and is started again. */
+  /** Called on a fatal broker error, before the restart. */
   readonly onFatal?: (error: Error) => void
 }
 
 export class Machine {
   readonly host: string
   disk: SimDisk
-  /** Of its broker, since it first told; another one when the disk is. */
+  /** Undefined until the broker reports its id, and again after a wipe. */
   nodeId: NodeId | undefined
   clusterId: string | undefined
   private readonly timing: DiskTiming
@@ -73,13 +73,13 @@ export class Machine {
   private metadata:
     | { readonly life: SimProcess; readonly shards: RunningBroker['shards'] }
     | undefined
-  /** Starts so far; a later one makes what an earlier one still waits for meaningless. */
+  /** Boot counter, used to ignore callbacks from earlier boots. */
   private starts = 0
   private pausedUntilMs = Number.NEGATIVE_INFINITY
   private flipped = false
   private restored = false
   private refused = false
-  /** Takes back failures that are still to come. */
+  /** Functions that cancel pending disk faults. */
   private planned: (() => void)[] = []
   /** Operations left until the planned crash. */
   private fuse: { operations: number; readonly run: () => void } | undefined
@@ -94,7 +94,7 @@ export class Machine {
     this.disk = world.disk(this.timing)
   }
 
-  /** Its part in the metadata, while its process lives and is not paused. */
+  /** The broker's metadata shards. Undefined while it is down or paused. */
   get shards(): RunningBroker['shards'] | undefined {
     const part = this.metadata
     return part?.life.alive === true && !part.life.paused ? part.shards : undefined
@@ -161,12 +161,12 @@ export class Machine {
     )
   }
 
-  /** The process ends; `crash` says what becomes of unsynced bytes. */
+  /** Kills the process. `crash` determines which unsynced bytes survive. */
   kill(crash: Crash, downMs: number, how: string): void {
     this.end(crash, downMs, how, (life) => life.kill(crash))
   }
 
-  /** The machine goes dark: nobody is told, and nothing answers until it starts again. */
+  /** Cuts the power. Peers receive no resets or responses until the restart. */
   powerOff(crash: Crash, downMs: number, how: string): void {
     this.end(crash, downMs, how, (life) => life.powerOff(crash))
     this.world.network.powerOff(this.host)
@@ -185,7 +185,7 @@ export class Machine {
     })
   }
 
-  /** For `forMs`, by the world's clock, the process stands still; if it lives then, it goes on. */
+  /** Suspends the process for `forMs` of global time. Returns false if it is down or paused. */
   pause(forMs: number, timersFirst: boolean): boolean {
     const life = this.process
     if (life === undefined || life.paused) return false
@@ -199,7 +199,7 @@ export class Machine {
     return true
   }
 
-  /** Everything on its disk is gone. The broker is killed first. */
+  /** Kills the broker and replaces its disk with an empty one. */
   wipe(downMs: number): void {
     this.kill({ keepUnsynced: false }, downMs, 'loses its disk and gets an empty one')
     this.disk = this.world.disk(this.timing)
@@ -208,7 +208,7 @@ export class Machine {
     this.restored = false
   }
 
-  /** Its disk is as it was at some time. The broker is killed first. */
+  /** Kills the broker and rolls its disk back to `image`. */
   restore(image: DiskImage, downMs: number, from: string): void {
     this.kill({ keepUnsynced: false }, downMs, `gets its disk back as it was ${from}`)
     this.disk.restore(image)
@@ -219,22 +219,22 @@ export class Machine {
     this.fuse = { operations, run }
   }
 
-  /** Some bit has flipped: from then on the broker may refuse, but only what it calls damaged. */
+  /** Whether a bit was flipped, which makes corruption errors acceptable. */
   get rotten(): boolean {
     return this.flipped
   }
 
-  /** The broker does not start on what has become of its disk. */
+  /** Whether the broker refused to start on a corrupt or stale disk. */
   get refuses(): boolean {
     return this.refused
   }
 
-  /** `file` and `byte` say which, as shares of what there is. */
+  /** Flips a bit. `file` and `byte` are fractions (0 to 1) that select the position. */
   rot(prefix: string, file: number, byte: number, bit: number): void {
     const paths = this.disk.paths().filter((path) => path.startsWith(prefix) && path !== 'lock')
     const path = paths[Math.floor(file * paths.length)]
     if (path === undefined) return
-    // Files that were taken in advance end in zeros, of which one is like the other.
+    // Skip the trailing zeros of preallocated files.
     const used = this.disk.bytesOf(path).findLastIndex((value) => value !== 0) + 1
     if (used === 0) return
     const at = Math.floor(byte * used)
@@ -273,7 +273,7 @@ export class Machine {
     )
   }
 
-  /** Of a disk operation at most, as things are. */
+  /** Current maximum latency of a disk operation. */
   get latencyMs(): number {
     return this.timing.latencyMs
   }
@@ -285,7 +285,7 @@ export class Machine {
     })
   }
 
-  /** Its own wall clock is set forward or back. */
+  /** Shifts this machine's wall clock. */
   setWall(byMs: number): void {
     this.say(`wall clock is set by ${byMs} ms`)
     this.clock.wallShiftMs += byMs
@@ -307,13 +307,13 @@ export class Machine {
     this.disk.capacityBytes = full ? 0 : Number.POSITIVE_INFINITY
   }
 
-  /** No more than `leftBytes` fit on its disk beside what is there. */
+  /** Limits free disk space to `leftBytes`. */
   fill(leftBytes: number): void {
     this.sayOfDisk(`has room for ${leftBytes} bytes more`)
     this.disk.capacityBytes = this.disk.usedBytes() + leftBytes
   }
 
-  /** Ends all faults, and sees that there is a broker. */
+  /** Ends all faults, and resumes or starts the broker. */
   calm(): void {
     this.fuse = undefined
     this.timing.latencyMs = CALM_LATENCY_MS

@@ -1,9 +1,9 @@
-// One process on a simulated machine: the ports it runs on, until it is killed. From then on nothing that it asked for
-// happens: its timers do not fire, its connections hear nothing more and its disk calls never come back. (JavaScript cannot
-// be stopped in the middle of a turn, so what a dead process still computes has no way out.)
+// A simulated process and its ports. Once it is killed, its timers, connections and disk calls
+// never complete. JavaScript cannot be interrupted mid-turn, but the rest of the turn has no
+// effect.
 //
-// A process that is paused (SIGSTOP) hears nothing either, until it is resumed: then all at once, as if no time had passed,
-// and finds that time has. Its machine goes on meanwhile: bytes are acknowledged until its windows are full, calls are taken.
+// While it is paused (SIGSTOP), events queue up and time passes. Its kernel still accepts
+// connections and acknowledges bytes until the receive window fills.
 
 import { assert } from '../base/assert.ts'
 import { prng } from '../base/prng.ts'
@@ -86,22 +86,22 @@ export class SimProcess {
     return this.gate.held
   }
 
-  /** Stops as by SIGSTOP. What comes meanwhile waits. */
+  /** Suspends the process, like SIGSTOP. */
   pause(): void {
     this.gate.hold()
   }
 
-  /** All that has waited comes now, in its order; or what timers are due come first. */
+  /** Delivers the queued events in order, optionally timers first. */
   resume(options: { readonly timersFirst?: boolean } = {}): void {
     this.gate.release(options)
   }
 
-  /** `crash` says what becomes of what it wrote and did not sync; by default the machine lives on and keeps it. */
+  /** `crash` determines which unsynced writes survive. By default all do. */
   kill(crash: Crash = { keepUnsynced: true }): void {
     if (this.end(crash)) this.place.network.kill(this.place.host)
   }
 
-  /** The machine under it is off: nobody is told, and nothing answers until a process is started on it again. */
+  /** Cuts the power. The host stays silent until a new process starts on it. */
   powerOff(crash: Crash): void {
     if (this.end(crash)) this.place.network.powerOff(this.place.host)
   }
@@ -112,7 +112,7 @@ export class SimProcess {
     this.gate.close()
     const { disk } = this.place
     disk?.crash(crash)
-    // Whoever looks at the disk from now on is no longer this process.
+    // Detach the disk from this process's gate.
     if (disk !== undefined) disk.answer = (run) => run()
     return true
   }

@@ -1,5 +1,5 @@
-// What every run has: a world, its story and what is wrong with it, and a way to go on until something has come true. Between
-// two events all promises settle (ports/clock.ts).
+// Base class of the scenarios: holds the world, trace and violations, and runs events until a
+// condition holds. Promises settle between events (ports/clock.ts).
 
 import { assert } from '../base/assert.ts'
 import { pause } from '../client/timing.ts'
@@ -8,15 +8,14 @@ import type { Attempt } from './linear/types.ts'
 import type { Watcher } from './machine.ts'
 import { type NetworkConditions, simWorld, type World } from './world.ts'
 
-/** How often is looked whether something has come true. */
 const LOOK_MS = 100
 const WELL_LOOK_MS = 200
 
-/** What takes a real event loop, and so comes from outside. */
+/** Operations that need the real event loop, supplied by the caller. */
 export interface Loop {
-  /** Calls `step` until it says false or throws, each time when every promise that can go on has gone on. */
+  /** Calls `step` until it returns false or throws, draining microtasks between calls. */
   repeat(step: () => boolean): Promise<void>
-  /** An error that was thrown since and that nobody caught. */
+  /** Returns an uncaught error, if one has occurred. */
   uncaught(): Error | undefined
 }
 
@@ -24,7 +23,7 @@ export class Stage implements Watcher {
   readonly world: World
   protected readonly story: string[] = []
   protected readonly wrong: string[] = []
-  /** No run needs more; one that does goes round in circles. */
+  /** Event limit, to detect livelock. */
   protected readonly eventsMax: number = 5_000_000
   private events = 0
   private readonly loop: Loop
@@ -43,7 +42,7 @@ export class Stage implements Watcher {
     this.say(`VIOLATION: ${what}`)
   }
 
-  /** Nothing more is to be seen. */
+  /** Whether the run should stop early. */
   protected get over(): boolean {
     return this.wrong.length > 0
   }
@@ -52,13 +51,13 @@ export class Stage implements Watcher {
     return pause(this.world.clock, ms)
   }
 
-  /** Runs it once that has come true. */
+  /** Calls `run` once the condition holds. */
   protected when(what: () => boolean, run: () => void): void {
     if (what()) run()
     else this.world.clock.after(LOOK_MS, () => this.when(what, run))
   }
 
-  /** Resolves when that has come true, or something is wrong: it never coming true is. */
+  /** Runs events until `done` or a violation. Timing out is a violation. */
   protected async until(what: string, done: () => boolean, withinMs: number): Promise<void> {
     if (this.over) return
     const { clock } = this.world
@@ -79,14 +78,14 @@ export class Stage implements Watcher {
     if (!done() && !this.over) this.violation(`never came true: ${what}`)
   }
 
-  /** Until `missing` names nothing any more; what it still names `withinMs` later is wrong. */
+  /** Runs until `missing` returns undefined. On timeout, reports its last result as a violation. */
   protected async untilWell(missing: () => string | undefined, withinMs: number): Promise<void> {
     const { clock } = this.world
     const deadline = clock.monotonic() + withinMs
     let lookAt = 0
     let left: string | undefined = 'nothing was looked at'
     const look = (): boolean => {
-      // Events are many, and a look costs more than most of them.
+      // Throttled, because the check costs more than most events.
       if (clock.monotonic() >= lookAt) {
         lookAt = clock.monotonic() + WELL_LOOK_MS
         left = missing()
@@ -97,7 +96,7 @@ export class Stage implements Watcher {
     if (left !== undefined && !this.over) this.violation(`it is not as it should be: ${left}`)
   }
 
-  /** Resolves when all of them have ended; what one resolves with is wrong, and that it rejects. */
+  /** Runs until all promises settle. A rejection or a string result is a violation. */
   protected async untilAll(
     what: string,
     work: readonly Promise<string | undefined | void>[],

@@ -1,5 +1,5 @@
-// A whole world under one seed: virtual time, one network, disks, and processes on machines. The same seed and the same
-// calls give the same run, to the byte.
+// The deterministic simulation environment: virtual time, a network, disks and processes. The same
+// seed and calls produce an identical run.
 
 import { type Prng, prng } from '../base/prng.ts'
 import { SimClock } from './ports/clock.ts'
@@ -10,16 +10,16 @@ import { type MachineClock, trueClock } from './ports/own-clock.ts'
 import { SimProcess } from './process.ts'
 
 export interface DiskTiming {
-  /** An operation takes up to this long, evenly drawn. */
+  /** Maximum latency of an operation, uniformly distributed. */
   latencyMs: number
-  /** Told of each operation before it begins; may kill the process that asked. */
+  /** Called before each operation. May kill the calling process. */
   onOperation: () => void
 }
 
 export interface World {
   readonly clock: SimClock
   readonly network: SimNetwork
-  /** A disk of its own seed. `timing` may change while it works. */
+  /** Creates a disk with its own seed. `timing` may be modified later. */
   disk(timing?: Partial<DiskTiming>): SimDisk
   /** A process that starts now on `host`, on `disk` if it has one. A restart is a new process. */
   process(
@@ -30,7 +30,7 @@ export interface World {
   ): SimProcess
 }
 
-/** Of the whole network, when nothing troubles it. */
+/** Baseline conditions of every link. */
 export type NetworkConditions = Omit<NetworkOptions, 'clock' | 'seed'>
 
 const DISK_LATENCY_MS = 2

@@ -1,13 +1,12 @@
-// What must be true of the brokers' copies of the metadata [I13], looked at from outside while they work. Clients see a copy only
-// where they ask; here each is held against every other.
+// Checks the Raft invariants across all brokers' copies of the metadata [I13]:
 //
-//   same place in a shard's log      the same state, to the byte, on every broker and for ever
-//   same place in a shard's log      the same entry, committed anywhere; and no proposal in two places
-//   one term of a shard              one leader
-//   one start of a broker            its copy never goes back
-//   a member that led among others   never is in an older term again, whatever its machine went through
+// - The same log index always has the same committed entry and byte-identical state.
+// - No proposal is committed twice.
+// - A term has at most one leader.
+// - The applied index never decreases within a boot.
+// - A member that led a multi-voter group never returns to an older term.
 //
-// All of it is read where it lies: nothing is asked of brokers, so looking changes no run.
+// The checker reads broker memory directly, so it does not affect the run.
 
 import { crc32cOf } from '../../base/checksum.ts'
 import { encodeSnapshot } from '../../core/metadata/snapshot.ts'
@@ -17,28 +16,27 @@ import type { Machine, Watcher } from '../machine.ts'
 
 type Part = Pick<NonNullable<Machine['shards']>, 'count' | 'copyOf' | 'view' | 'committed'>
 
-/** What is looked at of a machine. */
 export interface Looked extends Pick<Machine, 'host' | 'nodeId'> {
   readonly shards: Part | undefined
 }
 
-/** Of one shard, as one start of a broker has it: how far its copy was when it was looked at, and what of its log was. */
+/** The last applied index and log index checked, per shard and boot. */
 interface Seen {
   applied: number
   looked: number
 }
 
-/** Of one shard. */
+/** Everything observed so far about one shard. */
 interface Truth {
   /** Checksums of states by applied index. */
   readonly states: Map<number, number>
-  /** Committed entries by index: the term and, of commands, the proposal. */
+  /** Term and proposal id of each committed entry, by index. */
   readonly entries: Map<number, string>
-  /** Where each proposal is. */
+  /** Log index of each proposal. */
   readonly proposals: Map<ProposalId, number>
-  /** By term. */
+  /** Leader of each term. */
   readonly leaders: Map<number, NodeId>
-  /** The newest term in which each has led others. */
+  /** The latest term in which each node led a multi-voter group. */
   readonly led: Map<NodeId, number>
 }
 
@@ -46,7 +44,6 @@ export class Copies {
   private readonly machines: readonly Looked[]
   private readonly watcher: Watcher
   private truths: readonly Truth[] = []
-  /** Of each start of a broker, how far its copies were. */
   private seen = new WeakMap<Part, Seen[]>()
 
   constructor(machines: readonly Looked[], watcher: Watcher) {
@@ -54,7 +51,7 @@ export class Copies {
     this.watcher = watcher
   }
 
-  /** Nothing holds any longer of what was. */
+  /** Discards all observations. */
   forget(): void {
     this.truths = []
     this.seen = new WeakMap()
@@ -108,7 +105,7 @@ export class Copies {
       this.watcher.violation(`${host} leads shard ${shard} in term ${term}, as another did`)
     }
     leaders.set(term, node)
-    // One that stands alone leads before its term is on its disk: nobody else can have heard of it.
+    // A sole voter may lead before its term is durable, since no other node has seen the term.
     if (members.voters.length > 1) led.set(node, term)
   }
 

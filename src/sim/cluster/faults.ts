@@ -1,5 +1,5 @@
-// Takes the steps of a plan. Faults of links overlap: whatever holds at a moment is the sum of those that have begun and
-// have not ended, so each beginning and each end makes the whole network's conditions anew.
+// Fault injection. Link faults can overlap, so network conditions are recomputed from all active
+// faults whenever one starts or ends.
 
 import type { Machine, Watcher } from '../machine.ts'
 import type { DiskImage } from '../ports/disk.ts'
@@ -15,17 +15,17 @@ type MachineStep = Exclude<Step, LinkStep | ConnectionStep | MemberStep>
 export interface FaultsOptions {
   readonly world: World
   readonly machines: readonly Machine[]
-  /** Absent: the brokers themselves decide who keeps what, and steps of that are no faults. */
+  /** Absent when brokers place shards themselves; `move` and `hand-over` then do nothing. */
   readonly membership?: Membership
-  /** Of everybody, clients too. */
+  /** All hosts, including clients. */
   readonly hosts: readonly string[]
   readonly watcher: Watcher
-  /** What a broker had on its disk is gone, all or the last of it. */
+  /** Called when a broker's disk is wiped or rolled back. */
   readonly onDiskLost: (broker: number) => void
 }
 
 export class Faults {
-  /** By kind: how often it has had something to strike. */
+  /** Number of injected faults, by kind. */
   readonly hits: Map<string, number> = new Map()
   private readonly options: FaultsOptions
   private readonly active = new Set<LinkStep>()
@@ -36,7 +36,7 @@ export class Faults {
     this.options = options
   }
 
-  /** Some link is not as it should be. */
+  /** Whether any link fault is active. */
   get linksAreBad(): boolean {
     return this.active.size > 0
   }
@@ -45,7 +45,7 @@ export class Faults {
     if (!this.over && this.strike(step)) this.hit(step.kind)
   }
 
-  /** All faults end. */
+  /** Ends all faults. */
   calm(): void {
     const { world, machines } = this.options
     this.over = true
@@ -55,7 +55,7 @@ export class Faults {
     for (const machine of machines) machine.calm()
   }
 
-  /** Two never reach each other again. */
+  /** Permanently cuts the link between two hosts. */
   cutForEver(from: string, to: string): void {
     this.begin({ kind: 'cut', from, to, way: 'both', forMs: Number.POSITIVE_INFINITY })
     this.hit('lasting cut')
@@ -111,7 +111,7 @@ export class Faults {
         if (from === undefined) return false
         watcher.say(`network: byte ${step.bytes} from ${from} to ${step.to} will be the last`)
         network.resetAfter(from, step.to, step.bytes)
-        // Whether that byte ever comes is seen in the network's own counts.
+        // The network counts this fault if and when the byte is sent.
         return false
       }
       case 'half-open': {

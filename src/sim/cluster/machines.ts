@@ -1,6 +1,5 @@
-// The brokers of a run, each on a machine of its own, and what makes them one cluster: the first founds it, the others become
-// part of it, and all are told of one another by the simulation, which stands where gossip will. Who keeps which part of the
-// metadata is membership.ts.
+// The brokers of the cluster scenario. The first bootstraps the cluster and the others join. A
+// static peer list replaces gossip; membership.ts places the shards.
 
 import type { PeerInfo } from '../../broker/common/options.ts'
 import { type ClusterId, clusterId } from '../../model/ids.ts'
@@ -14,14 +13,14 @@ import { brokerHost } from './step.ts'
 
 export const CLIENT_PORT = 2921
 export const CLUSTER_PORT = 2922
-/** Fewer heartbeats than by default, since most of what brokers say to one another is those. */
+/** Heartbeats dominate the simulation's cost, so they are less frequent than by default. */
 export const METADATA_TIMING = { electionTimeoutMs: 1000, heartbeatMs: 300, timeoutMs: 8000 }
 
 export class Machines {
   readonly all: readonly Machine[]
-  /** Grows when nothing holds any longer of what was said of topics. */
+  /** Generation, incremented when a disk loss destroys the metadata. */
   metadataLife = 1
-  /** Grows when nothing holds any longer of what was said of records: they are on one disk each. */
+  /** Generation, incremented on every disk loss because records have only one replica here. */
   recordsLife = 1
   private founded: ClusterId | undefined
 
@@ -31,7 +30,7 @@ export class Machines {
         host: brokerHost(i),
         settings: () => this.settingsOf(plan, i),
         clock: plannedClock(broker),
-        // A broker that is paused, or hears nothing of the others, may take as long as that lasts.
+        // A pause or partition can delay start-up indefinitely.
         startMsMax: Number.POSITIVE_INFINITY,
       }
       return new Machine(world, options, watcher)
@@ -42,7 +41,7 @@ export class Machines {
     return this.all.every(({ ready }) => ready)
   }
 
-  /** The first broker has founded the cluster: from now on the others find it. */
+  /** Starts the other brokers once the first has bootstrapped the cluster. */
   found(): void {
     const id = this.all[0]?.clusterId
     this.founded = id === undefined ? undefined : clusterId(id)

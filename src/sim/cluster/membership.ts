@@ -1,10 +1,10 @@
-// Who keeps which shard of the metadata, decided by hand where gossip and the ring will: each shard has brokers that should
-// keep it, and whoever leads it is told the next step there, one at a time.
+// Scripted shard placement, replacing gossip and the hash ring. Each shard's leader is given one
+// Raft membership change at a time until the shard has its target members.
 //
 //   missing ──add-learner──> learner ──promote, when it has caught up──> voter      surplus ──remove──> gone
 //
-// A broker that has lost its disk is another node at the same place. What it was is removed first: with the dead and the new
-// as members together, one more such loss would leave no majority.
+// A broker that loses its disk returns as a new node. The old node is removed first: with both as
+// members, one more failure would lose the quorum.
 
 import type { ShardView } from '../../broker/metadata/shards/types.ts'
 import type { MembersChange } from '../../core/raft/types.ts'
@@ -21,14 +21,14 @@ export class Membership {
   private readonly world: World
   private readonly machines: readonly Machine[]
   private readonly watcher: Watcher
-  /** Of each shard, by number of the broker. */
+  /** Target broker indexes for each shard. */
   private readonly wanted: (readonly number[])[]
 
   constructor(world: World, machines: readonly Machine[], shards: number, watcher: Watcher) {
     this.world = world
     this.machines = machines
     this.watcher = watcher
-    // Two members would need both, so a lone founder stays alone until there are two more.
+    // Two voters tolerate no failure, so use one unless there are three brokers.
     const few = machines.length < REPLICAS
     this.wanted = Array.from({ length: shards }, (_, shard) =>
       few ? [0] : Array.from({ length: REPLICAS }, (__, i) => (shard + i) % machines.length),
@@ -42,7 +42,7 @@ export class Membership {
     })
   }
 
-  /** Other brokers should keep it from now on: `first` and those that follow it. */
+  /** Reassigns a shard to consecutive brokers starting at `first`. */
   move(shard: number, first: number): void {
     const wanted = this.wanted[shard]
     if (wanted === undefined || wanted.length < REPLICAS) return
@@ -60,7 +60,7 @@ export class Membership {
     return refusal === undefined
   }
 
-  /** Every shard is kept by whom it should be. */
+  /** Whether every shard has its target members. */
   get settled(): boolean {
     return this.wanted.every((_, shard) => {
       const leader = this.leaderOf(shard)
@@ -75,7 +75,7 @@ export class Membership {
     if (change === undefined) return
     const { shards, host } = leader
     const leaves = change.kind === 'remove' && change.node === leader.nodeId
-    // A leader that shall leave hands over first.
+    // Transfer leadership before removing the leader.
     const heir = leaves
       ? leader.view.members.voters.find((node) => node !== change.node)
       : undefined
@@ -98,7 +98,7 @@ export class Membership {
     const wanted: NodeId[] = []
     for (const broker of this.wanted[shard] ?? []) {
       const node = nodes[broker]
-      // It is being made anew: nobody is removed for somebody who is not there yet.
+      // Wait until the wiped broker has a new node id.
       if (node === undefined) return undefined
       wanted.push(node)
     }
@@ -110,7 +110,7 @@ export class Membership {
     return surplus === undefined ? undefined : { kind: 'remove', node: surplus }
   }
 
-  /** Of several that think so the one of the newest term; none that is paused or gone. */
+  /** The running, unpaused leader with the highest term. */
   private leaderOf(shard: number):
     | {
         readonly shards: Control

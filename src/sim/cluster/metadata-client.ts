@@ -1,8 +1,8 @@
-// A client that makes topics, changes them, deletes them and looks at them, one request after another, at any broker of its
-// realm, and writes down what it asked and what it was told. Names are few and shared, so clients get in each other's way.
+// Metadata workload: creates, alters, deletes and describes topics, and records the history.
+// Clients share a few topic names so that they conflict.
 //
-// It speaks through the SDK's connections and does its retrying itself: each attempt is one request with one outcome, as the
-// checker of histories wants them. An attempt without an answer may take effect at any time, or never.
+// Bypasses SDK retries because the linearizability checker needs one outcome per request. An
+// unanswered request may take effect at any time, or never.
 
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -24,17 +24,17 @@ import { brokerHost } from './step.ts'
 
 const NAMES = 6
 const TOKEN_BYTES = 16
-/** So many attempts in all, spread over the time there is: a run has enough of them even when many take long. */
+/** Target number of attempts per run. Think time shrinks when requests are slow. */
 const ATTEMPTS_WANTED = 72
 const TIMEOUTS_MS = [200, 500, 2000] as const
-/** Of a creation. */
+/** Maximum attempts per topic creation. */
 const ATTEMPTS_MAX = 3
 const SEGMENT_ENTRIES = [10, 20] as const
 const RETENTION_MS_LEAST = 3_600_000
-/** So many that hardly two operations have the same: which of them is seen can be told. */
+/** Enough distinct values that a retention almost always identifies the write that set it. */
 const RETENTIONS = 1_000_000_000
 
-/** What these answers say is certain: nothing was done, and nothing will be. */
+/** Error codes that guarantee the request has no effect. */
 const REFUSALS: ReadonlySet<string> = new Set([
   'CONNECTION_FAILED',
   'TOO_MANY_REQUESTS',
@@ -48,24 +48,24 @@ const REFUSALS: ReadonlySet<string> = new Set([
   'CLUSTER_MISMATCH',
 ])
 
-/** Brokers that share their metadata, by number. */
+/** The brokers of one cluster, by index. */
 interface Realm {
   readonly name: string
   readonly brokers: readonly number[]
-  /** Grows when nothing holds any longer of what was said before. */
+  /** Generation, incremented when the cluster loses its metadata. */
   readonly life: number
 }
 
 export interface MetadataClientOptions {
   readonly host: string
   readonly realm: Realm
-  /** Where a broker is; absent: on its simulated machine. */
+  /** Defaults to the broker's simulated address. */
   readonly addressOf?: (broker: number) => Address
   readonly ports: ClientPorts
   readonly seed: number
-  /** By a clock that all clients share. */
+  /** A clock shared by all clients. */
   readonly nowMs: () => number
-  /** Between two attempts, at most; absent: so that there are ATTEMPTS_WANTED of them. */
+  /** Maximum pause between attempts. By default derived from ATTEMPTS_WANTED. */
   readonly thinkMsMax?: number
   readonly watcher: Pick<Watcher, 'say'>
 }
@@ -78,12 +78,12 @@ interface Request<Q, S> {
 
 export class MetadataClient {
   readonly attempts: Attempt[] = []
-  /** Attempts that were answered with what was asked for. */
+  /** Number of attempts with a definite result. */
   done = 0
   private readonly options: MetadataClientOptions
   private readonly chance: Prng
   private cluster: Cluster
-  /** Of the realm, when the connections were made. */
+  /** The cluster generation that the connections belong to. */
   private life: number
   private stopped = false
 
@@ -94,7 +94,7 @@ export class MetadataClient {
     this.cluster = this.connect()
   }
 
-  /** One after another, until then or until it is told to stop; resolves when the last has ended. */
+  /** Sends requests sequentially until `untilMs` or `stop()`. */
   async work(untilMs: number): Promise<void> {
     const { nowMs } = this.options
     while (!this.stopped && nowMs() < untilMs) {
@@ -120,12 +120,13 @@ export class MetadataClient {
     this.stopped = true
   }
 
-  /** Ends its connections: it is not to be asked for anything any more. */
   close(): void {
     this.cluster.close()
   }
 
-  /** Everything that can be asked for, at one broker or any, until it answers. Resolves with what was never answered. */
+  /**
+   * Liveness check: retries each kind of operation. Resolves with the one that timed out, if any.
+   */
   async prove(broker: number | undefined, untilMs: number): Promise<string | undefined> {
     this.renew()
     const name = `${this.options.realm.name}-${this.life}-${this.options.host}-${broker ?? 'any'}`
@@ -138,7 +139,7 @@ export class MetadataClient {
     for (const operation of todo) {
       for (;;) {
         const { kind } = await this.attempt(name, operation, 2000, broker)
-        // An attempt whose answer was lost may have deleted it.
+        // Any definite result counts: an unanswered attempt may have deleted the topic.
         if (kind !== 'refused' && kind !== 'unknown') break
         if (this.options.nowMs() > untilMs) {
           return `${operation.kind} at ${broker === undefined ? 'any broker' : brokerHost(broker)}`
@@ -175,7 +176,7 @@ export class MetadataClient {
     const callMs = nowMs()
     const life = this.life
     const outcome = await this.ask(broker, name, operation, timeoutMs)
-    // What a broker says that has lost its disk is about another world.
+    // Ignore responses from a later cluster generation.
     const known = realm.life === life ? outcome : UNKNOWN
     const returnMs = known.kind === 'unknown' ? undefined : nowMs()
     this.attempts.push({ process: host, name, callMs, returnMs, operation, outcome: known })
@@ -270,7 +271,7 @@ export class MetadataClient {
     return pause(this.options.ports.clock, ms)
   }
 
-  /** Brokers that lost everything are another cluster, which the old connections refuse. */
+  /** Reconnects after total metadata loss, which changes the cluster id. */
   private renew(): void {
     const { life } = this.options.realm
     if (life === this.life) return

@@ -1,13 +1,11 @@
-// What happens in one run of a cluster, decided beforehand: brokers, their clocks and settings, clients, and faults in the
-// order of their times. A plan is data, so that a run which failed can be told, kept in a file, and shortened by leaving
-// steps out. What clients do is not in it: they do one thing after another for as long as the run lasts, as their own seed
-// says (metadata-client.ts, record-client.ts).
+// Generates a cluster test plan from a seed: brokers, clocks, settings and timed faults. Plans are
+// plain data so that they can be saved and shrunk. Clients generate their own requests.
 //
-// Each seed takes only some kinds of trouble, and its own proportions of them: with everything at once nothing would ever
-// get far enough to go wrong in an interesting way.
+// Each seed enables a subset of fault kinds (swarm testing). With all enabled, runs would make too
+// little progress to reach interesting states.
 //
-//   safety     trouble until the end; what was promised must hold, and what is seen must make sense
-//   liveness   trouble ends after two thirds, or becomes one cut between two brokers that lasts for ever; then all must work
+//   safety     faults last until the end; only invariants are checked
+//   liveness   faults end after two thirds, except for one optional cut; the cluster must recover
 
 import { type Prng, prng } from '../../base/prng.ts'
 import { CLOCK_RATES, type ClockPlan } from '../ports/own-clock.ts'
@@ -20,17 +18,17 @@ export interface ClusterPlan {
   readonly mode: 'safety' | 'liveness'
   readonly brokers: readonly ClockPlan[]
   readonly settings: StoragePlan['settings']
-  /** Hosts of the clients that change and look at metadata, and of those that write and read records. */
+  /** Host names of the clients. */
   readonly metadataClients: readonly string[]
   readonly recordClients: readonly string[]
   readonly steps: readonly TimedStep[]
-  /** Of each shard, behind a snapshot: with few, whoever lags is sent snapshots. */
+  /** Raft entries retained after a snapshot. A low value forces snapshot transfers. */
   readonly entriesKept?: number
-  /** Of a run in the mode of liveness: the two brokers that never reach each other again. */
+  /** In liveness mode, two brokers whose link stays cut. */
   readonly lastingCut?: readonly [number, number]
 }
 
-/** Clients are at work for so long. */
+/** Duration of the workload. */
 export const RUN_MS = 60_000
 export const CALM_AT_MS = 40_000
 const BROKERS_MAX = 5
@@ -99,7 +97,7 @@ function steps(chance: Prng, hosts: Hosts, untilMs: number): readonly TimedStep[
   const alone = hosts.brokers === 1
   const kinds = TROUBLES.filter((kind) => chance.below(3) === 0 && (kind !== 'restore' || alone))
   if (kinds.length === 0) return []
-  // A shard has three members: one disk may be lost, and its place be taken, without anything that was promised.
+  // Only one broker may lose its disk, which a three-member shard tolerates.
   const loser = hosts.brokers === 2 ? undefined : chance.below(hosts.brokers)
   const made: TimedStep[] = []
   for (let left = 3 + chance.below(25); left > 0; left--) {

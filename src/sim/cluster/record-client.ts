@@ -1,5 +1,4 @@
-// A client that writes records to the topics of its own making and reads them from the beginning, by the SDK as anyone would use
-// it, and tells every outcome to the judge of records (../judge.ts).
+// Record workload: produces and consumes through the SDK and reports to the RecordChecker.
 
 import { type Prng, prng } from '../../base/prng.ts'
 import type { Producer } from '../../client/api.ts'
@@ -16,13 +15,13 @@ const PARTITIONS = 2
 const THINK_MS_MAX = 3000
 const RECORDS_MAX = 4
 const RECORD_BYTES_MAX = 300
-/** Of the steps that are not writes every so many is a reading. */
+/** On average, one operation in this many is a read. */
 const READ_EVERY = 12
 const PATIENCE_MS = 5000
 
 export interface RecordClientOptions {
   readonly host: string
-  /** Among all of the run. */
+  /** Producer number, unique within the run. */
   readonly number: number
   readonly machines: Machines
   readonly ports: ProcessPorts
@@ -34,16 +33,16 @@ export interface RecordClientOptions {
 
 export class RecordClient {
   readings = 0
-  /** Readings that came to the end. */
+  /** Number of read passes that reached the log end. */
   readToEnd = 0
   private readonly options: RecordClientOptions
   private readonly chance: Prng
   private client: EastGuardClient
   private producer: Producer
-  /** Of the records, when the client was made. */
+  /** The record generation when the client connected. */
   private life: number
   private readonly sending = new Set<Promise<void>>()
-  /** Topics of this life that are there. */
+  /** Topics known to exist. */
   private readonly there = new Set<string>()
 
   constructor(options: RecordClientOptions) {
@@ -66,7 +65,7 @@ export class RecordClient {
     await Promise.all(this.sending)
   }
 
-  /** All that was acknowledged is read; resolves with what could not be, and why. */
+  /** Reads every topic to its end. Resolves with the first failure, if any. */
   async prove(patienceMs: number): Promise<string | undefined> {
     this.renew()
     for (let topic = 0; topic < TOPICS; topic++) {
@@ -76,7 +75,7 @@ export class RecordClient {
     return undefined
   }
 
-  /** The topic is there, made now if need be; or why not. */
+  /** Creates the topic if needed. Resolves with an error code on failure. */
   private async made(topic: number, timeoutMs: number): Promise<string | undefined> {
     const name = this.log(topic)
     if (this.there.has(name)) return undefined
@@ -117,7 +116,7 @@ export class RecordClient {
     }
   }
 
-  /** Undefined when the end was reached, otherwise why not. */
+  /** Reads a topic to its end. Resolves with the reason on failure. */
   private async read(topic: number, patienceMs: number): Promise<string | undefined> {
     const { judge, host, watcher, machines } = this.options
     const { life } = this
@@ -159,7 +158,7 @@ export class RecordClient {
     const left = this.client
     this.client = this.connect()
     this.producer = this.client.producer({ deliveryTimeoutMs: PATIENCE_MS, acks: 'all' })
-    // What it still holds is for brokers that are no more.
+    // The old client's buffered records belong to the previous generation.
     left.close().catch(() => undefined)
   }
 

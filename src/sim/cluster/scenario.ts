@@ -1,11 +1,8 @@
-// One run of one plan: whole brokers on machines of their own, and clients by the SDK, on one network.
+// Cluster scenario: runs complete brokers and SDK clients for 60 virtual seconds under a fault
+// plan.
 //
-//   brokers start ─> clients at work, the plan's steps each at its time ──────────────────────> 60 s ─> all is judged
-//                      liveness: at 40 s trouble ends, and within a bound everything must work again [I14]
-//
-// Judged are: histories of metadata operations, which must be linearizable (../linear); records, by ../judge.ts; brokers' copies
-// of the metadata, by copies.ts; and in the mode of liveness that every broker does what it is asked for. A run is the same to
-// the letter each time.
+// Checks metadata linearizability, record guarantees and Raft invariants. In liveness mode, faults
+// end at 40 s and the cluster must recover in bounded time [I14]. Runs are deterministic.
 
 import { Judge } from '../judge.ts'
 import { type Loop, Stage } from '../stage.ts'
@@ -21,17 +18,17 @@ import { brokerHost, SHARDS } from './step.ts'
 export interface ClusterOutcome {
   readonly violations: readonly string[]
   readonly story: readonly string[]
-  /** Of clients: attempts at metadata, records sent and readings. */
+  /** Metadata attempts, records sent and read passes. */
   readonly operations: number
-  /** Those that were answered with what was asked for. */
+  /** Number of operations that completed. */
   readonly answered: number
   readonly virtualMs: number
-  /** By kind of fault: how often it struck. */
+  /** Number of injected faults, by kind. */
   readonly hits: Readonly<Record<string, number>>
 }
 
 const START_MS_MAX = 30_000
-/** After the last fault everything must work again within this. */
+/** Time allowed for recovery after the last fault. */
 const CONVERGE_MS = 40_000
 const LOOK_AT_COPIES_MS = 100
 
@@ -128,12 +125,12 @@ class Run extends Stage {
     const cut = plan.mode === 'liveness' ? plan.lastingCut : undefined
     if (cut === undefined) return
     const cutNow = (): void => faults.cutForEver(brokerHost(cut[0]), brokerHost(cut[1]))
-    // Where a disk was lost, a cut would take a second member away before the first has been replaced.
+    // After a disk loss, cutting before the member is replaced could lose the quorum.
     if (machines.recordsLife === 1) cutNow()
     else this.when(() => machines.ready && membership.settled, cutNow)
   }
 
-  /** All at once: each broker does what it is asked for, or any of them while two do not reach each other; all is read. */
+  /** Liveness check. With a permanent cut, only metadata is checked, through any broker. */
   private async proveAll(): Promise<void> {
     const { machines, membership, plan } = this
     const untilMs = this.world.clock.monotonic() + CONVERGE_MS
@@ -151,7 +148,7 @@ class Run extends Stage {
     await this.untilAll('everything works again', proofs, 2 * CONVERGE_MS)
   }
 
-  /** What can be read is right; nobody has to answer. */
+  /** Final safety check: validates whatever is readable, without requiring availability. */
   private async lookOnce(): Promise<void> {
     const looks = this.records.map((client) => client.prove(5000).then(() => {}))
     await this.untilAll('the last look', looks, CONVERGE_MS)

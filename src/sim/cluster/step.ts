@@ -1,15 +1,15 @@
-// What can go wrong in a cluster, as data: where, how, and for how long by the world's clock. Places are hosts by name where a
-// client may be meant, and brokers by number where only a broker can.
+// Cluster fault definitions. Durations use the global clock. Faults that can affect clients name
+// hosts; the others use broker indexes.
 
 export type Step =
-  /** Everything between `side` and all others is cut, or only what `side` sends, or only what it is sent. */
+  /** Isolates `side` from all other hosts, in one or both directions. */
   | {
       readonly kind: 'partition'
       readonly side: readonly string[]
       readonly way: 'both' | 'out' | 'in'
       readonly forMs: number
     }
-  /** Two cannot reach each other, and both reach the rest; or only the first cannot reach the second. */
+  /** Cuts a single link, in one or both directions. */
   | {
       readonly kind: 'cut'
       readonly from: string
@@ -25,7 +25,7 @@ export type Step =
       readonly bytesPerMs: number
       readonly forMs: number
     }
-  /** Shares of the packets (and of the chunks of connections) that are lost, doubled, or up to `lateMs` late. */
+  /** Loses, duplicates or delays the given fractions of a link's traffic. */
   | {
       readonly kind: 'lossy-link'
       readonly from: string
@@ -36,16 +36,16 @@ export type Step =
       readonly lateMs: number
       readonly forMs: number
     }
-  /** All connections of a host. */
+  /** Resets all connections of a host. */
   | { readonly kind: 'reset'; readonly host: string }
-  /** The `bytes`-th byte that some other host sends to `to`; which other is a share of those that it has connections with. */
+  /** Resets a connection to `to` after `bytes` bytes. `peer` (0 to 1) selects the sender. */
   | {
       readonly kind: 'reset-after'
       readonly to: string
       readonly peer: number
       readonly bytes: number
     }
-  /** Connections end at `gone`, and another host, drawn likewise, is not told. */
+  /** Closes connections at `gone` without notifying the host selected by `peer` (0 to 1). */
   | { readonly kind: 'half-open'; readonly gone: string; readonly peer: number }
   | {
       readonly kind: 'pause'
@@ -54,7 +54,7 @@ export type Step =
       readonly timersFirst: boolean
     }
   | { readonly kind: 'kill'; readonly broker: number; readonly downMs: number }
-  /** Several at once, each down for its own time. */
+  /** Powers off several brokers at once, each with its own downtime. */
   | {
       readonly kind: 'power-cut'
       readonly brokers: readonly number[]
@@ -83,17 +83,17 @@ export type Step =
       readonly prefix: string
     }
   | { readonly kind: 'wipe'; readonly broker: number; readonly downMs: number }
-  /** Its disk is copied; the copy that is put back is the last. */
+  /** Takes the disk snapshot that the next `restore` uses. */
   | { readonly kind: 'copy'; readonly broker: number }
   | { readonly kind: 'restore'; readonly broker: number; readonly downMs: number }
-  /** The shard shall be kept by this broker and those that follow it. */
+  /** Reassigns a shard to consecutive brokers starting at `broker`. */
   | { readonly kind: 'move'; readonly shard: number; readonly broker: number }
   | { readonly kind: 'hand-over'; readonly shard: number; readonly broker: number }
 
 /** `atMs` counts from when the brokers are up. */
 export type TimedStep = Step & { readonly atMs: number }
 
-/** Of metadata, in each run. */
+/** Number of metadata shards. */
 export const SHARDS = 4
 
 export interface Hosts {

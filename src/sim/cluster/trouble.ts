@@ -1,18 +1,18 @@
-// One piece of trouble of a plan, as its seed draws it. Times and places are drawn unevenly: faults that end before anyone
-// notices, faults longer than every time-out, and two at once are all wanted.
+// Random fault generation. Distributions are skewed to cover very short faults, faults that outlast
+// every timeout, and overlapping faults.
 
 import type { Prng } from '../../base/prng.ts'
 import { brokerHost, type Hosts, SHARDS, type Step } from './step.ts'
 
 export type Trouble = Exclude<Step['kind'], 'copy'>
 
-/** `afterMs`: so long after the first step of the same trouble. */
+/** `afterMs` is the delay from the fault's first step. */
 export type DrawnStep = Step & { readonly afterMs?: number }
 
 const DAY_MS = 24 * 3600 * 1000
 const PREFIXES = ['wal', 'journal', 'topics', ''] as const
 
-/** `loser`: the one broker whose disk may be lost; undefined when there are too few for that. */
+/** `loser` is the only broker allowed to lose its disk, if any. */
 export function trouble(
   chance: Prng,
   kind: Trouble,
@@ -115,7 +115,7 @@ interface Places {
   way(): 'both' | 'out' | 'in'
 }
 
-/** Among brokers more often than between a broker and a client; never between clients, who do not speak to one another. */
+/** Picks fault locations, favouring broker-to-broker links. Never pairs two clients. */
 function places(chance: Prng, { brokers, clients }: Hosts): Places {
   const broker = (): string => brokerHost(chance.below(brokers))
   const client = (): string => clients[chance.below(clients.length)] as string
@@ -130,7 +130,7 @@ function places(chance: Prng, { brokers, clients }: Hosts): Places {
     pair,
     side: () => {
       const all = Array.from({ length: brokers }, (_, i) => brokerHost(i))
-      // Often exactly one, sometimes any half; clients are on either side.
+      // Isolate one broker or a random subset. Clients can be on either side.
       const first = broker()
       const few = chance.below(2) === 0
       const inside = all.filter((host) => host === first || (!few && chance.below(2) === 0))

@@ -1,6 +1,5 @@
-// Whether a history of metadata operations is linearizable: each seems to have happened at one moment between its call
-// and its return. Topics of different names are independent objects, and a history is linearizable exactly when its part
-// on each object is (Herlihy & Wing 1990), so every name is judged by itself.
+// Linearizability checker for metadata histories. Linearizability is compositional (Herlihy & Wing
+// 1990), so each topic name is checked separately.
 
 import { assert } from '../../base/assert.ts'
 import { explain } from './explain.ts'
@@ -13,13 +12,13 @@ export type Linearizability =
   | {
       readonly ok: false
       readonly name: string
-      /** Operations that have no order, as few as show it; or that none was found within the steps allowed. */
+      /** A minimal counterexample, or a note that the step limit was reached. */
       readonly explanation: string
-      /** Nothing was shown either way. */
+      /** The search reached its step limit without a verdict. */
       readonly undecided: boolean
     }
 
-/** Per name. Of 2,720 tangled histories of 200 operations, 30 of them unanswered, two took more. */
+/** Step limit per name. Exceeded by 2 of 2,720 histories of 200 operations, 30 unanswered. */
 const STEPS_MAX = 2_000_000
 
 export function checkLinearizable(history: History, stepsMax: number = STEPS_MAX): Linearizability {
@@ -37,7 +36,7 @@ export function checkLinearizable(history: History, stepsMax: number = STEPS_MAX
   return { ok: true }
 }
 
-/** Attempts that were refused took no effect and show nothing: they are left out. */
+/** Groups attempts by topic name, omitting refused ones, which had no effect. */
 function byName(history: History): ReadonlyMap<string, readonly Attempt[]> {
   const names = new Map<string, Attempt[]>()
   for (const attempt of history) {
@@ -77,13 +76,13 @@ function candidatesOf(attempts: readonly Attempt[]): readonly Candidate[] {
   })
 }
 
-/** A token that is used once says nothing, and would make equal states look different. */
+/** Drops a token used only once: it would make equivalent states look different. */
 function withoutLoneToken(operation: Operation, tokens: ReadonlyMap<string, number>): Operation {
   if (operation.kind !== 'create' || tokens.get(operation.token) !== 1) return operation
   return { ...operation, token: '' }
 }
 
-/** Otherwise it is not known which policies are equal. */
+/** Policies are comparable only if every creation sets the same keys. */
 function requireSameKeys(attempts: readonly Attempt[]): void {
   let first: readonly string[] | undefined
   for (const { operation } of attempts) {

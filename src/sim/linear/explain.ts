@@ -1,8 +1,7 @@
-// Why a history has no order, in as few operations as show it. Leaving one out is no proof (a description of a topic
-// has no order without its creation either), so operations are loosened instead: one that is loose may have taken effect
-// between its call and its return, or not, and its answer counts for nothing. Whatever order the history had, it would
-// have with looser operations too; so if those that stay firm have no order among loose ones, the history has none.
-// Loosening more only ever allows more orders, so once through is enough: no firm one that is left can be loosened.
+// Minimises a linearizability counterexample. Deleting operations is unsound (a describe fails
+// without its create), so they are loosened instead: a loose operation is optional and its result
+// is ignored. Loosening only adds valid orders, so a history that still fails proves that the
+// original does, and one pass gives a minimal result.
 
 import { type Candidate, search, type Verdict } from './search.ts'
 import type { Attempt, Facts, Operation, Outcome } from './types.ts'
@@ -33,7 +32,7 @@ export function explain(
   return lines.join('\n')
 }
 
-/** By halves: few stay firm, and whole stretches of the others go at once. */
+/** Loosens as many operations as possible, by bisection. */
 function loosen(
   candidates: readonly Candidate[],
   stuck: Stuck,
@@ -66,7 +65,7 @@ function attemptText({ process, callMs, returnMs, operation, outcome }: Attempt)
   return `${time}  ${process}  ${operationText(operation)} -> ${outcomeText(outcome)}`
 }
 
-/** To the microsecond. */
+/** Rounds to microseconds. */
 function timeText(ms: number | undefined): string {
   return ms === undefined ? '' : String(Math.round(ms * 1000) / 1000)
 }

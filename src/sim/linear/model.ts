@@ -1,11 +1,11 @@
-// What one topic name may do, one operation at a time: the specification that histories are held against. It is
-// written by hand and shares nothing with the metadata machine that it judges.
+// Sequential specification of one topic name. It shares no code with the metadata state machine.
 //
 //   absent ──create──> present { id, token, policy } ──alter──> present { id, token, other policy }
 //     ^                                  │
-//     └────────────delete────────────────┘      an id that was left behind never comes back
+//     └────────────delete────────────────┘      topic ids are never reused
 //
-// A creation of unknown outcome makes a topic whose id is not known: the first answer that names it says which it is.
+// An unanswered create yields a topic with an unknown id, which the first response to name it
+// fixes.
 
 import { unreachable } from '../../base/assert.ts'
 import type { Facts, Operation, Outcome } from './types.ts'
@@ -29,7 +29,10 @@ interface Gone {
 
 export const NOTHING_YET: State = { topic: undefined, gone: undefined }
 
-/** The state after an operation that was answered so, the same object if nothing changes; undefined: it cannot be. */
+/**
+ * Applies an answered operation. Returns the same object if unchanged, undefined if the outcome is
+ * impossible.
+ */
 export function answered(state: State, operation: Operation, outcome: Outcome): State | undefined {
   switch (operation.kind) {
     case 'create':
@@ -47,7 +50,7 @@ export function answered(state: State, operation: Operation, outcome: Outcome): 
   }
 }
 
-/** The state after an operation whose answer nobody saw, the same object if nothing changes. */
+/** Applies an unanswered operation. Returns the same object if unchanged. */
 export function unanswered(state: State, operation: Operation): State {
   const { topic } = state
   switch (operation.kind) {
@@ -64,13 +67,13 @@ export function unanswered(state: State, operation: Operation): State {
   }
 }
 
-/** Whether an operation that was answered so leaves every state as it is. */
+/** Whether the outcome implies that the state did not change. */
 export function onlyLooks(outcome: Outcome): boolean {
   const { kind } = outcome
   return kind === 'described' || kind === 'absent' || kind === 'existing' || kind === 'taken'
 }
 
-/** Equal for states that no later answer can tell apart, given what came before them. */
+/** A key shared by states that later responses cannot distinguish. */
 export function stateKey(state: State, keys: readonly string[]): string {
   const { topic } = state
   if (topic === undefined) return '-'
@@ -105,7 +108,7 @@ function absent(state: State): State | undefined {
   return state.topic === undefined ? state : undefined
 }
 
-/** The state that an answer about a topic confirms, or says the id of. */
+/** Checks a response against the state, and learns the topic id if it was unknown. */
 function seen(
   state: State,
   answer: { readonly topicId?: string; readonly policy?: Facts },
@@ -141,7 +144,7 @@ function isGone(state: State, topicId: string): boolean {
   return false
 }
 
-/** What is known is what was answered. */
+/** Whether the response matches every known policy value. */
 function agrees(known: Facts, said: Facts): boolean {
   return Object.keys(known).every((key) => known[key] === said[key])
 }

@@ -1,18 +1,15 @@
-// Looks for one order of a name's operations that explains every answer (after Wing & Gong 1993, with the just-in-time
-// linearization and memory of Lowe, "Testing for linearizability", 2017). It walks through calls and returns by time and keeps
-// every situation that the topic may be in:
+// Linearization search (Wing & Gong 1993), with the just-in-time linearization and memoisation of
+// Lowe, "Testing for linearizability", 2017.
 //
-//   situation = the state, and which of the operations that are under way have taken effect already
+// The search visits calls and returns in time order and tracks every possible configuration: a
+// state plus the in-flight operations already applied. At a return, each configuration is extended
+// until that operation is applied, or dropped. If none remains, the history is not linearizable.
 //
-//   call    joins those under way          return    it has taken effect by now: situations in which it has not are
-//                                                    led on through others that are under way until it does,
-//                                                    and those from which nothing leads there are dropped
-//
-// No situation left: there is no order. What keeps their number small:
-//   - an operation takes effect only when a return forces it, or an earlier one that must come before;
-//   - one that only looks does so as soon as its answer is right, since that forecloses nothing;
-//   - of operations without an answer that would do the same, the one called first goes first;
-//   - a situation that has used more of those without an answer than another of the same state is no better, and dropped.
+// Pruning:
+// - A write is applied only when a return forces it.
+// - A read is applied as soon as its result matches.
+// - Equivalent unanswered operations are applied in call order.
+// - A configuration is dropped if an equal one used only a subset of its unanswered operations.
 
 import { assert } from '../../base/assert.ts'
 import { answered, NOTHING_YET, onlyLooks, type State, stateKey, unanswered } from './model.ts'
@@ -28,21 +25,21 @@ export interface Candidate {
    * after the call, or never.
    */
   readonly mode: 'fixed' | 'optional' | 'open'
-  /** Takes effect only after this one has. */
+  /** Index of the candidate that must take effect first. */
   readonly after: number | undefined
 }
 
 export type Verdict =
   | { readonly kind: 'ordered' }
-  /** When the candidate `at` returned, nothing explained its answer; before, the topic could be in these states. */
+  /** None of the possible `states` explains the result of candidate `at`. */
   | { readonly kind: 'stuck'; readonly at: number; readonly states: readonly State[] }
   | { readonly kind: 'undecided' }
 
 interface Situation {
   readonly state: State
-  /** Under way, not open, and have taken effect. Ascending. */
+  /** In-flight candidates already applied, excluding open ones. Ascending. */
   readonly done: readonly number[]
-  /** Open, and have taken effect. Ascending. */
+  /** Open candidates already applied. Ascending. */
   readonly used: readonly number[]
 }
 
@@ -54,7 +51,7 @@ class Search {
   private readonly candidates: readonly Candidate[]
   private readonly keys: readonly string[]
   private readonly underWay = new Set<number>()
-  /** Open operations that were called, in that order, by what they would do. */
+  /** Open operations in call order, grouped by effect. */
   private readonly open = new Map<string, number[]>()
   private situations = new Situations()
   private stepsLeft: number
@@ -115,12 +112,12 @@ class Search {
     return next
   }
 
-  /** Puts into `reached` every situation in which `target` has just taken effect. */
+  /** Adds to `reached` every configuration in which `target` has just taken effect. */
   private lead(from: readonly Situation[], target: number, reached: Situations): void {
     const known = new Situations()
     const waiting: Situation[] = []
     for (const one of from) if (known.add(one, this.keys)) waiting.push(one)
-    // First in, first out: situations that have used little are met before those that have used more and are no better.
+    // Breadth first, so dominating configurations are found before those they prune.
     for (let i = 0; i < waiting.length && this.stepsLeft > 0; i++) {
       for (const led of this.steps(waiting[i] as Situation)) {
         if (led.done.includes(target)) reached.add(returned(led, target), this.keys)
@@ -129,7 +126,7 @@ class Search {
     }
   }
 
-  /** What one operation that takes effect now makes of a situation. */
+  /** Yields the configurations reachable by applying one operation. */
   private *steps(situation: Situation): Generator<Situation> {
     for (const at of this.underWay) {
       if (situation.done.includes(at) || !this.mayGo(situation, at)) continue
@@ -154,7 +151,7 @@ class Search {
     return after === state ? undefined : after
   }
 
-  /** Those that only look and whose answer is right have done so. */
+  /** Applies every in-flight read whose result matches the state. */
   private looked(situation: Situation): Situation {
     let { done } = situation
     for (let before = -1; before !== done.length; ) {
@@ -175,7 +172,7 @@ class Search {
   private mayGo({ done }: Situation, at: number): boolean {
     const { after } = this.candidate(at)
     if (after === undefined || !this.underWay.has(after)) return true
-    // One that may never take effect holds nothing up.
+    // An optional predecessor does not block.
     return this.candidate(after).mode !== 'fixed' || done.includes(after)
   }
 
@@ -186,12 +183,12 @@ class Search {
   }
 }
 
-/** A set that keeps, of situations that differ only in open operations used, those that have used least. */
+/** A set of configurations that discards dominated ones. */
 class Situations {
   private readonly known = new Map<string, Situation[]>()
   size = 0
 
-  /** False when one that is as good is known. */
+  /** Returns false if an equal or dominating configuration is present. */
   add(situation: Situation, keys: readonly string[]): boolean {
     const key = `${situation.done.join()};${stateKey(situation.state, keys)}`
     const alike = this.known.get(key) ?? []
@@ -233,7 +230,7 @@ function eventsOf(candidates: readonly Candidate[]): readonly Event[] {
 }
 
 function effectKey(operation: Operation): string {
-  // A condition that only decides about the answer is no part of what is done.
+  // `ifNotExists` changes only the response, not the effect.
   if (operation.kind === 'create') return JSON.stringify({ ...operation, ifNotExists: false })
   return JSON.stringify(operation)
 }
@@ -246,7 +243,7 @@ function inserted(ascending: readonly number[], one: number): readonly number[] 
   return [...ascending, one].sort((a, b) => a - b)
 }
 
-/** Both ascending. */
+/** Both arrays must be in ascending order. */
 function isPart(some: readonly number[], all: readonly number[]): boolean {
   let i = 0
   for (const one of all) if (one === some[i]) i++

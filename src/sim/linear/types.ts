@@ -4,19 +4,18 @@
 //   client-2        ├── describe ──┤ absent           its call and its return, if at all
 //   client-3            ├── alter ─── ...  unknown    or at any moment after its call, or never
 //
-// An attempt is one request to a broker. A call of the SDK that was retried is several: each attempt whose answer was
-// lost is one of unknown outcome, for it may take effect however late.
+// An attempt is one request to a broker, so a retried SDK call is several attempts. An unanswered
+// attempt has an unknown outcome and may take effect arbitrarily late.
 
-/** Keys of a topic's policy and what they are. */
 export type Facts = Readonly<Record<string, string | number>>
 
-/** On one topic name. */
+/** An operation on one topic name. */
 export type Operation =
   | {
       readonly kind: 'create'
       /** Every creation of a name gives the same keys, and alterations only change keys among them. */
       readonly policy: Facts
-      /** Empty: none. */
+      /** Idempotency token, or empty for none. */
       readonly token: string
       readonly ifNotExists: boolean
     }
@@ -24,11 +23,11 @@ export type Operation =
   | { readonly kind: 'delete' }
   | { readonly kind: 'describe' }
 
-/** What was answered. A topic id or a policy that the answer did not say is left out; further keys of it are not compared. */
+/** The response. Fields that it omits, and extra policy keys, are not compared. */
 export type Outcome =
   /** Made by this creation, or by an earlier attempt with the same token. */
   | { readonly kind: 'created'; readonly topicId?: string; readonly policy?: Facts }
-  /** It was there, with an equal policy, and `ifNotExists` was set. */
+  /** The topic existed with an equal policy, and `ifNotExists` was set. */
   | { readonly kind: 'existing'; readonly topicId?: string; readonly policy?: Facts }
   /** A creation was refused because the name was taken. */
   | { readonly kind: 'taken' }
@@ -39,17 +38,17 @@ export type Outcome =
   | { readonly kind: 'absent' }
   /** Refused for another reason: took no effect and says nothing about the topic. */
   | { readonly kind: 'refused' }
-  /** Nobody knows whether it took, or will take, effect. */
+  /** The operation may have taken effect, or may do so later. */
   | { readonly kind: 'unknown' }
 
 export interface Attempt {
   /**
-   * Who asked. A process does one thing after another: its attempts stand in the history in the order in which it made
-   * them, and one that was answered comes before the next even where the clock shows the same time.
+   * The calling client. Its attempts are sequential and listed in order: an answered attempt
+   * precedes the next even if their timestamps are equal.
    */
   readonly process: string
   readonly name: string
-  /** By a clock that all processes of the history share. */
+  /** Call time on a clock shared by all processes. */
   readonly callMs: number
   /** Undefined: no answer came. */
   readonly returnMs: number | undefined

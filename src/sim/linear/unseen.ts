@@ -1,6 +1,5 @@
-// Values that no answer shows are made one. Whether a policy has a value matters only where an answer, or the condition
-// of a creation, is compared with it; so operations that differ in values that are never compared do the same, and the search
-// need not tell apart which of them took effect.
+// Search-space reduction: replaces policy values that are never compared with one placeholder.
+// Operations that differ only in such values become equivalent.
 
 import type { Attempt, Facts, Operation } from './types.ts'
 

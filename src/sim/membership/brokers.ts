@@ -1,5 +1,5 @@
-// The brokers of a run. Nobody tells them of one another: each has seeds, as its configuration would, and whoever runs them
-// corrects a configuration that names nobody who is there.
+// The brokers of the membership scenario, which discover each other through seeds. A seed list with
+// no remaining member is corrected, as an operator would do.
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -15,7 +15,7 @@ import type { MembershipPlan } from './plan.ts'
 const COPIES = 3
 const VNODES = 64
 const STABLE_MS = 1000
-/** So that what takes minutes in a cluster takes seconds in a run. */
+/** Shortened SWIM timings, to keep runs brief. */
 const SWIM: Required<MembershipSettings>['swim'] = {
   syncEveryMs: 10_000,
   seedRetryMs: 5000,
@@ -27,15 +27,15 @@ const SWIM: Required<MembershipSettings>['swim'] = {
 }
 
 type Standing =
-  /** Not there yet. */
+  /** Not started yet. */
   | 'spare'
   | 'member'
-  /** It is to found a cluster, or has, that must not be. */
+  /** Misconfigured to bootstrap a second cluster. */
   | 'mistaken'
-  /** Gone for ever. */
+  /** Permanently stopped. */
   | 'retired'
 
-/** Of a broker with these for its seeds, by number. */
+/** `seeds` are broker indexes. */
 export function membershipOf(seeds: readonly number[], replaceMs: number): MembershipSettings {
   return {
     port: CLUSTER_PORT,
@@ -57,7 +57,7 @@ export class Brokers {
   private readonly plan: MembershipPlan
   private readonly watcher: Watcher
   private readonly standings: Standing[]
-  /** Whose disk was lost: its configuration is written anew. */
+  /** Wiped brokers, which get a fresh seed list. */
   private readonly anew = new Set<number>()
 
   constructor(world: World, plan: MembershipPlan, watcher: Watcher) {
@@ -70,7 +70,7 @@ export class Brokers {
         host: brokerHost(broker),
         settings: () => this.settingsOf(broker),
         clock: plannedClock(planned),
-        // It may wait for seeds, or for those who keep its metadata.
+        // Start-up may wait indefinitely for seeds or a metadata quorum.
         startMsMax: Number.POSITIVE_INFINITY,
         mayStart: () => this.mayStart(broker),
         onFatal: (error: Error) => this.ended(broker, error),
@@ -83,7 +83,7 @@ export class Brokers {
     return this.all[broker] as Machine
   }
 
-  /** Those that are, or will be again, part of the cluster. */
+  /** Indexes of cluster members, including those temporarily down. */
   get members(): readonly number[] {
     return this.numbers('member')
   }
@@ -153,11 +153,11 @@ export class Brokers {
     const others = seeds.filter((one) => one !== broker)
     const named = others.length === 0 || others.some((one) => this.leadsHere(one))
     if (!named || this.anew.has(broker)) return [broker, ...members]
-    // Nobody comes to the wrong cluster after all: it would be no founder's alone any more.
+    // Keep other brokers from joining the accidental cluster.
     return seeds.filter((one) => this.standings[one] !== 'mistaken')
   }
 
-  /** Whoever asks it comes to this cluster, or waits for it. */
+  /** Whether the broker is, or will become, a valid seed for this cluster. */
   private leadsHere(broker: number): boolean {
     const standing = this.standings[broker]
     return standing !== 'retired' && standing !== 'mistaken'

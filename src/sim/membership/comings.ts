@@ -1,6 +1,5 @@
-// Takes the steps that are about brokers as members of the cluster. One that takes a data directory away for ever waits for
-// nothing and is left out when the cluster cannot afford it: while another such loss, or a drain, is not made good, or where
-// a shard would be left without a majority of its voters.
+// Executes membership changes. A step that destroys a data directory is skipped while an earlier
+// loss or drain is unresolved, or if a shard would lose its quorum.
 
 import type { NodeId } from '../../model/ids.ts'
 import type { NodeRole } from '../../model/metadata.ts'
@@ -19,9 +18,9 @@ export interface ComingsOptions {
   readonly watch: Watch
   readonly operator: Operator
   readonly watcher: Watcher
-  /** Nodes that are gone for ever are said to be removed. */
+  /** Whether the operator marks permanently lost nodes as removed. */
   readonly tidy: boolean
-  /** Every client knows its cluster: one that does not might take another one for it. */
+  /** Whether all clients know the cluster id, so that none can adopt the wrong cluster. */
   readonly clientsKnow: () => boolean
 }
 
@@ -29,7 +28,7 @@ export class Comings {
   private readonly options: ComingsOptions
   private readonly roles = new Map<NodeId, NodeRole>()
   private readonly lost = new Set<NodeId>()
-  /** Removed, and not yet without shards. */
+  /** Number of removed nodes that still hold shards. */
   private leaving = 0
 
   constructor(options: ComingsOptions) {
@@ -40,13 +39,13 @@ export class Comings {
     return this.roles.get(node) ?? 'member'
   }
 
-  /** Nothing of what was asked for is still to be done. */
+  /** Whether all requested changes have completed. */
   get done(): boolean {
     const { operator, brokers } = this.options
     return operator.pending === 0 && this.leaving === 0 && brokers.mistaken.length === 0
   }
 
-  /** Whether there was something to do. */
+  /** Returns false if the step was skipped. */
   take(step: ComingStep): boolean {
     const { brokers } = this.options
     if (step.kind === 'join') {
@@ -59,7 +58,7 @@ export class Comings {
       return true
     }
     const node = brokers.nodeOf(step.broker)
-    // One that has not been up has no number yet, by which it could be spoken of.
+    // A broker that has not started may have no node number yet.
     if (node === undefined || !brokers.machine(step.broker).ready) return false
     if (!brokers.members.includes(step.broker)) return false
     return this.takeOf(step, node)
@@ -106,7 +105,7 @@ export class Comings {
     }
   }
 
-  /** For a seed, perhaps this one and no other: they would wait for ever, or join what it founds by mistake. */
+  /** A starting broker may depend on a single seed, which must not be retired or misconfigured. */
   private someWait(): boolean {
     const { brokers } = this.options
     return brokers.members.some((one) => !brokers.machine(one).ready)
@@ -139,7 +138,7 @@ export class Comings {
     else world.clock.after(LOOK_MS, () => this.whenEmpty(node, run))
   }
 
-  /** Every drained or lost broker has been replaced by another, as far as there is one. */
+  /** Whether shards are settled and drained or removed nodes hold none. */
   private get madeGood(): boolean {
     const { watch } = this.options
     if (!this.done || watch.settled === undefined) return false
@@ -149,7 +148,7 @@ export class Comings {
   private mayEmpty(node: NodeId): boolean {
     const { watch } = this.options
     const others = this.membersBeside(node)
-    // A group of one grows by two at once.
+    // A single-voter group grows directly to three voters.
     const needed = watch.leadsAlone(node) ? 2 : 1
     return this.madeGood && others >= needed && ![...this.lost].some((gone) => watch.holds(gone))
   }

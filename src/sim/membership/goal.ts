@@ -1,6 +1,6 @@
-// How it should be in the end [I14]: every broker that is there is seen by all, every shard is kept by those whom the ring gives
-// it, and led by the first of them, and who was drained or removed holds nothing. The ring itself (model/ring.ts) is taken from
-// the brokers; that it is even is judged here.
+// Convergence criteria [I14]: all live brokers see each other, shard members and leaders match the
+// hash ring, and drained or removed brokers hold nothing. The ring code is shared with production,
+// so balance is checked separately.
 
 import type { NodeId } from '../../model/ids.ts'
 import type { NodeRole } from '../../model/metadata.ts'
@@ -9,18 +9,18 @@ import type { Described } from './operator.ts'
 import type { Kept } from './watch.ts'
 
 export interface Goal {
-  /** Those that are there, and their hosts. */
+  /** Host of each live node. */
   readonly live: ReadonlyMap<NodeId, string>
   readonly roleOf: (node: NodeId) => NodeRole
   readonly copies: number
   readonly vnodes: number
 }
 
-/** Leaders, and shards held, may be so far from the mean: a share of it, or a few. */
+/** Allowed deviation from the mean shard count: the larger of a fraction and a constant. */
 const SHARE = 0.2
 const FEW = 2
 
-/** What is not yet as it should be, of who keeps the shards. */
+/** Describes the first shard placement that differs from the goal, if any. */
 export function missingOfShards(goal: Goal, shards: readonly Kept[]): string | undefined {
   const members = [...goal.live].filter(([node]) => goal.roleOf(node) === 'member')
   const ring = members
@@ -30,7 +30,7 @@ export function missingOfShards(goal: Goal, shards: readonly Kept[]): string | u
   for (const [shard, { view, leader }] of shards.entries()) {
     const wanted = plan[shard] ?? []
     const { voters, learners } = view.members
-    // Of two voters both would be needed, so a lone one takes the second with the third.
+    // Two voters tolerate no failure, so the second stays a learner until there is a third.
     const enough = wanted.length < goal.copies && voters.length === 1 ? learners : []
     const missing = wanted.find((node) => !voters.includes(node) && !enough.includes(node))
     if (missing !== undefined) return `shard ${shard} is not kept by ${goal.live.get(missing)}`
@@ -47,7 +47,7 @@ export function missingOfShards(goal: Goal, shards: readonly Kept[]): string | u
   return nodes.length < goal.copies ? undefined : unevenness(nodes, shards)
 }
 
-/** With too few brokers nobody takes the place of one that is gone, unless it was removed. */
+/** A dead node stays a member if there is no replacement and it was not removed. */
 function mayStay(goal: Goal, wanted: readonly NodeId[], node: NodeId): boolean {
   return wanted.length < goal.copies && !goal.live.has(node) && goal.roleOf(node) === 'member'
 }
@@ -57,7 +57,7 @@ function unevenness(members: readonly NodeId[], shards: readonly Kept[]): string
   const held = members.map(
     (node) => shards.filter(({ view }) => view.members.voters.includes(node)).length,
   )
-  // Nobody holds much more than others; of few shards somebody may hold few.
+  // Replica counts have only an upper bound: with few shards, a broker may hold very few.
   for (const [what, counts, least] of [
     ['leads', led, 0],
     ['holds', held, Number.POSITIVE_INFINITY],
@@ -70,7 +70,7 @@ function unevenness(members: readonly NodeId[], shards: readonly Kept[]): string
   return undefined
 }
 
-/** What is wrong with what a broker says of the cluster. */
+/** Describes the first error in a broker's cluster description, if any. */
 export function missingOfView(goal: Goal, told: Described | undefined): string | undefined {
   if (told === undefined) return 'it does not say'
   const seen = told.brokers.filter(({ state }) => state === 'alive').map(({ nodeId }) => nodeId)

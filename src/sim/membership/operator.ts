@@ -1,6 +1,5 @@
-// Whoever runs the cluster: asks by the SDK, as eg-cli does, for brokers to be drained and removed, again and again until that
-// is done, and looks now and then at how the brokers are described. Node numbers are judged here: a node has one for ever, and
-// nobody else gets it.
+// Simulated operator: drains and removes brokers through the SDK, with retries. It also polls the
+// cluster description to check that node numbers are stable and unique.
 
 import { EastGuardError } from '../../base/errors.ts'
 import { EastGuardClient } from '../../client/client.ts'
@@ -30,9 +29,9 @@ export interface Described {
 }
 
 export class Operator {
-  /** What has been done. */
+  /** Acknowledged role of each node. */
   readonly roles: Map<NodeId, NodeRole> = new Map()
-  /** Wishes that are not fulfilled. */
+  /** Number of unfinished role changes. */
   pending = 0
   private readonly options: OperatorOptions
   private readonly client: EastGuardClient
@@ -61,7 +60,7 @@ export class Operator {
     this.direct = new Cluster(ports, { ...settings, seeds })
   }
 
-  /** Now and then, at one broker after another. */
+  /** Starts polling the brokers round-robin. */
   start(): void {
     this.options.ports.clock.after(LOOK_EVERY_MS, () => {
       void this.describe(this.looks++ % this.options.brokers)
@@ -69,7 +68,7 @@ export class Operator {
     })
   }
 
-  /** One wish after another, in their order. Resolves when it is done, or there is no such broker any more. */
+  /** Queues a role change. Resolves once it succeeds or is permanently rejected. */
   setRole(node: NodeId, role: NodeRole): Promise<void> {
     this.pending++
     this.last = this.last.then(() => this.insist(node, role))
@@ -94,14 +93,14 @@ export class Operator {
     this.pending--
   }
 
-  /** What was refused for want of an answer may be done late, when more has been asked for since. */
+  /** Reapplies a role that was overwritten by an earlier, timed-out request. */
   private repeat({ nodeId, role }: BrokerView): void {
     const wanted = this.roles.get(nodeId)
     if (this.pending > 0 || wanted === undefined || wanted === role) return
     void this.setRole(nodeId, wanted)
   }
 
-  /** By that very broker; undefined: it does not say. */
+  /** Fetches one broker's cluster description. Undefined if the request fails. */
   async describe(broker: number): Promise<Described | undefined> {
     const address = { host: brokerHost(broker), port: CLIENT_PORT }
     try {
@@ -118,7 +117,7 @@ export class Operator {
   }
 
   private judgeNumber({ nodeId, nodeNumber }: BrokerView): void {
-    // It has none yet.
+    // 0 means not assigned yet.
     if (nodeNumber === 0) return
     const before = this.numbers.get(nodeId) ?? nodeNumber
     const owner = this.owners.get(nodeNumber) ?? nodeId

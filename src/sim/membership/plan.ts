@@ -1,9 +1,7 @@
-// What happens in one run, decided beforehand: how many brokers there will be, how many of them from the beginning, whom
-// each asks for its cluster, and what goes wrong when. A plan is data, as in ../cluster/plan.ts, and each seed takes only some
-// kinds of trouble, for the same reason.
+// Generates a membership test plan: brokers, seed lists and timed faults. As in ../cluster/plan.ts,
+// each seed enables a subset of fault kinds.
 //
-//   brokers start, in any order ─> clients at work, steps at their times ─> 35 s: trouble ends ─> all is as it should be
-//     ─> the ending: one broker cannot be reached, and nobody else notices; or all start anew, and nothing is moved
+//   brokers start ─> workload and faults ─> convergence ─> isolate one broker, or restart all
 
 import { type Prng, prng } from '../../base/prng.ts'
 import { brokerHost, type Hosts, type Step } from '../cluster/step.ts'
@@ -15,12 +13,12 @@ import type { ComingStep, MembershipStep, TimedStep } from './step.ts'
 export interface MembershipPlan {
   readonly seed: number
   readonly shards: number
-  /** The first founds the cluster. */
+  /** The first broker bootstraps the cluster. */
   readonly brokers: readonly MemberPlan[]
   readonly settings: StoragePlan['settings']
-  /** A broker that has been gone for longer loses its place. */
+  /** Downtime after which a broker's shards are reassigned. */
   readonly replaceMs: number
-  /** Whoever runs the cluster says of each node that is gone for ever that it is removed. */
+  /** Whether the operator marks permanently lost nodes as removed. */
   readonly tidy: boolean
   readonly packetLoss: number
   readonly packetDoubling: number
@@ -31,18 +29,18 @@ export interface MembershipPlan {
 }
 
 interface MemberPlan extends ClockPlan {
-  /** By number; itself may be among them. */
+  /** Broker indexes, possibly including this broker's own. */
   readonly seeds: readonly number[]
-  /** Of those that are there from the beginning: so long after the run has begun. Undefined: it joins by a step. */
+  /** Start time of an initial broker. Undefined if a `join` step starts it. */
   readonly startsAtMs: number | undefined
 }
 
-/** Clients are at work for so long. */
+/** Duration of the workload. */
 export const RUN_MS = 40_000
 export const CALM_AT_MS = 32_000
 const MANY = 20
 const FEW_MAX = 7
-/** Of so many seeds one has many brokers. */
+/** One seed in this many uses a large cluster. */
 const MANY_EVERY = 50
 
 const TROUBLES: readonly Trouble[] = [
@@ -98,7 +96,7 @@ export function membershipPlan(seed: number): MembershipPlan {
     clients,
     thinkMsMax: many ? 2000 : 1200,
     steps: steps(chance, { brokers: count, clients }, first),
-    // Where much gets lost anyway nobody can say whom an answer waited for.
+    // With packet loss, a slow response cannot be attributed to the isolated broker.
     ending: packetLoss === 0 && chance.below(2) === 0 ? 'black hole' : 'restart',
   }
 }
@@ -111,7 +109,7 @@ function memberPlan(chance: Prng, broker: number, first: number): MemberPlan {
   }
 }
 
-/** By each other's seeds all come to the founder, whose only seed is itself. Seeds may be down at first. */
+/** Seed lists lead transitively to broker 0, which bootstraps. Seeds may be down at first. */
 function seedsOf(chance: Prng, broker: number, first: number): readonly number[] {
   const itself = chance.below(2) === 0 ? [broker] : []
   if (broker === 0) return itself
@@ -162,7 +160,7 @@ function coming(chance: Prng, kind: Coming, hosts: Hosts): MembershipStep {
       return { kind, gently: chance.below(2) === 0, downMs: each }
     }
     case 'long partition': {
-      // Longer than others need to find the cut off dead, and to have told everybody.
+      // Long enough for SWIM to declare the isolated brokers dead and gossip it.
       const inside = Array.from({ length: hosts.brokers }, (_, i) => brokerHost(i)).filter(
         (_, i) => i === broker || chance.below(3) === 0,
       )

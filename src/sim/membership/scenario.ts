@@ -1,7 +1,5 @@
-// One run of one plan: brokers that nobody tells of one another, clients that make and change topics all the while, and an
-// operator who drains and removes. Judged are: histories of metadata operations, which must be linearizable (../linear); every
-// step of the shards' members (watch.ts); node numbers (operator.ts); and, after the faults, that all is as it should be
-// (goal.ts), works at every broker, and stays so. A run is the same to the letter each time.
+// Membership scenario: brokers join, leave, drain and fail under a metadata workload. Checks
+// linearizability, Raft membership changes, node numbers and convergence. Runs are deterministic.
 
 import { Faults } from '../cluster/faults.ts'
 import { MetadataClient } from '../cluster/metadata-client.ts'
@@ -27,15 +25,15 @@ export interface MembershipOutcome {
 }
 
 const START_MS_MAX = 60_000
-/** After the last fault all is as it should be within this. */
+/** Time allowed for convergence after the last fault. */
 const CONVERGE_MS = 100_000
-/** Until a broker that cannot be reached is nobody's leader any more. */
+/** Time allowed for leadership to move off an isolated broker. */
 const HOLE_MS = 5000
-/** Of whom then asks others. */
+/** Maximum response time of the other brokers while one is isolated. */
 const ANSWER_MS_MAX = 1000
-/** A broker that is asked to stop has stopped within this. */
+/** Time allowed for a graceful stop. */
 const STOP_MS = 6000
-/** So long after all have started anew nothing has been moved. */
+/** How long to watch for shard moves after a full restart. */
 const STILL_MS = 8000
 const COMINGS: ReadonlySet<string> = new Set<ComingStep['kind']>([
   'join',
@@ -152,12 +150,12 @@ class Run extends Stage {
     return this.brokers.machine(broker).ready
   }
 
-  /** A single connection may get lost on any day. */
+  /** Retries, because a connection can fail even without injected faults. */
   private async untilAnswered(broker: number): Promise<void> {
     while ((await this.operator.describe(broker)) === undefined) await this.pause(200)
   }
 
-  // How it should be.
+  // Convergence checks.
 
   private goal(): Goal {
     const { brokers, comings } = this
@@ -169,7 +167,7 @@ class Run extends Stage {
     return { live: new Map(live), roleOf: (node) => comings.roleOf(node), copies, vnodes }
   }
 
-  /** What is missing yet, by looking at the shards. */
+  /** Describes the first unmet convergence condition, if any. */
   private missing(): string | undefined {
     const { brokers, comings, watch } = this
     if (!comings.done) return 'the operator has not got what was asked for'
@@ -201,14 +199,14 @@ class Run extends Stage {
     }
   }
 
-  // The endings.
+  // Final phases.
 
   private get hidden(): number {
     const { members } = this.brokers
     return members[this.plan.seed % members.length] as number
   }
 
-  /** Who has been taken away for ever may still be a voter, where nobody could take its place: with two lost of three nobody answers. */
+  /** Whether all shards keep a quorum without the broker. Retired nodes may still be voters. */
   private mayHideOne(): boolean {
     const { brokers, watch } = this
     const there = new Set(brokers.members.map((broker) => brokers.nodeOf(broker)))
@@ -220,7 +218,7 @@ class Run extends Stage {
     )
   }
 
-  /** Packets to and from one broker get lost, and so do connections, without a word: the others answer as ever. */
+  /** Silently drops all traffic of one broker and checks that the others respond promptly. */
   private async hideOne(): Promise<void> {
     const { brokers, faults, hidden } = this
     const { members } = brokers
@@ -229,7 +227,7 @@ class Run extends Stage {
       members.flatMap((broker) =>
         broker === hidden ? [] : asked.map((client) => client.prove(broker, untilMs)),
       )
-    // A connection that its broker has given up in the trouble is found out by asking.
+    // Flush out half-open connections left by earlier faults.
     const now = this.world.clock.monotonic()
     await this.untilAll('everybody is asked', proofs(now + CONVERGE_MS), 2 * CONVERGE_MS)
     for (const host of this.hosts) {
@@ -247,7 +245,7 @@ class Run extends Stage {
     }
   }
 
-  /** Everybody comes back in time: nothing is moved. */
+  /** Restarts all brokers within `replaceMs` and checks that no shard moves. */
   private async restart(): Promise<void> {
     const { brokers, comings, plan, watch } = this
     const before = watch.moves
@@ -255,7 +253,7 @@ class Run extends Stage {
     this.say('all are started anew')
     const { seed, replaceMs } = plan
     const last = brokers.members.at(-1)
-    // The others may find everything at rest long before the last one comes.
+    // In half the runs, the last broker returns long after the others have settled.
     const downMs = (broker: number): number =>
       seed % 4 < 2
         ? 1 + ((seed * 7 + broker * 1009) % (replaceMs / 2))

@@ -1,24 +1,25 @@
-// What happens to brokers as members of a cluster, beside what can go wrong with any of them (../cluster/step.ts). Those that
-// take a broker's data directory away for ever are only taken while the cluster can afford it (watch.ts): metadata has
-// three members, and nobody promises anything of a shard that has lost two of them at once.
+// Membership change steps, in addition to the faults in ../cluster/step.ts. Steps that destroy a
+// data directory run only if every shard keeps its quorum.
 
 import type { Step } from '../cluster/step.ts'
 
 export type ComingStep =
   /** A new broker joins. */
   | { readonly kind: 'join'; readonly broker: number }
-  /** It leaves, as by SIGTERM, and never comes back. */
+  /** The broker stops gracefully and never returns. */
   | { readonly kind: 'retire'; readonly broker: number }
-  /** Its disk is lost; on an empty one it is a new node. */
+  /** The broker loses its disk and rejoins as a new node. */
   | { readonly kind: 'replace'; readonly broker: number; readonly downMs: number }
-  /** The same, and somebody forgets to name the seeds: it founds a cluster of its own, and must find out. */
+  /**
+   * Like `replace`, but without seeds: the broker bootstraps a second cluster and must detect it.
+   */
   | { readonly kind: 'mistake'; readonly broker: number; readonly downMs: number }
-  /** It shall hold nothing; or, again, what the ring says. */
+  /** Moves all shards off the broker. `undrain` reverses this. */
   | { readonly kind: 'drain'; readonly broker: number }
   | { readonly kind: 'undrain'; readonly broker: number }
-  /** It is told to hold nothing ever again; when it does, it gets an empty disk and joins as a new node. */
+  /** The broker is decommissioned, then wiped, and rejoins as a new node. */
   | { readonly kind: 'remove'; readonly broker: number; readonly downMs: number }
-  /** All are stopped or killed at once, and come back one after another. */
+  /** All brokers stop or are killed at once, and restart at different times. */
   | { readonly kind: 'mass-restart'; readonly gently: boolean; readonly downMs: readonly number[] }
 
 export type MembershipStep =

@@ -1,9 +1,8 @@
-// Looks at every shard four times a second, from outside: who keeps it, who leads it, and whether the step that its members
-// have just taken was one that they could afford. What is not allowed at any moment is found here.
+// Polls the members and leader of every shard, and reports:
 //
-//   a step without a quorum      the new voters are mostly brokers that have been gone for long
-//   a promotion before its time  a new voter has not got what had been committed long before
-//   a shard without a leader     for longer than LEADERLESS_MS, though a majority of its voters is up, at ease and connected
+// - a membership change to voters that lack a live majority
+// - promotion of a learner that lacks long-committed entries
+// - a shard without a leader for LEADERLESS_MS despite a healthy, connected majority
 
 import type { ShardView } from '../../broker/metadata/shards/types.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -11,16 +10,16 @@ import type { Machine, Watcher } from '../machine.ts'
 import type { World } from '../world.ts'
 
 const TICK_MS = 250
-/** A broker that was there so lately may be taken to be there by the others. */
+/** How long peers may still consider a stopped broker alive. */
 const GONE_MS = 25_000
 const LEADERLESS_MS = 20_000
-/** What was committed so long ago every new voter has. */
+/** A new voter must have all entries committed at least this long ago. */
 const SETTLED_MS = 8000
-/** Slower than this a disk is in trouble. */
+/** Maximum latency of a healthy disk. */
 const CALM_LATENCY_MS = 1
 
 export interface Kept {
-  /** In force, whether or not they have committed. */
+  /** Includes the effective membership, which may be uncommitted. */
   readonly view: ShardView
   readonly leader: NodeId
   readonly atMs: number
@@ -29,9 +28,9 @@ export interface Kept {
 interface Shard {
   kept: Kept | undefined
   led: boolean
-  /** Since when it should have a leader and has none. */
+  /** When the shard became leaderless despite a healthy quorum. */
   missingSince: number | undefined
-  /** The leader's commit at each look, of the last SETTLED_MS. */
+  /** Samples of the leader's commit index over the last SETTLED_MS. */
   commits: { readonly atMs: number; readonly commit: number }[]
   /** How often its voters have changed. */
   moves: number
@@ -40,15 +39,15 @@ interface Shard {
 interface Promotion {
   readonly number: number
   readonly node: NodeId
-  /** What had been committed long before. */
+  /** The commit index that the new voter must have reached. */
   readonly settled: number
-  /** The look before it. */
+  /** Time of the last poll before the promotion. */
   readonly beforeMs: number
 }
 
 export interface WatchOptions {
   readonly world: World
-  /** Of brokers of the cluster. */
+  /** Machines of the current cluster members. */
   readonly machines: () => readonly Machine[]
   readonly shards: number
   readonly watcher: Watcher
@@ -58,10 +57,10 @@ export interface WatchOptions {
 export class Watch {
   private readonly options: WatchOptions
   private readonly shards: readonly Shard[]
-  /** At the last look. */
+  /** Promotions seen in the last poll. */
   private promoted: Promotion[] = []
   private readonly lastThere = new Map<NodeId, number>()
-  /** The process that was there last, and since when. */
+  /** Each node's latest boot and when it was first seen. */
   private readonly lives = new Map<NodeId, { readonly shards: unknown; readonly sinceMs: number }>()
 
   constructor(options: WatchOptions) {
@@ -82,7 +81,7 @@ export class Watch {
     })
   }
 
-  /** As its leader sees it, of each shard; undefined while one has no leader, or its members are changing. */
+  /** Each shard's leader view. Undefined while any shard is leaderless or changing members. */
   get settled(): readonly Kept[] | undefined {
     const all: Kept[] = []
     for (const { kept, led } of this.shards) {
@@ -96,7 +95,7 @@ export class Watch {
     return this.shards.reduce((sum, { moves }) => sum + moves, 0)
   }
 
-  /** Of some shard it is a member, as far as is known. */
+  /** Whether the node is a voter or learner of any shard. */
   holds(node: NodeId): boolean {
     return this.shards.some(({ kept }) => {
       const members = kept?.view.members
@@ -104,12 +103,12 @@ export class Watch {
     })
   }
 
-  /** It is the only voter of some shard. */
+  /** Whether the node is the sole voter of any shard. */
   leadsAlone(node: NodeId): boolean {
     return this.shards.some(({ kept }) => kept?.view.members.voters.join() === node)
   }
 
-  /** Without this broker, for ever, every shard goes on with a majority of the voters that it has. */
+  /** Whether every shard keeps a quorum if this node is lost. */
   affords(node: NodeId, lost: (other: NodeId) => boolean): boolean {
     return (
       this.settled?.every(({ view: { members } }) => {
@@ -140,7 +139,7 @@ export class Watch {
     }
   }
 
-  /** Of several that take themselves for it the one of the newest term. */
+  /** The leader with the highest term. */
   private leaderOf(number: number, atMs: number): Kept | undefined {
     let found: Kept | undefined
     for (const { shards, nodeId } of this.options.machines()) {
@@ -182,10 +181,10 @@ export class Watch {
     this.options.watcher.violation(`shard ${number} takes a step to the voters ${who}`)
   }
 
-  /** One look later: it may have everything and not have been told yet that it is committed. */
+  /** Runs one poll after the promotion, so that the voter has time to learn the commit index. */
   private judgePromotion({ number, node, settled, beforeMs }: Promotion): void {
     const machine = this.options.machines().find(({ nodeId }) => nodeId === node)
-    // What one has that is down or paused cannot be seen, and one that has just started has yet to be told what is committed.
+    // Skip nodes that are down, paused, or too recently started to know the commit index.
     if (machine?.shards === undefined || this.sinceMs(node) >= beforeMs) return
     const commit = machine.shards.view(number)?.commit ?? 0
     if (commit >= settled) return

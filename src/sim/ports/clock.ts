@@ -1,7 +1,6 @@
-// Virtual time. Nothing happens by itself: whoever holds the clock runs the events, in order of their due time and,
-// at the same time, in the order in which they were asked for. Between two events all promises must settle, or a
-// continuation would run late, at a moment that no seed decides; how to wait for that is given from outside (`settle`,
-// usually setImmediate), because it takes a real event loop.
+// Virtual clock. The caller runs events in order of due time, then of scheduling. Promises must
+// settle between events to keep runs deterministic. That needs the real event loop, so the caller
+// supplies `settle` (usually setImmediate).
 //
 //   now ──────────┬────────┬──────────────────> time
 //                 │ event  │ event, event      step() jumps to the first and runs it
@@ -33,7 +32,9 @@ class Event implements Timer {
 export class SimClock implements Clock {
   private now = 0
   private order = 0
-  /** Half of all events are due at once, and most others within milliseconds: these do not sift through all time-outs. */
+  /**
+   * Most events are due within milliseconds. A separate heap keeps them apart from long timeouts.
+   */
   private readonly soon: Event[] = []
   private readonly later: Event[] = []
   private wallShiftMs = 0
@@ -46,7 +47,7 @@ export class SimClock implements Clock {
     return Math.floor(WALL_START_MS + this.now + this.wallShiftMs)
   }
 
-  /** The wall clock jumps, as when somebody sets it. */
+  /** Shifts the wall clock without affecting monotonic time. */
   shiftWall(ms: number): void {
     this.wallShiftMs += ms
   }
@@ -57,7 +58,7 @@ export class SimClock implements Clock {
     return event
   }
 
-  /** The one that has the next event. */
+  /** The heap that holds the next event. */
   private get heap(): Event[] {
     const { soon, later } = this
     if (soon.length === 0 || later.length === 0) return soon.length === 0 ? later : soon
@@ -98,7 +99,7 @@ export class SimClock implements Clock {
     this.now = until
   }
 
-  /** Runs events until `done` says so. Throws when there are none left before. */
+  /** Runs events until `done` returns true. Throws if the events run out first. */
   async runUntil(done: () => boolean, settle: () => Promise<void>): Promise<void> {
     await settle()
     while (!done()) {

@@ -1,5 +1,4 @@
-// The same codecs as the real port by the same libraries, but synchronously: the thread pool finishes in an order that
-// no seed decides.
+// Synchronous compression with the production libraries. The thread pool would be nondeterministic.
 
 import { gunzipSync, gzipSync } from 'node:zlib'
 import { Decoder, Encoder } from '@toondepauw/node-zstd'

@@ -1,5 +1,4 @@
-// What goes wrong on a simulated disk while the process lives: planned, for a test of one failure, or by rates, for a
-// simulation of many. The seed decides by rates; a plan decides for itself, and goes first.
+// Disk error injection, either planned or at seeded random rates. Planned faults take precedence.
 //
 // An operation that fails may have done a part of its work: see DiskWork.
 
@@ -25,28 +24,28 @@ export type OperationKind =
   | 'lock'
 
 export interface Operation {
-  /** The first on a disk is 1. */
+  /** Sequence number on this disk, from 1. */
   readonly number: number
   readonly kind: OperationKind
   readonly path: string
-  /** Of a rename. */
+  /** Destination of a rename. */
   readonly to?: string | undefined
-  /** Of a read or write. */
+  /** File position of a read or write. */
   readonly position?: number | undefined
   readonly bytes?: number | undefined
 }
 
 export interface FaultPlan {
   readonly operation: OperationKind
-  /** Of paths that begin so; of all when absent. */
+  /** Path prefix. Matches all paths when absent. */
   readonly path?: string
   readonly fault: DiskFault
-  /** So many are spared first (0), and so many fail then (1). */
+  /** `spared` operations succeed first (default 0), then `times` operations fail (default 1). */
   readonly spared?: number
   readonly times?: number
 }
 
-/** Of each kind the share that fails with `io`; and of all operations the share `slow` that takes up to `slowMs` more. */
+/** Probability of an `io` error by operation, and (`slow`) of an extra delay up to `slowMs`. */
 export type FaultRates = { readonly [kind in OperationKind]?: number } & {
   readonly slow?: number
   readonly slowMs?: number
@@ -85,7 +84,7 @@ export class Faults {
     this.chance = chance
   }
 
-  /** The answer takes the plan back. */
+  /** Schedules a fault. Returns a function that cancels it. */
   plan(wanted: FaultPlan): () => void {
     const { operation, fault } = wanted
     const syncs = operation === 'sync' || operation === 'syncDir'

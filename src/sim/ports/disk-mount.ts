@@ -1,10 +1,10 @@
-// The disk port as one process has it. Each call is a piece of work that the platter runs in its turn, or not at all:
+// The Disk port of one simulated process. Each operation defines up to three outcomes:
 //
-//   run       all of it, when it ends well
-//   stopped   as much as was done when the machine stopped in the middle, as luck will have it
-//   failed    as much as was done when the system reported an error: a prefix of a write is there, a sync has lied
+//   run       it completes
+//   stopped   a crash interrupts it, leaving a random part applied
+//   failed    it returns an error, leaving a partial write or lost dirty pages
 //
-// The port promises whole reads and writes. That the system below gave short ones is seen in what an error leaves.
+// The port guarantees full reads and writes, so short ones are visible only after an error.
 
 import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
@@ -30,7 +30,7 @@ export interface DiskWork<T> {
   failed?(chance: Prng): void
 }
 
-/** What a durable `allocate` writes, over and over. */
+/** Fill buffer for a durable `allocate`. */
 const ZEROS: Uint8Array = new Uint8Array(64 * PAGE_BYTES)
 
 export class MountedDisk implements Disk {
@@ -90,7 +90,7 @@ export class MountedDisk implements Disk {
     return this.change({ kind: 'remove', path }, () => this.platter.tree.removing(path))
   }
 
-  /** Some of the steps, in their order, when it does not come to its end. */
+  /** Applies directory changes. A crash or error applies a random prefix of them. */
   private change(what: DiskWork<void>['what'], steps: () => readonly Step[]): Promise<void> {
     const { platter } = this
     const part = (chance: Prng): void =>
@@ -178,7 +178,7 @@ class MountedFile implements DiskFile {
   }
 
   write(buffers: readonly Uint8Array[], position: number): Promise<void> {
-    // A copy, since what a crash leaves of it is decided when the buffers may be in use again.
+    // Copy, because the caller may reuse the buffers before a crash is resolved.
     const bytes = concatBytes(buffers)
     return this.operate({
       what: { kind: 'write', path: this.path, position, bytes: bytes.length },
@@ -202,7 +202,7 @@ class MountedFile implements DiskFile {
     })
   }
 
-  /** The system wrote up to `most` bytes and then could not go on; with O_DSYNC that is a failed sync, too. */
+  /** A partial write of up to `most` bytes. With O_DSYNC it is also a failed sync. */
   private writePrefix(bytes: Uint8Array, position: number, most: number): void {
     const chance = this.platter.failing
     this.file.write(bytes.slice(0, chance.below(most + 1)), position)
@@ -283,14 +283,14 @@ class MountedFile implements DiskFile {
     }
   }
 
-  /** Where a file that wants to reach `end` has to stop. */
+  /** Clamps `end` to the available disk space. */
   private roomFor(end: number): number {
     const { size } = this.file
     return end <= size ? end : size + this.platter.room(end - size)
   }
 }
 
-/** What was still to be done when the machine stopped may have been about to fail anyway. */
+/** Ignores disk errors: an interrupted operation might have failed anyway. */
 function ifPossible(work: () => unknown): void {
   try {
     work()

@@ -1,17 +1,17 @@
-// A disk in memory that can lose what a real one can lose, and fail as a real one fails.
+// In-memory disk that models crashes, loss of unsynced data and IO errors.
 //
 //   const sim = simDisk({ seed })
 //   const disk = sim.mount()                    the running process's view
 //   ... sim.crash({ keepUnsynced: false }) ...  the process is gone; calls through `disk` never come back
 //   const again = sim.mount()                   what the next process finds
 //
-// keepUnsynced true is a killed process (the page cache lives, and may be lost by a later power cut), false a power cut
-// that keeps nothing that was not synced, 'some' one that keeps any pages and any names, as the seed decides. Of an
-// operation that was under way, any part may be there. Every operation counts, so that a test can crash at each of them
-// in turn.
+// `keepUnsynced` selects the crash: true kills the process but keeps the page cache, false is a
+// power cut that loses everything unsynced, and 'some' keeps random pages and directory entries.
+// In-flight operations may be partly applied. Operations are numbered so that tests can crash at
+// each.
 //
-// The parts: sim-file.ts has what becomes of bytes, sim-tree.ts what becomes of names, disk-faults.ts what fails while
-// the process lives, disk-mount.ts the port itself. Here is what they share: one order of operations under one seed.
+// See sim-file.ts (contents), sim-tree.ts (directories), disk-faults.ts (errors) and disk-mount.ts
+// (the port).
 
 import { assert } from '../../base/assert.ts'
 import { type Prng, prng } from '../../base/prng.ts'
@@ -25,13 +25,13 @@ export interface SimDiskOptions {
   readonly seed?: number
   readonly capacityBytes?: number
   readonly faults?: FaultRates
-  /** What the disk holds at first: another's `snapshot`. */
+  /** Initial contents, from `snapshot`. */
   readonly image?: DiskImage
-  /** Keeps what was called, in `trace`. */
+  /** Whether to record operations in `trace`. */
   readonly trace?: boolean
   /**
-   * Runs the rest of an operation when it has taken its time, and `slowMs` more; by default at once (in a microtask),
-   * however slow. Operations that wait at the same time may end in any order.
+   * Schedules an operation's completion, with an extra delay of `slowMs`. Defaults to a microtask.
+   * Concurrent operations may complete in any order.
    */
   readonly later?: (run: () => void, slowMs: number) => void
 }
@@ -41,7 +41,7 @@ export interface Crash {
 }
 
 export interface DiskImage {
-  /** Not for use but in `simDisk` and `restore`. */
+  /** Internal to `simDisk` and `restore`. */
   readonly tree: SimTree
 }
 
@@ -49,37 +49,36 @@ export interface SimDisk {
   mount(): Disk
   /** Operations begun since the disk was made. */
   readonly operations: number
-  /** Operations that failed by a fault, or for want of space. */
+  /** Number of operations failed by an injected fault or a full disk. */
   readonly failures: number
-  /** Crashes so far: a process whose number has passed is dead. */
+  /** Number of crashes. Each invalidates all earlier mounts. */
   readonly crashes: number
   crash(crash: Crash): void
   /** Crashes when operation number `operation` (the first is 1) has begun; resolves then. */
   crashAt(operation: number, crash: Crash): Promise<void>
 
-  /** Bytes that files may take in all. */
   capacityBytes: number
-  /** Of all files, as they are now. */
+  /** Total size of all files. */
   usedBytes(): number
   faults: FaultRates
-  /** The next operation of a kind fails, or several; the answer takes that back. */
+  /** Schedules a fault. Returns a function that cancels it. */
   fail(plan: FaultPlan): () => void
   /** Runs before each operation, which waits for it, and fails when it throws. */
   before: ((operation: Operation) => Promise<void> | void) | undefined
-  /** Lets the end of an operation into the process that asked; by default at once. Of a paused one it waits. */
+  /** Delivers a completion to the process. Replaced to defer delivery during a pause. */
   answer: (run: () => void) => void
-  /** What was called since `forgetTrace`, if the disk was made to keep it. */
+  /** Operations since `forgetTrace`, if tracing is enabled. */
   readonly trace: readonly Operation[]
   forgetTrace(): void
 
   /** Everything that is on the disk and in its cache. Pages are shared, so it is cheap: no bytes are copied. */
   snapshot(): DiskImage
-  /** The disk is as it was: nothing is left of what came later, nor of the process. */
+  /** Crashes the disk and rolls it back to `image`. */
   restore(image: DiskImage): void
   /** The files, sorted. */
   paths(): readonly string[]
   bytesOf(path: string): Uint8Array
-  /** Files below some directories as they would be if the power failed now and nothing was kept but what is certain. */
+  /** The synced contents of files under `prefixes`, as after a worst-case power cut. */
   durable(prefixes: readonly string[]): Iterable<readonly [path: string, bytes: Uint8Array]>
   flipBit(path: string, byte: number, bit: number): void
   /** Durably overwrites a file from outside the process. Undefined removes a file or directory. */
@@ -90,7 +89,7 @@ export function simDisk(options: SimDiskOptions = {}): SimDisk {
   return new Platter(options)
 }
 
-/** What `space` tells of a disk without end. */
+/** Size reported for a disk of unlimited capacity. */
 const TOTAL_BYTES = 2 ** 40
 
 export class Platter implements SimDisk {
@@ -103,7 +102,7 @@ export class Platter implements SimDisk {
   before: ((operation: Operation) => Promise<void> | void) | undefined
   answer: (run: () => void) => void = (run) => run()
   trace: Operation[] = []
-  /** Of what a failed operation leaves behind. */
+  /** Decides the partial effects of failed operations. */
   readonly failing: Prng
   private readonly crashing: Prng
   private readonly misfortunes: Faults
@@ -210,7 +209,7 @@ export class Platter implements SimDisk {
   }
 
   space(): DiskSpace {
-    // Asked every second: of a disk without end nothing need be counted.
+    // Called every second, so avoid summing file sizes when capacity is unlimited.
     if (this.capacityBytes === Number.POSITIVE_INFINITY) {
       return { totalBytes: TOTAL_BYTES, freeBytes: TOTAL_BYTES }
     }
@@ -218,7 +217,7 @@ export class Platter implements SimDisk {
     return { totalBytes, freeBytes: Math.max(0, totalBytes - this.usedBytes()) }
   }
 
-  /** How many of the bytes that a file wants to grow by there are. */
+  /** How many of the `wanted` bytes fit on the disk. */
   room(wanted: number): number {
     if (wanted <= 0 || this.capacityBytes === Number.POSITIVE_INFINITY) return wanted
     return Math.max(0, Math.min(wanted, this.capacityBytes - this.usedBytes()))
@@ -286,7 +285,7 @@ function never(): Promise<never> {
   return new Promise(() => undefined)
 }
 
-/** Nearly all survives, nearly nothing, or about half: of many things, each with one chance alike, no other mix is seen. */
+/** Picks a survival rate per crash. A fixed rate would almost never keep or lose nearly all. */
 function lucky(chance: Prng): Luck {
   const shares = [0.02, 0.5, 0.98, chance.float()]
   return { chance, share: shares[chance.below(shares.length)] as number }

@@ -1,13 +1,11 @@
-// Where the world enters a process: every timer, byte, packet and answer of the disk goes through its gate, so that one
-// place can stop the process and lose nothing.
+// Event gate of a process. Every timer, network event and disk completion passes through it, so the
+// process can be paused or killed in one place.
 //
 //   open ──hold──> held ──release──> draining ──empty──> open         (SIGSTOP, SIGCONT)
 //     any ──close──> closed: nothing enters any more                   (the process is gone)
 //
-// What comes while it is held waits, in the order in which it came, and enters one event after another when it is
-// released; what comes meanwhile waits behind. Time passes all the while, as it does for a stopped process: the first thing
-// it sees may be that an hour is over. A real event loop may look at its timers before it reads its sockets, so the holder
-// says which is first.
+// Events queue while the gate is held or draining, and are then delivered in order, one per turn. A
+// real event loop may run timers before reading sockets; `timersFirst` models that.
 
 import type { SimClock } from './clock.ts'
 
@@ -31,7 +29,7 @@ export class Gate {
     return this.state === 'closed'
   }
 
-  /** What passes now has to wait. */
+  /** Whether new events are queued. */
   get held(): boolean {
     return this.state === 'held' || this.state === 'draining'
   }

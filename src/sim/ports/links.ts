@@ -1,35 +1,35 @@
-// The ways from one machine to another, each direction on its own: how long things take, what is lost, and whether anything
-// passes at all. A cut between two that a third still reaches, or in one direction only, is nothing but a choice of links.
+// Directed network links with latency, bandwidth, loss and cuts. Links are independent, which
+// allows asymmetric and partial partitions.
 
 import { assert } from '../../base/assert.ts'
 import type { Prng } from '../../base/prng.ts'
 import type { SimClock } from './clock.ts'
 
 export interface LinkConditions {
-  /** Nothing passes. */
+  /** Whether all traffic is dropped. */
   readonly cut: boolean
-  /** Drawn evenly between the two. */
+  /** Bounds of the uniformly distributed latency. */
   readonly latencyMs: readonly [least: number, greatest: number]
-  /** The share of packets and chunks that take up to `stragglerMs` more; packets are overtaken meanwhile. */
+  /** Fraction of traffic delayed by up to `stragglerMs` more, which reorders packets. */
   readonly stragglers: number
   readonly stragglerMs: number
-  /** What is sent waits for what was sent before it. */
+  /** Bandwidth. Excess traffic is queued. */
   readonly bytesPerMs: number
-  /** Chances, 0 to 1, per packet. What a connection loses it sends again, later. */
+  /** Probability per packet. Connections retransmit lost chunks. */
   readonly packetLoss: number
   readonly packetDoubling: number
 }
 
 const CHUNK_BYTES_MAX = 64 * 1024
 const CHUNK_BYTES_LEAST = 1500
-/** On a slow link no chunk takes longer than this, unless it is as small as can be. */
+/** Target transmission time of a chunk on a slow link. */
 const CHUNK_MS_MAX = 10
 /** A packet that would wait longer than this for its turn on a slow link is dropped. */
 const PACKET_WAIT_MS_MAX = 500
 
 export class Machine {
   readonly host: string
-  /** Off, a machine neither sends nor answers. */
+  /** Whether the machine has power. */
   on = true
 
   constructor(host: string) {
@@ -67,7 +67,7 @@ export class Link {
     return ms + trouble.float() * stragglerMs
   }
 
-  /** How long `bytes` that leave now are under way. */
+  /** Reserves bandwidth for `bytes` and returns the delay until they arrive, in ms. */
   delay(bytes: number): number {
     const ms = this.latency()
     const { bytesPerMs } = this.conditions
@@ -76,7 +76,6 @@ export class Link {
     return ms + this.freeAt - this.clock.monotonic()
   }
 
-  /** What a connection may send at a time. */
   get chunkBytesMax(): number {
     const most = Math.max(CHUNK_BYTES_LEAST, this.conditions.bytesPerMs * CHUNK_MS_MAX)
     return Math.min(CHUNK_BYTES_MAX, Math.floor(most))
@@ -87,18 +86,18 @@ export class Link {
     return this.freeAt - this.clock.monotonic() > PACKET_WAIT_MS_MAX
   }
 
-  /** Of a connection's bytes; packets draw for themselves. */
+  /** Decides whether a stream chunk is lost. Datagram loss is decided separately. */
   losesChunk(): boolean {
     const { packetLoss } = this.conditions
     return packetLoss > 0 && this.chances.trouble.float() < packetLoss
   }
 
-  /** The connection that carries the `bytes`-th byte from now on is reset behind it. */
+  /** Resets the connection that carries the `bytes`-th byte from now. */
   resetAfter(bytes: number): void {
     this.fuseBytes = bytes
   }
 
-  /** So many bytes of a connection have come across: how many of them, when the connection ends with those. */
+  /** Counts delivered bytes. If a planned reset is due, returns how many arrive before it. */
   burn(bytes: number): number | undefined {
     if (this.fuseBytes === undefined) return undefined
     if (bytes < this.fuseBytes) {
@@ -110,13 +109,13 @@ export class Link {
     return left
   }
 
-  /** What was planned and has not come yet will not come. */
+  /** Cancels a planned reset. */
   disarm(): void {
     this.fuseBytes = undefined
   }
 }
 
-/** Apart, so that a calm network draws the same delays whatever may go wrong elsewhere. */
+/** Separate generators, so that fault decisions do not alter the sequence of delays. */
 export interface Chances {
   readonly delay: Prng
   readonly trouble: Prng
@@ -127,7 +126,7 @@ export interface LinkWorld {
   readonly chances: Chances
 }
 
-/** Field by field: objects of many shapes would slow down every chunk that is sent. */
+/** Copies field by field to keep the object shape monomorphic on the hot path. */
 function changed(before: LinkConditions, change: Partial<LinkConditions>): LinkConditions {
   const { cut, latencyMs, stragglers, stragglerMs, bytesPerMs, packetLoss, packetDoubling } = {
     ...before,
@@ -156,7 +155,7 @@ export class Links {
     return machine
   }
 
-  /** The same object each time. */
+  /** Returns the link, creating it on first use. */
   between(from: string, to: string): Link {
     let ways = this.links.get(from)
     if (ways === undefined) {
@@ -177,7 +176,7 @@ export class Links {
     link.conditions = changed(link.conditions, conditions)
   }
 
-  /** All as it was at first. */
+  /** Restores the baseline conditions of all links. */
   calm(): void {
     for (const link of this.all()) link.conditions = this.calmly
   }

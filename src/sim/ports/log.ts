@@ -1,4 +1,4 @@
-// A log that keeps its lines, for tests to look at.
+// In-memory log for tests.
 
 import type { Log, LogFields, LogLevel } from '../../ports/log.ts'
 
@@ -12,7 +12,7 @@ export interface SimLog extends Log {
   readonly lines: readonly LogLine[]
 }
 
-/** `told` hears each line as it is written; then none is kept. */
+/** If a callback is given, lines are passed to it instead of being stored. */
 export function simLog(told?: (line: LogLine) => void): SimLog {
   const lines: LogLine[] = []
   return { ...logInto(told ?? ((line) => lines.push(line)), {}), lines }

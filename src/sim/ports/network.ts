@@ -1,12 +1,11 @@
-// A network in one process, on virtual time. Every host gets its own ports from it; addresses are names.
+// Simulated network on virtual time. Each host gets its own IO ports and is addressed by name.
 //
 //   host a                         network                             host b
 //   write ─> queue ─> [window] ─ link: latency, cuts, chunks as the seed cuts ─> unread ─> onData
 //
-// What the seed decides: how bytes are cut into chunks and how long they take; for packets also loss, doubling and
-// overtaking; whether the far side of a destroyed connection sees an end or a reset. What is fixed: order within a
-// connection, and a window, so that a receiver that pauses stalls its sender. What its holder decides: which links are cut,
-// slow or lossy (links.ts), which machines are on, and which connections break, at which byte or at one end only.
+// The seed decides chunk boundaries, latency, packet loss, duplication and reordering, and whether
+// a destroyed connection ends with FIN or RST. Connections are ordered and flow-controlled. The
+// caller injects link faults (links.ts), power cuts and resets.
 
 import { assert } from '../../base/assert.ts'
 import { type Prng, prng } from '../../base/prng.ts'
@@ -23,9 +22,9 @@ import { type Acceptor, type Caller, type DialCounts, dial } from './sim-dial.ts
 export interface NetworkOptions {
   readonly clock: SimClock
   readonly seed: number
-  /** Latency is drawn evenly between the two. */
+  /** Bounds of the uniformly distributed latency. */
   readonly latencyMs?: readonly [least: number, greatest: number]
-  /** Chances, 0 to 1, per packet. */
+  /** Probability per packet. */
   readonly packetLoss?: number
   readonly packetDoubling?: number
   /** How long a connection's bytes may stay unacknowledged. Default 20,000 ms. */
@@ -35,40 +34,40 @@ export interface NetworkOptions {
 interface NetworkCounts extends ConnectionCounts, PacketCounts, DialCounts {}
 
 export interface SimNetwork {
-  /** `gate`: where the network enters the process; by default nothing ever holds it. */
+  /** Events are delivered through `gate`, which by default is always open. */
   streams(host: string, gate?: Gate): Streams
   datagrams(host: string, gate?: Gate): Datagrams
   http(host: string, gate?: Gate): Http
-  /** What a browser or a probe would do. */
+  /** Calls a host's HTTP handler, bypassing the links. */
   request(to: Address, request: HttpRequest): Promise<HttpResponse>
 
-  /** What holds from one host to another from now on, in that direction; what is not named stays as it is. */
+  /** Updates the given conditions of one directed link. */
   change(from: string, to: string, conditions: Partial<LinkConditions>): void
   /** Nothing passes from one host to the other, in that direction. */
   cut(from: string, to: string): void
   heal(from: string, to: string): void
-  /** All links as they were at first. Machines that are off stay off, and resets that are planned still come. */
+  /** Restores all links. Does not power machines on or cancel planned resets. */
   calm(): void
 
-  /** Resets all connections of the host, as a machine that loses its power or a cable that is pulled and put back. */
+  /** Resets all connections of the host. */
   resetConnections(host: string): void
-  /** Of the connections from one host to another, the one that carries the `bytes`-th byte from now on is reset behind it. */
+  /** Resets the connection that carries the link's `bytes`-th byte from now. */
   resetAfter(from: string, to: string, bytes: number): void
-  /** The hosts that it has connections with, sorted. */
+  /** The hosts connected to `host`, sorted. */
   peersOf(host: string): readonly string[]
-  /** No connection is reset any more behind a byte that was asked for. */
+  /** Cancels all pending `resetAfter` faults. */
   disarm(): void
   /**
-   * The connections of the two hosts end at `gone`, with an error, and the other end is not told: what it writes gets lost.
-   * How many there were.
+   * Fails the two hosts' connections at `gone` without notifying `other`, whose writes are then
+   * lost. Returns the number of connections.
    */
   halfOpen(gone: string, other: string): number
-  /** Resets its connections and forgets its listeners, without telling any of its callbacks: the process was killed. */
+  /** Resets the host's connections and removes its listeners without running its callbacks. */
   kill(host: string): void
-  /** As kill, and nobody is told: the machine is off and answers nothing until it is on again. */
+  /** Like `kill`, but sends no resets. The host is silent until `powerOn`. */
   powerOff(host: string): void
   powerOn(host: string): void
-  /** What went wrong so far. */
+  /** Fault counters. */
   readonly counts: Readonly<NetworkCounts>
 }
 
@@ -77,7 +76,7 @@ type Handler = (request: HttpRequest) => Promise<HttpResponse>
 const FIRST_FREE_PORT = 20_000
 const LATENCY_MS = [0.05, 0.5] as const
 const STREAM_TIMEOUT_MS = 20_000
-/** So that what goes wrong and how long things take are drawn apart. */
+/** Seed mask that makes the fault generator independent of the delay generator. */
 const TROUBLE = 0x7f4a_7c15
 
 export function simNetwork(options: NetworkOptions): SimNetwork {

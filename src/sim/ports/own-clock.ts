@@ -1,5 +1,5 @@
-// A machine's own clocks, off from the world's: they began elsewhere, run a little fast or slow, and the wall clock is set
-// now and then. Whoever compares times of two machines, or takes a wall clock for a duration, is seen to be wrong.
+// Per-machine clocks with offset, drift and wall-clock jumps. They expose code that compares times
+// across machines or measures durations with the wall clock.
 
 import type { Prng } from '../../base/prng.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -7,11 +7,11 @@ import type { SimClock } from './clock.ts'
 import type { Gate } from './gate.ts'
 
 export interface MachineClock {
-  /** Its milliseconds per one of the world's: 1.05 is a clock that is 5 % fast. */
+  /** Speed relative to global time: 1.05 is 5% fast. */
   readonly rate: number
-  /** What its monotonic clock showed when the world began. */
+  /** Monotonic time at the start of the simulation. */
   readonly startMs: number
-  /** Its wall clock against the world's; may jump by days. */
+  /** Offset from the global wall clock. May jump by days. */
   wallShiftMs: number
 }
 
@@ -19,16 +19,15 @@ export function trueClock(): MachineClock {
   return { rate: 1, startMs: 0, wallShiftMs: 0 }
 }
 
-/** Clocks of two machines run apart by less than 5 %. */
+/** Any two clocks drift apart by less than 5%. */
 export const CLOCK_RATES = [0.976, 1.024] as const
 
-/** Of a machine, as a plan says it. */
 export interface ClockPlan {
   readonly clockRate: number
   readonly clockStartMs: number
 }
 
-/** True, or off by as much as may be. */
+/** Picks a random offset and, half the time, a random drift. */
 export function drawnClock(chance: Prng): ClockPlan {
   const [slow, fast] = CLOCK_RATES
   return {
@@ -41,7 +40,7 @@ export function plannedClock({ clockRate, clockStartMs }: ClockPlan): MachineClo
   return { rate: clockRate, startMs: clockStartMs, wallShiftMs: 0 }
 }
 
-/** With a rate, the sums of times are rounded; a timer must not see that it came too early. */
+/** Keeps floating-point rounding from firing a timer early. */
 const ROUNDING_MS = 1e-6
 
 export function ownClock(clock: SimClock, machine: MachineClock, gate: Gate): Clock {
@@ -51,7 +50,7 @@ export function ownClock(clock: SimClock, machine: MachineClock, gate: Gate): Cl
     monotonic: () => startMs + clock.monotonic() * rate,
     wall: () => Math.floor(clock.wall() + machine.wallShiftMs),
     after: (ms, run) => {
-      // It may be due already and wait at the gate: cancelled then, it does not run either.
+      // Cancellation must also cover a timer that is already queued at the gate.
       let cancelled = false
       const due = (): void => {
         if (!cancelled) run()

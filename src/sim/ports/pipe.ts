@@ -1,5 +1,5 @@
-// One direction of a connection, as the two kernels see it: what is sent arrives once and in order, or the sender learns
-// in the end that it does not.
+// One direction of a simulated TCP connection: data arrives once and in order, or the sender times
+// out.
 //
 //   send ──link passes──> delivered ──way back passes──> acknowledged
 //     │                       └──way back is cut──> unacknowledged ─┐
@@ -7,8 +7,8 @@
 //     └──link is cut, chunk lost──> lost ───────────────────────────┴──> again after 200 ms, 400 ms, ... 3 s
 //                                                                          └──nothing for the time-out──> given up
 //
-// So a cut stalls a connection, healing it sends everything on, and only a long cut breaks it; an idle connection notices
-// nothing. Acknowledgements cost no event of their own: whether one could travel is looked up when it would have left.
+// A short cut stalls a connection and a long one breaks it; an idle connection is unaffected.
+// Acknowledgements are not events: the reverse link is checked at delivery.
 
 import type { Timer } from '../../ports/clock.ts'
 import type { SimClock } from './clock.ts'
@@ -27,7 +27,7 @@ export interface PipeOptions {
   readonly clock: SimClock
   readonly there: Link
   readonly back: Link
-  /** Nothing that is sent is given up earlier. */
+  /** How long to retransmit before failing the connection. */
   readonly timeoutMs: number
   readonly onStall: () => void
   readonly onGivenUp: () => void
@@ -35,15 +35,15 @@ export interface PipeOptions {
 
 export class Pipe {
   private readonly options: PipeOptions
-  /** Nothing that is sent later arrives before this. */
+  /** Latest scheduled arrival time, which keeps chunks in order. */
   private lastArrival = 0
   private lost: Parcel[] = []
   private sent = 0
-  /** The order of the one that is to be delivered next. */
+  /** Sequence number of the next chunk to deliver. */
   private due = 0
-  /** What came before its turn, by order. */
+  /** Out-of-order chunks, by sequence number. */
   private readonly early = new Map<number, Parcel>()
-  /** Window that the receiver gave back and the sender has not heard of. */
+  /** Window updates that have not reached the sender. */
   private withheld: (() => void)[] = []
   private stalledSince: number | undefined
   private retryMs = RETRY_MS
@@ -65,7 +65,7 @@ export class Pipe {
     clock.after(this.lastArrival - clock.monotonic(), () => this.arrive(parcel, left))
   }
 
-  /** The receiver has room again; `tell` runs when the sender hears of it. */
+  /** Sends a window update. The callback runs when it reaches the sender. */
   tellSender(tell: () => void): void {
     if (this.options.back.passes && this.withheld.length === 0 && this.state === 'open') {
       tell()
@@ -75,12 +75,12 @@ export class Pipe {
     this.stall()
   }
 
-  /** Nothing gets through any more, and nobody is told. */
+  /** Silently drops all further traffic. */
   darken(): void {
     if (this.state === 'open') this.state = 'dark'
   }
 
-  /** The sender is gone: nothing is sent again. */
+  /** Discards pending data and stops retransmitting. */
   drop(): void {
     this.state = 'dropped'
     this.lost = []
@@ -89,7 +89,7 @@ export class Pipe {
     this.timer?.cancel()
   }
 
-  /** What is sent arrives, and an answer to it comes back. */
+  /** Whether a round trip is possible. */
   get answers(): boolean {
     return this.passes() && this.options.back.passes
   }
@@ -106,7 +106,7 @@ export class Pipe {
       this.stall()
       return
     }
-    // What was lost is sent again behind what was under way: that comes first then.
+    // Chunks in flight overtake a retransmission, so buffer them.
     if (parcel.order !== this.due) {
       this.early.set(parcel.order, parcel)
       return

@@ -1,4 +1,4 @@
-// Chance that the seed decides.
+// Seeded implementation of the Random port.
 
 import type { Prng } from '../../base/prng.ts'
 import type { Random } from '../../ports/random.ts'

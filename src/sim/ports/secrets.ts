@@ -1,6 +1,5 @@
-// Secrets without cryptography: checksums stand where hashes do, and a generator's numbers where a cipher does. It keeps
-// nothing from anybody who wants to know, but what a broker can see is the same: bytes that say nothing, and changed bytes,
-// other keys and other numbers that do not open.
+// Insecure Secrets port for simulation, built from checksums and a PRNG. Like real encryption, it
+// scrambles data and rejects tampered bytes, a wrong key or a wrong nonce.
 
 import { concatBytes, EMPTY, equalBytes, putI64, putU32, utf8 } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
@@ -27,7 +26,7 @@ export const simSecrets: Secrets = {
   },
 }
 
-/** Crossed twice it is what it was. */
+/** XORs with a keystream, so it both encrypts and decrypts. */
 function crossed(key: Uint8Array, number: number, bytes: Uint8Array): Uint8Array {
   const stream = prng(xxh32(concatBytes([key, numberBytes(number)])))
   return bytes.map((byte) => byte ^ (stream.u32() & 0xff))

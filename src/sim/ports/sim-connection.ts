@@ -1,10 +1,8 @@
-// One end of a simulated connection: the socket of one process. Each end owns the bytes that it sends until the other end's
-// receiver has taken them; what is under way plus what the receiver has not read never exceeds a window, and the rest waits
-// here. How bytes get across is pipe.ts; the process hears of them through its gate.
+// A simulated TCP socket. In-flight plus unread bytes never exceed the window; further writes queue
+// here. pipe.ts models delivery.
 //
-// An end that is gone answers what still reaches it with a reset, if its machine is on; a reset that gets lost is not sent
-// again. So ends can be left over that believe in a connection of which nobody else knows, until they send something, or
-// their system asks whether the other side is there (TCP keep-alive; only those that nobody answers to are asked here).
+// A closed socket answers data with a reset, which is not retransmitted. Its peer can therefore
+// stay half-open until it writes or TCP keep-alive fails. Only half-open sockets are probed.
 
 import { assert } from '../../base/assert.ts'
 import type { Prng } from '../../base/prng.ts'
@@ -15,11 +13,11 @@ import type { Gate } from './gate.ts'
 import type { Link } from './links.ts'
 import { Pipe } from './pipe.ts'
 
-/** The same mark as the real connections'. */
+/** Matches the production high-water mark. */
 const HIGH_WATER_BYTES = 1024 * 1024
 const WINDOW_BYTES = 256 * 1024
 const SPENT = 0xdd
-/** As the real connections'. */
+/** Matches the production keep-alive settings. */
 const KEEP_ALIVE_MS = 10_000
 const PROBE_MS = 1000
 const PROBES = 10
@@ -32,21 +30,20 @@ export interface Line {
   readonly gate: Gate
   readonly there: Link
   readonly back: Link
-  /** Bytes that are not acknowledged for so long end the connection. */
+  /** The connection fails if data stays unacknowledged for this long. */
   readonly timeoutMs: number
   readonly counts: ConnectionCounts
   readonly closed: () => void
 }
 
-/** What has happened to connections. */
 export interface ConnectionCounts {
-  /** Directions in which something had to be sent again. */
+  /** Number of times a sender stalled and began retransmitting. */
   stalls: number
   timeouts: number
   resets: number
-  /** Connections that ended behind a byte that was chosen. */
+  /** Connections reset by `resetAfter`. */
   cutShort: number
-  /** Ends that were left behind without being told. */
+  /** Connections closed without notifying the peer. */
   halfOpen: number
 }
 
@@ -65,7 +62,7 @@ export class SimConnection implements Connection {
   private pumping = false
   private overHighWater = false
   private paused = false
-  /** A reading waits at the gate. */
+  /** Whether a read is queued at the gate. */
   private readingHeld = false
   private unread: Uint8Array[] = []
   private peerEnded = false
@@ -151,13 +148,13 @@ export class SimConnection implements Connection {
     this.sendReset()
   }
 
-  /** The process at this end is gone: it hears nothing more; the other end sees a reset. */
+  /** Models a killed process: no local callbacks run, and the peer sees a reset. */
   vanish(): void {
     this.vanished = true
     this.reset()
   }
 
-  /** The machine at this end is off: nobody hears anything. */
+  /** Models a power cut: neither end is notified. */
   lose(): void {
     this.vanished = true
     this.out.drop()
@@ -166,7 +163,7 @@ export class SimConnection implements Connection {
     this.line.counts.halfOpen++
   }
 
-  /** This end gives the connection up, and whatever the other end sends from then on gets lost, without an answer. */
+  /** Times this end out and silently drops the peer's further traffic. */
   forsake(): void {
     this.out.darken()
     this.peer?.out.darken()
@@ -183,14 +180,14 @@ export class SimConnection implements Connection {
     })
   }
 
-  /** Nobody is at the other side any more, and this end has not been told. */
+  /** Schedules keep-alive probes for this half-open socket. */
   private probeLater(): void {
     this.line.clock.after(KEEP_ALIVE_MS, () => this.probe(PROBES))
   }
 
   private probe(left: number): void {
     if (this.state === 'closed') return
-    // Its machine knows of no such connection.
+    // A reachable peer answers the probe with a reset.
     if (this.out.answers) this.fail()
     else if (left === 0) this.giveUp()
     else this.line.clock.after(PROBE_MS, () => this.probe(left - 1))
@@ -204,7 +201,7 @@ export class SimConnection implements Connection {
     this.close(this.broken('nothing was acknowledged for too long (ETIMEDOUT)'))
   }
 
-  /** The turn's writes leave together. */
+  /** Coalesces the writes of one event loop turn. */
   private pumpLater(): void {
     if (this.pumping) return
     this.pumping = true
@@ -236,7 +233,7 @@ export class SimConnection implements Connection {
     return this.state === 'open' || this.state === 'ending'
   }
 
-  /** A chunk is at the other machine. */
+  /** Delivers a chunk to the peer, applying any planned reset. */
   private cross(chunk: Uint8Array): void {
     const { peer } = this
     const last = this.line.there.burn(chunk.length)
@@ -246,7 +243,7 @@ export class SimConnection implements Connection {
     peer?.reset()
   }
 
-  /** Cuts where the seed says: often short, so that frames are split everywhere; copied, for the receiver may change it. */
+  /** Copies a random-length chunk off the queue. Many are short, to split frames anywhere. */
   private takeChunk(bytesMax: number): Uint8Array {
     const { chance, there } = this.line
     const most = chance.below(4) === 0 ? 16 : there.chunkBytesMax
@@ -295,7 +292,7 @@ export class SimConnection implements Connection {
       if (chunk === undefined) break
       const { length } = chunk
       handlers.onData(chunk)
-      // As a real connection's buffer is when it is used again: whoever kept a view of it must notice.
+      // Real read buffers are reused. Overwrite this one to expose code that retains it.
       chunk.fill(SPENT)
       this.peer?.tellTaken(length)
     }

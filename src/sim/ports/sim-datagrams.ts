@@ -1,5 +1,4 @@
-// Packets between simulated machines: any may be lost, doubled, delayed and so overtaken, as the link between two of them
-// is at that moment.
+// Simulated UDP. Packets are lost, duplicated, delayed or reordered according to link conditions.
 
 import type { Prng } from '../../base/prng.ts'
 import type { DatagramSocket, Datagrams } from '../../ports/datagrams.ts'
@@ -8,7 +7,6 @@ import type { SimClock } from './clock.ts'
 import type { Gate } from './gate.ts'
 import type { Link } from './links.ts'
 
-/** What has happened to packets. */
 export interface PacketCounts {
   lostPackets: number
   doubledPackets: number
@@ -17,7 +15,7 @@ export interface PacketCounts {
 
 type OnPacket = (packet: Uint8Array, from: Address) => void
 
-/** What a kernel keeps for a process that does not read. */
+/** Size of the kernel's receive buffer. */
 const UNREAD_BYTES_MAX = 208 * 1024
 
 export interface PacketWorld {
@@ -34,7 +32,7 @@ export function simDatagrams(world: PacketWorld): Datagrams {
   return {
     bind: async (address, onPacket): Promise<DatagramSocket> => {
       const bound = world.bind(address, gated(world, onPacket))
-      /** By host: when what was sent last arrives. */
+      /** Latest scheduled arrival time, by destination host. */
       const arrivals = new Map<string, number>()
       let open = true
       return {
@@ -82,7 +80,7 @@ function send(
   const copies = chance.float() < packetDoubling ? 2 : 1
   counts.doubledPackets += copies - 1
   for (let i = 0; i < copies; i++) {
-    // A receiver may change what it gets, so each copy is its own.
+    // Copy, because the receiver may modify the packet.
     const copy = packet.slice()
     const ms = way.delay(packet.length)
     const at = clock.monotonic() + ms

@@ -1,5 +1,5 @@
-// How a connection comes to be: a call that is answered, refused, or lost. A lost call is made again after a second, two
-// seconds, four, as TCP does, so a host that is cut off or off shows as silence and never as a refusal.
+// Simulated TCP handshake. A lost SYN is retried with exponential back-off, so an unreachable host
+// causes a timeout, never a refusal.
 
 import type { Address, Connection, ConnectOptions } from '../../ports/streams.ts'
 import type { SimClock } from './clock.ts'
@@ -7,14 +7,14 @@ import type { Gate } from './gate.ts'
 import type { Link } from './links.ts'
 import type { SimConnection } from './sim-connection.ts'
 
-/** Who listens, and the gate of the process that does. */
+/** A listener and the gate of its process. */
 export interface Acceptor {
   readonly gate: Gate
   readonly accept: (connection: Connection) => void
 }
 
 export interface DialCounts {
-  /** Calls of which nothing came back. */
+  /** Number of SYNs that got no response. */
   unansweredDials: number
 }
 
@@ -70,7 +70,7 @@ export function dial(caller: Caller, to: Address, options: ConnectOptions): Prom
 }
 
 interface Call {
-  /** Nobody waits for it any more. */
+  /** Whether the attempt has settled or its process has died. */
   over(): boolean
   connected(near: SimConnection): void
   refused(): void
@@ -96,7 +96,7 @@ function call(caller: Caller, to: Address, told: Call, retryMs: number = RETRY_M
     acceptor.gate.pass(() => acceptor.accept(far))
     clock.after(back.delay(0), () => {
       if (back.passes) told.connected(near)
-      // The other side believes in a connection of which nobody here knows.
+      // The SYN-ACK is lost, leaving the server half-open.
       else near.lose()
     })
   })

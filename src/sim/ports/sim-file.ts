@@ -1,25 +1,24 @@
-// A file's bytes as the operating system sees them, and every earlier state that a power cut may bring back.
+// Page cache model of one file, including the older versions that a power cut can restore.
 //
-//   page 0   page 1   page 2              what reads return; a page is never changed once it is here, only replaced,
-//     N        N        N                 so that keeping an older one, or copying the whole file, costs a reference
+//   page 0   page 1   page 2
+//     N        N        N        current pages: immutable, so copies share them
 //              │        │
-//              A        B, A              older pages, newest first: those that the platter may still hold
+//              A        B, A     older versions that may still be on the device
 //
-// A page without older ones is durable. `sync` is two moments: what was written before the first is durable at the
-// second; what was written between them may be or not, so the page as it was at the first moment is kept as an older
-// one (`replacedIn` tells the two sides apart). The length is remembered in the same way.
+// A page without older versions is durable. A sync covers only writes made before it began, which
+// `replacedIn` identifies. The file size is versioned in the same way.
 //
-// After a sync that failed, the system holds the pages for clean although the platter never got them: they can be
-// read, a later sync skips them, and a power cut takes them back. Writing to such a page makes it dirty, whole, again.
+// After a failed sync, pages can be marked clean without being written: they stay readable, later
+// syncs skip them, and a power cut reverts them. A write makes the whole page dirty again.
 
 import { assert } from '../../base/assert.ts'
 import type { Prng } from '../../base/prng.ts'
 
 export const PAGE_BYTES = 4096
-/** What a drive writes whole or not at all. */
+/** The drive's atomic write unit. */
 const SECTOR_BYTES = 512
 
-/** How a crash decides what made it: each thing by itself, `share` of them in the mean. */
+/** Each unsynced change survives a crash independently, with probability `share`. */
 export interface Luck {
   readonly chance: Prng
   readonly share: number
@@ -27,12 +26,12 @@ export interface Luck {
 
 type Page = Uint8Array
 
-/** Not stored: a page that is missing is this one. */
+/** Stands in for missing pages. */
 const ZERO_PAGE: Page = new Uint8Array(PAGE_BYTES)
 
 interface Older<T> {
   readonly value: T
-  /** Syncs begun before it was replaced. */
+  /** Number of syncs begun before this version was replaced. */
   readonly replacedIn: number
 }
 
@@ -40,10 +39,10 @@ export class SimFile {
   readonly kind = 'file' as const
   size = 0
   private pages = new Map<number, Page>()
-  /** Oldest first; the oldest is on the platter. */
+  /** Older versions of each page. The first is the one on the device. */
   private older = new Map<number, Older<Page>[]>()
   private olderSizes: Older<number>[] = []
-  /** What the platter has where a failed sync made the system forget that it lacks the page. */
+  /** On-device contents of pages that a failed sync marked clean. */
   private lost = new Map<number, Page>()
   private lostSize: number | undefined
   private syncs = 0
@@ -63,7 +62,7 @@ export class SimFile {
     }
     const end = position + bytes.length
     if (bytes.length > 0) this.resize(Math.max(this.size, end))
-    // The length goes to the platter with the file's last page.
+    // The size is persisted with the file's last page.
     if (this.lostSize !== undefined && end >= this.size) {
       remember(this.olderSizes, this.lostSize, this.syncs)
       this.lostSize = undefined
@@ -110,7 +109,7 @@ export class SimFile {
     this.olderSizes = this.olderSizes.filter(({ replacedIn }) => replacedIn > ticket)
   }
 
-  /** Some pages stay dirty, the others are forgotten; the system may drop those from memory, too, or not. */
+  /** Marks random dirty pages clean without writing them, and sometimes evicts them. */
   failSync(ticket: number, chance: Prng): void {
     const dropped = chance.below(4) === 0
     for (const [page, older] of this.older) {
@@ -132,7 +131,7 @@ export class SimFile {
     }
   }
 
-  /** Without luck nothing survives that was not synced. */
+  /** If `luck` is undefined, all unsynced data is lost. */
   powerCut(luck: Luck | undefined): void {
     for (const [page, older] of this.older) {
       this.setPage(page, survivingPage(older, this.page(page), luck))
@@ -150,7 +149,7 @@ export class SimFile {
     }
   }
 
-  /** What a power cut without luck would leave, without one. */
+  /** The contents that a worst-case power cut would leave. */
   durable(): Uint8Array {
     const size = survivingSize(this.olderSizes, this.lostSize ?? this.size, undefined)
     const bytes = new Uint8Array(size)
@@ -163,7 +162,7 @@ export class SimFile {
     return bytes
   }
 
-  /** What a write that was under way left: any of its pages, and of a page perhaps its first sectors. */
+  /** Applies an interrupted write: random pages, some torn at a sector boundary. */
   writeSome(bytes: Uint8Array, position: number, { chance, share }: Luck): void {
     for (const { page, from, to, at } of parts(position, bytes.length)) {
       let length = to - from
@@ -175,7 +174,7 @@ export class SimFile {
     }
   }
 
-  /** Wherever the byte is kept. */
+  /** Flips the bit in every version of its page. */
   flipBit(byte: number, bit: number): void {
     assert(byte < this.size, `byte ${byte} is beyond the end of the file, at ${this.size}`)
     const page = Math.floor(byte / PAGE_BYTES)
@@ -208,7 +207,7 @@ export class SimFile {
     else this.pages.set(page, bytes)
   }
 
-  /** In memory, on the platter, and in between. */
+  /** Applies `change` to every version of a page. */
   private changeCopies(page: number, change: (bytes: Page) => Page): void {
     this.setPage(page, change(this.page(page)))
     const older = this.older.get(page)
@@ -241,7 +240,7 @@ export class SimFile {
   }
 }
 
-/** Between two syncs the first and the last of the replaced ones are kept: enough to be found, and bounded. */
+/** Keeps only the first and last version between two syncs, to bound memory. */
 function remember<T>(older: Older<T>[], value: T, replacedIn: number): void {
   if (older.at(-1)?.replacedIn === replacedIn && older.at(-2)?.replacedIn === replacedIn) {
     older.pop()
@@ -251,10 +250,10 @@ function remember<T>(older: Older<T>[], value: T, replacedIn: number): void {
 
 interface Part {
   readonly page: number
-  /** Within the page. */
+  /** Byte range within the page. */
   readonly from: number
   readonly to: number
-  /** Where its bytes begin in what is read or written. */
+  /** Offset in the caller's buffer. */
   readonly at: number
 }
 
@@ -277,7 +276,7 @@ function patched(page: Page, { from, to, at }: Part, bytes: Uint8Array): Page {
   return copy
 }
 
-/** The page with zeros behind its first `kept` bytes. */
+/** Returns the page zeroed after its first `kept` bytes. */
 function cutPage(page: Page, kept: number): Page {
   if (kept <= 0 || page === ZERO_PAGE) return ZERO_PAGE
   return page.slice().fill(0, kept)
@@ -290,7 +289,7 @@ function survivingPage(older: readonly Older<Page>[], newest: Page, luck: Luck |
   const pick =
     chance.float() < share ? newest : (older[chance.below(older.length)]?.value ?? newest)
   if (chance.below(8) > 0) return pick
-  // Torn: the drive had come so far in the page.
+  // Torn write: only the first sectors reached the device.
   const torn = platter.slice()
   const end = sectorEnd(chance.below(PAGE_BYTES))
   torn.set(newest.subarray(0, end))

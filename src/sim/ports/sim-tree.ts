@@ -1,15 +1,14 @@
-// Directories, as the operating system sees them and as they are on the platter.
+// Crash-consistency model of the directory tree.
 //
 //   current   what open and list see
 //   durable   what is left after a power cut
 //   pending   steps between the two, in order; each is atomic (a rename is one step that changes two names)
 //
-// `syncDir` makes durable the steps of its directory and, first, earlier steps of the names that those touch. Other
-// directories' steps stay pending: code that syncs the wrong directory must be seen to lose files.
+// `syncDir` persists its directory's steps and the earlier steps that they depend on. Other steps
+// stay pending, so code that syncs the wrong directory loses files.
 //
-// A power cut keeps any of the pending steps, in no order but this: of two steps that touch one name the second never
-// survives without the first, and a directory is gone only when all in it is. So files overtake one another, but nothing
-// is in two places at once.
+// A power cut keeps a random subset of pending steps, with two constraints: steps on the same name
+// survive in order, and a directory is removed only after its contents.
 
 import { DiskError } from '../../ports/disk.ts'
 import { type Luck, SimFile } from './sim-file.ts'
@@ -25,13 +24,13 @@ export type Node = SimFile | SimDir
 interface Change {
   readonly dir: SimDir
   readonly name: string
-  /** Absent: the name goes. */
+  /** Undefined removes the entry. */
   readonly node: Node | undefined
 }
 
 export interface Step {
   readonly changes: readonly Change[]
-  /** The directory that goes, which must be empty by then. */
+  /** The directory being removed, which must be empty first. */
   readonly emptied?: SimDir
 }
 
@@ -40,7 +39,7 @@ export interface Place {
   readonly name: string
 }
 
-/** From so many pending steps on it is looked for those that can have no effect any more. */
+/** Above this many pending steps, unreachable ones are pruned. */
 const PENDING_MAX = 256
 
 export class SimTree {
@@ -64,13 +63,13 @@ export class SimTree {
     throw new DiskError('not-found', path, `the directory ${path} does not exist`)
   }
 
-  /** Where the name of a path stands; its directory must exist. */
+  /** Resolves a path to its parent directory, which must exist, and its name. */
   place(path: string): Place {
     const slash = path.lastIndexOf('/')
     return { dir: this.dir(slash < 0 ? '.' : path.slice(0, slash)), name: path.slice(slash + 1) }
   }
 
-  /** The path and whatever of its parents is missing, the topmost first. */
+  /** Steps that create a directory and its missing parents, top down. */
   making(path: string): Step[] {
     const steps: Step[] = []
     let { root: dir } = this
@@ -101,7 +100,7 @@ export class SimTree {
     return [{ changes }]
   }
 
-  /** A directory goes after all that is in it, name by name. */
+  /** Steps that remove a path recursively, children first. */
   removing(path: string): Step[] {
     return this.find(path) === undefined ? [] : removal(this.place(path))
   }
@@ -129,7 +128,7 @@ export class SimTree {
     if (this.pending.length > PENDING_MAX) this.forgetUnreachable()
   }
 
-  /** Steps in directories that nothing leads to, now or after any power cut: nobody will ever sync those. */
+  /** Prunes steps in directories that are unreachable both now and after any power cut. */
   private forgetUnreachable(): void {
     const reachable = new Set<SimDir>()
     const reach = (node: Node | undefined): void => {
@@ -151,7 +150,7 @@ export class SimTree {
     )
   }
 
-  /** Without luck nothing survives that was not synced. */
+  /** If `luck` is undefined, all unsynced steps are lost. */
   powerCut(luck: Luck | undefined): void {
     const undone = new Names()
     for (const step of this.pending) {
@@ -171,12 +170,12 @@ export class SimTree {
     }
   }
 
-  /** Everything below, parents after their children. */
+  /** All nodes, children before parents. */
   nodes(): Iterable<readonly [path: string, node: Node]> {
     return walk(this.root, 'current')
   }
 
-  /** What a power cut now would leave, if nothing were kept but what is certain. */
+  /** The nodes that a worst-case power cut would leave. */
   durableNodes(): Iterable<readonly [path: string, node: Node]> {
     return walk(this.root, 'durable')
   }
@@ -215,7 +214,7 @@ export class SimTree {
   }
 }
 
-/** Names in their directories. */
+/** A set of directory entries. */
 class Names {
   private readonly names = new Map<SimDir, Set<string>>()
 

@@ -1,16 +1,17 @@
-// Trouble for one range, aimed at what brokers are to it when it strikes. A plan cannot know who leads; it is written as if `b1` led
-// the range and b2 and b3 followed, b4 held nothing of it and coordinated it if any such broker does, and b5 held nothing either.
-// With three brokers, the steps for b4 and b5 are left out.
+// Fault combinations that target brokers by their role in one range. Plans use placeholders that
+// are resolved at injection: b1 is the leader, b2 and b3 are followers, and b4 and b5 hold no
+// replica (b4 is the coordinator, if either is). Three-broker plans omit b4 and b5.
 //
-// Faults that are drawn one by one seldom meet like this, and each of these is where a rule of PROTOCOLS §5 is needed:
+// Independent faults rarely coincide like this. Each combination tests a fail-over rule of
+// docs/internals/protocols.md:
 //
-//   stuck      a leader whose disk is stuck while its followers' disks are slow: what is in flight when they are fenced
-//   deserted   a leader that reaches no follower: what it alone has must be on other disks before the end is
-//   unheard    only followers hear the leader, and late: they may not take from it what comes behind a fence
-//   lost       all replicas lose their power, and come back one after another
-//   unsure     likewise, and the first to come back has damage in its log
-//   missing    likewise, and the first to come back has lost segment files
-//   unfenced   the leader stands still, and the coordinator is not heard by those whom it asks
+//   stuck      all replicas have slow disks, so appends are in flight during fencing
+//   deserted   the leader reaches no follower; its tail must be copied before the seal
+//   unheard    the leader reaches only followers, late; they must reject appends after a fence
+//   lost       all replicas lose power and restart at different times
+//   unsure     like lost, and the first to restart has a corrupt WAL
+//   missing    like lost, and the first to restart has lost segment files
+//   unfenced   the leader is paused and the coordinator cannot reach the followers
 
 import type { Prng } from '../../base/prng.ts'
 import type { TopicId } from '../../model/ids.ts'
@@ -37,7 +38,7 @@ const FOLLOWERS = [1, 2] as const
 const OTHERS = [3, 4] as const
 const REPLICAS = [LEADER, ...FOLLOWERS] as const
 
-/** By then a mark stands behind the last group of a log. Before that nobody can tell damage to the group from a power cut's. */
+/** Time for the WAL to write a sync mark. Until then, corruption looks like a torn write. */
 const MARKED_MS = 50
 
 export function aimedSteps(chance: Prng, aim: Aim, brokers: number): AimedStep['steps'] {
@@ -101,7 +102,7 @@ export function aimedSteps(chance: Prng, aim: Aim, brokers: number): AimedStep['
   }
 }
 
-/** Brokers by what they are to the range, as at the head of this file; undefined: nobody knows of it now. */
+/** Broker indexes in role order (see the file header). Undefined if no broker knows the range. */
 export function brokersByRole(
   machines: readonly Machine[],
   topicId: TopicId,
@@ -127,7 +128,7 @@ export function brokersByRole(
     .map(({ broker }) => broker)
 }
 
-/** The step as it is for who these brokers are. */
+/** Replaces a step's role placeholders with actual brokers. */
 export function placed(step: StruckStep, brokers: readonly number[]): StruckStep {
   const of = (role: number): number => brokers[role] as number
   switch (step.kind) {

@@ -1,5 +1,5 @@
-// The brokers of a run: three or five that find one another by SWIM, each on a machine of its own. One whose disk was lost, or whose old
-// copy the others refuse, comes again as a new node.
+// The three or five brokers of the replication scenario, which discover each other through SWIM. A
+// broker whose disk is lost, or refused as stale, rejoins as a new node.
 
 import { SEGMENT_TIMING } from '../../core/segment/types.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -13,7 +13,7 @@ import { brokerSettings } from '../storage/machine.ts'
 import type { World } from '../world.ts'
 import type { ReplicationPlan } from './plan.ts'
 
-/** So that what takes minutes in a cluster takes seconds in a run. */
+/** Shortened timings, to keep runs brief. */
 const TIMING = { ...SEGMENT_TIMING, repairDelayMs: 4000 }
 const LEASE_SYNC_MS = 250
 const REPLACE_MS = 8000
@@ -21,7 +21,7 @@ const REPLACE_MS = 8000
 export class Brokers {
   readonly all: readonly Machine[]
   private readonly plan: ReplicationPlan
-  /** Of whose disk something may be missing. */
+  /** Brokers that may have lost data. */
   private readonly losers = new Set<number>()
   private readonly anew = new Set<number>()
 
@@ -42,7 +42,7 @@ export class Brokers {
     return this.all.every(({ ready }) => ready)
   }
 
-  /** Of the nodes that are there. */
+  /** The machines of ready brokers, by node id. */
   get live(): ReadonlyMap<NodeId, Machine> {
     return new Map(
       this.all.flatMap((machine) => {
@@ -52,7 +52,7 @@ export class Brokers {
     )
   }
 
-  /** Something on its disk may be gone, or wrong. */
+  /** Records that the broker's data may be missing or corrupt. */
   noteLoss(broker: number): void {
     this.losers.add(broker)
   }
@@ -61,12 +61,12 @@ export class Brokers {
     return this.losers.has(broker)
   }
 
-  /** Its disk is empty: it is to find the others, whoever it was. */
+  /** Makes a wiped broker join the cluster, even if it originally bootstrapped it. */
   noteWiped(broker: number): void {
     this.anew.add(broker)
   }
 
-  /** Whoever runs the cluster gives a broker that is refused as an old copy an empty disk. */
+  /** Wipes brokers that refuse to start, as an operator would. */
   renewRefused(): void {
     for (const [broker, machine] of this.all.entries()) {
       if (!machine.refuses) continue

@@ -1,4 +1,4 @@
-// What the clients of a run have in common: how they reach the brokers, and how long they wait.
+// SDK settings shared by the clients of the replication scenario.
 
 import { EastGuardClient } from '../../client/client.ts'
 import { CLIENT_PORT } from '../cluster/machines.ts'
@@ -9,11 +9,11 @@ export const PATIENCE_MS = 6000
 
 export interface ClientOptions {
   readonly ports: ProcessPorts
-  /** How many there are. */
+  /** Number of brokers. */
   readonly brokers: number
 }
 
-/** `near`: the broker whose replicas it prefers. */
+/** `near` is the broker that the client prefers to read from. */
 export function connect(
   host: string,
   { ports, brokers }: ClientOptions,

@@ -1,4 +1,4 @@
-// Takes the steps that are about a broker's data: a disk without room, a bit that flips, a broker that shall hold nothing.
+// Injects data faults: full disks, bit flips, lost files and drains.
 
 import type { Machine, Watcher } from '../machine.ts'
 import type { Operator } from '../membership/operator.ts'
@@ -7,7 +7,7 @@ import { segmentOf } from './files.ts'
 import { loseFiles } from './lost-files.ts'
 import type { DataStep } from './step.ts'
 
-/** What a disk without room has left: most of what brokers keep for what must be written (storage/machine.ts). */
+/** Free space on a "full" disk: just below `reserveBytes` in storage/machine.ts. */
 const LEFT_BYTES = 200 * 1024
 
 export interface DataFaultsOptions {
@@ -28,7 +28,7 @@ export class DataFaults {
     this.options = options
   }
 
-  /** Whether there was something to strike. */
+  /** Returns false if the step was skipped. */
   take(step: DataStep): boolean {
     if (this.over) return false
     const machine = this.options.machines[step.broker] as Machine
@@ -65,7 +65,7 @@ export class DataFaults {
     return true
   }
 
-  /** Metadata gets along without one: another one is not drained meanwhile. */
+  /** Drains a broker temporarily. Only one broker drains at a time. */
   private drain(machine: Machine, forMs: number): boolean {
     const { nodeId } = machine
     const { operator, world } = this.options
@@ -79,7 +79,7 @@ export class DataFaults {
   }
 }
 
-/** Files of segments behind which others have files, too. */
+/** All segment files except the newest of each range. */
 function endedFiles(paths: readonly string[]): readonly string[] {
   const logs = paths.filter((path) => segmentOf(path) !== undefined)
   const rangeOf = (path: string | undefined): string | undefined =>

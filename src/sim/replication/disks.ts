@@ -1,10 +1,11 @@
-// Looks at the brokers' disks from outside, asking no broker anything.
+// Checks durability [I7] and replica consistency [I2] by reading the brokers' disks directly:
 //
-//   [I7]  when a record is acknowledged at acks=all, or read, `min_insync_replicas` disks would have it after a power cut now;
-//         all that hold its segment, when it is acknowledged while that is open; they, or all that keep its tail, when by its seal
-//         when a replica of a sealed segment goes, as many others as there should be have the segment's last entry
-//         what a running broker has in segments' files it would have after a power cut: it counts for a copy, and says so
-//   [I2]  whatever entry of a segment is in a file of two brokers is the same in both
+// - A record that is read, or acknowledged at acks=all, is durable on `min_insync_replicas` disks.
+// - A record acknowledged in an open segment is durable on all its replicas.
+// - A record acknowledged by a seal is durable on all replicas or on all tail holders.
+// - When a sealed segment drops a replica, enough others have its last entry.
+// - Every entry in a running broker's segment files is durable.
+// - Copies of an entry on different brokers are identical.
 
 import { utf8 } from '../../base/bytes.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -12,25 +13,25 @@ import type { Machine, Watcher } from '../machine.ts'
 import { lastEntry, type SegmentFiles, segmentFiles, unsyncedEntries } from './files.ts'
 
 /**
- * Looking through all disks costs as much as some hundred records: of those one in so many is looked for. What a seal acknowledges
- * may have been on one disk alone before.
+ * Sampling intervals: a disk scan costs as much as hundreds of records. Records acknowledged by a
+ * seal are sampled most, because they may have been on a single disk before it.
  */
 const LOOK_EVERY = { acknowledged: 25, 'acknowledged by a seal': 4, read: 500 } as const
 
-/** So many, or all of one of these. */
+/** A minimum number of copies, or sets of nodes of which one set must all have a copy. */
 export type Due = number | readonly (readonly NodeId[])[]
 
 export interface DisksOptions {
   readonly machines: readonly Machine[]
   readonly watcher: Watcher
-  /** Something on this broker's disk may be gone, or wrong. */
+  /** Whether the broker's data may be missing or corrupt. */
   readonly mayLack: (broker: number) => boolean
-  /** What is in its files may be wrong. */
+  /** Whether the broker's files may be corrupt. */
   readonly mayBeWrong: (broker: number) => boolean
 }
 
 export class Disks {
-  /** Records that were looked for. */
+  /** Number of durability checks performed. */
   looks = 0
   private readonly options: DisksOptions
   private readonly told = { acknowledged: 0, 'acknowledged by a seal': 0, read: 0 }
@@ -39,7 +40,7 @@ export class Disks {
     this.options = options
   }
 
-  /** `nameOf` is that of a record as ../judge.ts gives it. */
+  /** Checks that a sampled record is durable. `nameOf` returns its RecordChecker name. */
   mustHave(nameOf: () => string, due: () => Due, how: keyof typeof LOOK_EVERY): void {
     if (this.told[how]++ % LOOK_EVERY[how] !== 0) return
     this.looks++
@@ -49,7 +50,7 @@ export class Disks {
     const holds = ({ disk }: Machine, broker: number): boolean =>
       mayLack(broker) || has(disk, wanted)
     const must = due()
-    // As few disks are looked through as tell that all is well.
+    // Stop scanning disks as soon as the requirement is met.
     let found = 0
     const well =
       typeof must === 'number'
@@ -72,7 +73,7 @@ export class Disks {
     watcher.violation(`${name} is ${how} with ${owed} due, and durable on: ${where}`)
   }
 
-  /** Of the sealed segment `key` of `end` entries, when it is no longer asked of whoever had it before. */
+  /** After a replica is dropped, checks that the nodes in `left` have entry `end - 1`. */
   mustRemain(key: string, end: number, wanted: number, left: readonly NodeId[]): void {
     const { machines, mayBeWrong, mayLack, watcher } = this.options
     const last = lastEntry(
@@ -94,7 +95,10 @@ export class Disks {
     )
   }
 
-  /** In files, or in the log still. What a process that was killed left unsynced is there after its restart, too. */
+  /**
+   * Checks that entries in segment files are durable there or in the WAL. Unsynced bytes stay
+   * readable after a process restart, so recovery could mistake them for durable.
+   */
   mustKeep(): void {
     const { machines, watcher } = this.options
     for (const { disk, host, ready } of machines) {
@@ -107,7 +111,7 @@ export class Disks {
     }
   }
 
-  /** But for those whose files may be wrong. Answers what is in the files. */
+  /** Compares entries across uncorrupted brokers. Returns every broker's entries. */
   compare(): readonly SegmentFiles[] {
     const { machines, mayBeWrong, watcher } = this.options
     const all = machines.map(({ disk }) => segmentFiles(disk))
@@ -131,7 +135,7 @@ export class Disks {
   }
 }
 
-/** A node that is no more had it on a disk that was lost. */
+/** Whether the machine is one of `nodes`. A wiped machine has a new id and is exempt. */
 function owes({ nodeId }: Machine, nodes: readonly NodeId[]): boolean {
   return nodeId !== undefined && nodes.includes(nodeId)
 }

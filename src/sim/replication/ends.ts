@@ -1,10 +1,10 @@
-// What must be true of segments in the brokers' copies of the metadata, looked at from outside while they work.
+// Checks segment invariants in the brokers' copies of the metadata:
 //
-//   [I1]   no segment is removed: all are younger than their retention, though a clock may say otherwise
-//   [I6]   a sealed segment stays sealed, at the same end, with the same entries: its digest, once known, stays
-//   [I3]   what is sent after a segment has ended is not acknowledged as a part of it
-//   [I4]   a segment begins in each partition no lower than the one before it
-//   [I14]  in the end every range can be written, every segment has its replicas, is settled, and has no tail left
+//   [I1]   no segment is deleted before its retention expires, even with a wrong clock
+//   [I6]   a sealed segment's end and digest never change
+//   [I3]   a record sent after a seal is not acknowledged in that segment
+//   [I4]   first offsets never decrease from one segment to the next
+//   [I14]  eventually all segments are fully replicated; sealed ones have a digest and no tail
 
 import { segmentAt } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
@@ -13,7 +13,7 @@ import { shardOfTopic } from '../../model/shards.ts'
 import type { Machine, Watcher } from '../machine.ts'
 import type { TopicPlan } from './plan.ts'
 
-/** Of every range: none is split. */
+/** Holds for every range, because this scenario never splits one. */
 const FIRST_SEGMENT = 1
 
 interface Known {
@@ -25,7 +25,7 @@ interface Known {
 export interface EndsOptions {
   readonly machines: readonly Machine[]
   readonly watcher: Watcher
-  /** A replica of a sealed segment is one no longer. */
+  /** Called when a sealed segment loses a replica. */
   readonly onDropped: (key: string, topic: Topic, segment: Segment) => void
 }
 
@@ -33,12 +33,12 @@ export class Ends {
   private readonly machines: readonly Machine[]
   private readonly watcher: Watcher
   private readonly onDropped: EndsOptions['onDropped']
-  /** By shard: the greatest index that anybody was seen to have applied. */
+  /** Highest applied index seen, by shard. */
   private readonly newest = new Map<number, number>()
   private readonly known = new Map<string, Known>()
-  /** Values of the metadata never change: what was looked at once need not be again. */
+  /** Metadata values are immutable, so each is checked once. */
   private readonly seen = new WeakSet<Topic | Range | Segment>()
-  /** By topic and partition: where the newest segment begins. */
+  /** First offset of the newest segment, by topic and partition. */
   private readonly begins = new Map<string, number>()
 
   constructor({ machines, watcher, onDropped }: EndsOptions) {
@@ -97,12 +97,12 @@ export class Ends {
     }
   }
 
-  /** All below has been sealed, as far as anybody knows: nothing that is sent from now on is acknowledged there. */
+  /** The lowest offset at which a record sent now may be acknowledged. */
   beginOf(topicId: string, partition: number): number {
     return this.begins.get(`${topicId}/${partition}`) ?? 0
   }
 
-  /** Of a sealed segment that is not settled: its replicas, and those who keep its tail; undefined: there is none at that offset. */
+  /** Replicas and tail holders of the segment at `offset`. Undefined unless it has a tail. */
   sealedHoldersOf(
     topicId: TopicId,
     partition: number,
@@ -122,10 +122,7 @@ export class Ends {
     return [found.segment.replicas, found.segment.tail.holders]
   }
 
-  /**
-   * Who holds what is acknowledged at an offset in the open segment; undefined: the segment has ended by now, or may have, for all
-   * that those know who can be asked.
-   */
+  /** Replicas of the open segment at `offset`. Undefined if the segment may already be sealed. */
   holdersOf(topicId: TopicId, partition: number, offset: number): readonly NodeId[] | undefined {
     if (this.machines.some(({ shards }) => shards === undefined)) return undefined
     const newest = newestSegment(this.machines, topicId, partition)
@@ -155,13 +152,13 @@ export class Ends {
     if (dropped) this.onDropped(key, topic, segment)
   }
 
-  /** Of sealed segments that somebody has known. */
+  /** Number of sealed segments seen. */
   get count(): number {
     return this.known.size
   }
 }
 
-/** The open segment of a partition, as who knows most has it, and where it begins there. */
+/** The newest segment of a partition known to any broker, and its first offset. */
 export function newestSegment(
   machines: readonly Machine[],
   topicId: TopicId,
@@ -181,7 +178,7 @@ export function newestSegment(
   return newest
 }
 
-/** What is not yet as it should be of a topic, by one broker's copy; `live` are the nodes that are there. */
+/** Describes the first segment of a topic that has not converged, if any. */
 export function missingOf(
   topic: Topic,
   plan: TopicPlan,

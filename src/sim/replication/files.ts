@@ -1,21 +1,21 @@
-// The entries in the segment files of a broker's disk, read by hand from the bytes as docs and headers describe them: what the
-// brokers make of the files is what is judged.
+// Segment file parser, independent of the storage code that it is used to check.
 //
-//   header page │ block │ block │ ...      block: 48 bytes, one line of 48 per piece, then entries one behind the other
-//                                          entry: an envelope of 88 bytes and its batch
+//   file    header page │ block │ block │ ...
+//   block   48-byte header │ 48 bytes per piece │ entries
+//   entry   88-byte envelope │ batch
 
 import type { SimDisk } from '../ports/disk.ts'
 
 export const HEADER_PAGE_BYTES = 4096
 const BLOCK_MAGIC = 0x45475342
 const ENVELOPE_BYTES = 88
-/** Replicas hear of the high watermark at different times, and the envelope's checksum covers it. */
+/** Envelope bytes that may differ between replicas: the checksum and the high watermark. */
 const UNEQUAL: readonly (readonly [from: number, to: number])[] = [
   [0, 4],
   [64, 72],
 ]
 
-/** By `<topic id>/<range>/<segment>`, as far as anything of it is in a file. */
+/** Entries by `<topic id>/<range>/<segment>` and entry number. */
 export type SegmentFiles = ReadonlyMap<string, ReadonlyMap<number, Uint8Array>>
 
 export function segmentFiles(disk: SimDisk): SegmentFiles {
@@ -27,7 +27,7 @@ export function segmentFiles(disk: SimDisk): SegmentFiles {
   return found
 }
 
-/** What would be left of them if the power failed now. */
+/** The entries that would survive a power cut now. */
 function durableFiles(disk: SimDisk): SegmentFiles {
   const found = new Map<string, ReadonlyMap<number, Uint8Array>>()
   for (const [path, bytes] of disk.durable(['topics/'])) {
@@ -37,7 +37,7 @@ function durableFiles(disk: SimDisk): SegmentFiles {
   return found
 }
 
-/** Batches of entries that are in a segment's file, and not there if the power failed now. */
+/** The entries in segment files that a power cut would lose. */
 export function* unsyncedEntries(disk: SimDisk): Generator<{
   readonly segment: string
   readonly entry: number
@@ -69,7 +69,7 @@ export function segmentOf(path: string): string | undefined {
   return match === null ? undefined : `${match[1]}/${match[2]}/${Number(match[3])}`
 }
 
-/** By entry number; what differs between replicas for good reason is zeros. */
+/** Entries by number, with the bytes that may differ between replicas zeroed. */
 function entriesOf(bytes: Uint8Array): ReadonlyMap<number, Uint8Array> {
   const found = new Map<number, Uint8Array>()
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)

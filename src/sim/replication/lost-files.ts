@@ -8,7 +8,7 @@ import { HEADER_PAGE_BYTES, segmentOf } from './files.ts'
 export const FILE_LOSSES = ['deleted', 'emptied', 'stale', 'folder', 'with-inventory'] as const
 export type FileLoss = (typeof FILE_LOSSES)[number]
 
-/** Strikes the newest segment file of every range. Returns false if there is none. */
+/** Damages the newest segment file of every range. Returns false if there is none. */
 export function loseFiles(disk: SimDisk, loss: FileLoss): boolean {
   const newest = new Map<string, string>()
   for (const path of disk.paths()) {

@@ -1,5 +1,5 @@
-// Topics that come and go under one name, by one client that does one thing after another: what was deleted is never read again
-// under the name, and in the end no disk has anything of it [I15]. Its records are judged as a log of their own for each life.
+// Topic churn workload: repeatedly creates, writes, reads and deletes one topic name. Deleted
+// records must never be read again and must eventually leave every disk [I15].
 
 import type { EastGuardClient } from '../../client/client.ts'
 import { pause } from '../../client/timing.ts'
@@ -22,7 +22,7 @@ const POLICY = {
 
 export interface PassingTopicOptions extends ClientOptions {
   readonly host: string
-  /** The number of its producer, for the judge. */
+  /** Producer number for the RecordChecker. */
   readonly number: number
   readonly nowMs: () => number
   readonly judge: Judge
@@ -69,7 +69,7 @@ export class PassingTopic {
 
   private async write(log: string): Promise<void> {
     const { judge, number } = this.options
-    // A producer of its own: one that knew the life before is told once that there is another now.
+    // Use a new producer: one that knew the deleted topic would fail its first send.
     const producer = this.client.producer({ acks: 'all', deliveryTimeoutMs: PATIENCE_MS })
     const sent = Array.from({ length: RECORDS }, (_, i) => {
       const { name, value } = judge.send(log, number, i % POLICY.partitions, 30)
@@ -99,7 +99,7 @@ export class PassingTopic {
     }
   }
 
-  /** Until it is done; undefined when the time is over before that is known. */
+  /** Retries until success. Resolves with undefined once `untilMs` has passed. */
   private async insist<T>(
     what: string,
     untilMs: number,
@@ -124,7 +124,7 @@ export class PassingTopic {
     return pause(this.options.ports.clock, ms)
   }
 
-  /** Whose disk still has something of what was deleted. */
+  /** Describes a leftover file of a deleted topic, if any. */
   left(machines: readonly Machine[]): string | undefined {
     for (const { disk, host } of machines) {
       const path = disk.paths().find((one) => this.ids.some((id) => one.includes(id)))

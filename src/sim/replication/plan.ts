@@ -1,13 +1,12 @@
-// What happens in one run, decided beforehand: topics, clients, clocks, and faults in the order of their times. A plan is data,
-// as in ../cluster/plan.ts, and each seed takes only some kinds of trouble, for the same reason.
+// Generates a replication test plan: topics, clients, clocks and timed faults. As in
+// ../cluster/plan.ts, each seed enables a subset of fault kinds. aimed.ts adds targeted faults.
 //
-// What hits brokers for what they are to some range is in aimed.ts.
+// Data loss stays within the fault model of docs/internals/protocols.md [I1]: one broker's disk,
+// and only if every topic has three replicas. A rolled-back disk can give stale answers, so no
+// other broker fails in such a run.
 //
-// What may be lost is what PROTOCOLS §11 allows [I1]: of all disks those of one broker, and only while every topic has three
-// replicas. A disk that comes back as an older copy of itself may answer for what it has forgotten, so then nobody else fails.
-//
-//   safety     trouble until the end; what was promised must hold, and what is seen must make sense
-//   liveness   trouble ends after two thirds; within a bound all must be as it should be [I14]
+//   safety     faults last until the end; only invariants are checked
+//   liveness   faults end after two thirds; the cluster must converge in bounded time [I14]
 
 import { type Prng, prng } from '../../base/prng.ts'
 import { SEGMENT_TIMING } from '../../core/segment/types.ts'
@@ -21,7 +20,7 @@ import type { ReplicationStep, TimedStep } from './step.ts'
 export interface TopicPlan {
   readonly name: string
   readonly partitions: number
-  /** Undefined: one, for all partitions. */
+  /** Number of ranges. Undefined means one. */
   readonly ranges: number | undefined
   readonly replicas: number
   readonly minInsync: number
@@ -38,9 +37,9 @@ export interface WriterPlan {
 export interface ReaderPlan {
   readonly host: string
   readonly topic: number
-  /** It reads from the replica on this broker rather than from others. */
+  /** Index of the preferred broker to read from. */
   readonly near: number
-  /** It stays at the end, or reads from the beginning again and again. */
+  /** True to tail the topic, false to reread it from the start repeatedly. */
   readonly tail: boolean
 }
 
@@ -51,7 +50,7 @@ export interface ReplicationPlan {
   readonly brokers: readonly ClockPlan[]
   readonly settings: StoragePlan['settings']
   readonly drainTimeoutMs: number
-  /** Less than it takes at times until an end is sealed: it is cancelled then. */
+  /** Some plans set this low enough that slow rolls are cancelled. */
   readonly frozenTimeoutMs: number
   readonly topics: readonly TopicPlan[]
   readonly writers: readonly WriterPlan[]
@@ -59,7 +58,7 @@ export interface ReplicationPlan {
   readonly steps: readonly TimedStep[]
 }
 
-/** Clients are at work for so long. */
+/** Duration of the workload. */
 export const RUN_MS = 60_000
 export const CALM_AT_MS = 40_000
 
@@ -70,7 +69,7 @@ const READERS = [
   { topic: 1, tail: true },
 ] as const
 
-/** alone: a broker that reaches no other, and clients that reach all of them: who leads there must notice. */
+/** `alone` isolates a broker from its peers but not from clients. */
 type Kind = Exclude<Trouble, 'move' | 'hand-over'> | 'full' | 'drain' | 'alone'
 
 const KINDS: readonly Kind[] = [
@@ -98,15 +97,15 @@ const KINDS: readonly Kind[] = [
   'alone',
 ]
 
-/** What a disk may lose. */
+/** Kinds of data loss. */
 type Loss = 'wipe' | 'restore' | 'flip' | 'log' | 'files'
 const LOSSES: readonly Loss[] = ['wipe', 'restore', 'flip', 'log', 'files']
-/** Beside a disk that may have forgotten what it promised. */
+/** Faults that may be combined with a rolled-back disk. */
 const HARMLESS: readonly Kind[] = ['wall', 'reset', 'slow-link']
 
 export function replicationPlan(seed: number): ReplicationPlan {
   const chance = prng(seed)
-  // Of three brokers none is spare: a segment goes on with two replicas, and its coordinator is one of them.
+  // With three brokers there is no spare: after a failure, segments have two replicas.
   const brokers = seed % 3 === 0 ? 3 : 5
   const mode = chance.below(2) === 0 ? 'safety' : 'liveness'
   const loss = chance.below(2) === 0 ? LOSSES[chance.below(LOSSES.length)] : undefined
@@ -134,7 +133,7 @@ export function replicationPlan(seed: number): ReplicationPlan {
   }
 }
 
-/** Many narrow ranges, or one wide hot one; and one topic beside them. */
+/** A main topic with many narrow ranges or one wide range, and a small second topic. */
 function topicPlans(chance: Prng, lossy: boolean): readonly TopicPlan[] {
   const narrow = chance.below(2) === 0
   const ranges = 4 + chance.below(9)
@@ -227,7 +226,7 @@ function aimed(
 
 function drawn(chance: Prng, kind: Kind, hosts: Hosts): readonly ReplicationStep[] {
   const broker = chance.below(hosts.brokers)
-  // Just longer than a lease, and shorter than the patience of clients.
+  // Always longer than a lease, and often shorter than the client timeout.
   const forMs = 2500 + chance.below(chance.below(2) === 0 ? 4000 : 10_000)
   if (kind === 'alone') {
     const others = Array.from({ length: hosts.brokers }, (_, i) => i).filter((i) => i !== broker)
@@ -245,8 +244,8 @@ function drawn(chance: Prng, kind: Kind, hosts: Hosts): readonly ReplicationStep
 }
 
 /**
- * What a broker syncs next is its log nearly always. When the sync of a segment's file fails instead, its next start finds there
- * what the platter does not have.
+ * Redirects an untargeted disk fault, which would nearly always hit the WAL, to a segment sync.
+ * Recovery then finds readable data that is not durable.
  */
 function ofRecords(step: ReplicationStep): ReplicationStep {
   if (step.kind !== 'fail-disk' || step.prefix !== '') return step

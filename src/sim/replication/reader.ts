@@ -1,5 +1,5 @@
-// A client that reads one topic by the SDK, from the beginning: one stays at the end and sees each record as soon as some
-// replica serves it, one begins again and again. What they see is judged by ../judge.ts, as one pass that never turns back.
+// Consumer workload: tails a topic or repeatedly reads it from the start, and reports every record
+// to the RecordChecker.
 
 import { type Prng, prng } from '../../base/prng.ts'
 import type { EastGuardClient } from '../../client/client.ts'
@@ -12,7 +12,7 @@ import type { ReaderPlan, TopicPlan } from './plan.ts'
 
 const REST_MS_MAX = 20_000
 
-/** What nothing that happens in a run may bring about: nothing is removed here. */
+/** Error codes that no injected fault justifies. */
 const NEVER: ReadonlySet<string> = new Set([
   'OFFSET_OUT_OF_RANGE',
   'UNKNOWN_TOPIC',
@@ -28,19 +28,19 @@ export interface ReaderOptions extends ClientOptions {
   readonly nowMs: () => number
   readonly judge: Judge
   readonly watcher: Watcher
-  /** In the turn in which the reader is given a record. */
+  /** Called synchronously when a record is delivered. */
   readonly onRead: (value: Uint8Array, topic: TopicPlan) => void
 }
 
 export class Reader {
-  /** Passes that were begun, and those that came to the end they were told. */
+  /** Numbers of read passes started and completed. */
   passes = 0
   complete = 0
   private readonly options: ReaderOptions
   private readonly chance: Prng
   private readonly client: EastGuardClient
   private readonly stop = new AbortController()
-  /** Of the pass that stays at the end: by partition. */
+  /** Position of the tailing consumer, by partition. */
   private readonly reached = new Map<number, number>()
 
   constructor(options: ReaderOptions) {
@@ -63,7 +63,7 @@ export class Reader {
     this.stop.abort()
   }
 
-  /** Whoever stays at the end has come to all that is known. */
+  /** Whether a tailing consumer has reached every known offset. */
   get caughtUp(): boolean {
     const { plan, judge, topic } = this.options
     if (!plan.tail) return true
@@ -94,7 +94,7 @@ export class Reader {
     watcher.say(`${plan.host}: no longer follows ${topic.name}`)
   }
 
-  /** Undefined when the end was reached, otherwise why not. */
+  /** Reads the topic to its end. Resolves with an error code on failure. */
   async pass(patienceMs: number): Promise<string | undefined> {
     const { judge, topic, plan, watcher } = this.options
     const reading = judge.reading(topic.name)

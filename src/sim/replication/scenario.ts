@@ -1,10 +1,8 @@
-// One run of one plan: three or five whole brokers, writers and readers by the SDK, and records that three brokers hold.
+// Replication scenario: runs three or five brokers with producers and consumers for 60 virtual
+// seconds. In liveness mode, faults end at 40 s and the cluster must converge [I14].
 //
-//   brokers find one another ─> topics are made ─> clients at work, steps at their times ────────> 60 s ─> all is judged
-//                                 liveness: at 40 s trouble ends, and within a bound all is as it should be [I14]
-//
-// Judged are: records, by ../judge.ts [I1 I4 I5 I10 I11]; what lies on disks, by disks.ts [I2 I7]; what the metadata says of
-// segments, by ends.ts [I3 I6 I14]; topics that come and go, by passing-topic.ts [I15]. A run is the same to the letter each time.
+// Checked by RecordChecker [I1 I4 I5 I10 I11], DiskChecker [I2 I7], SegmentChecker [I3 I6 I14] and
+// TopicChurn [I15]. Runs are deterministic.
 
 import type { Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
@@ -35,16 +33,16 @@ export interface ReplicationOutcome {
   readonly acknowledged: number
   readonly read: number
   readonly virtualMs: number
-  /** Sealed segments, and records that were looked for on disks. */
+  /** Numbers of sealed segments and of durability checks. */
   readonly segments: number
   readonly looks: number
   readonly hits: Readonly<Record<string, number>>
 }
 
 const START_MS_MAX = 60_000
-/** After the last fault all is as it should be within this. */
+/** Time allowed for convergence after the last fault. */
 const CONVERGE_MS = 90_000
-/** A replica that is dropped too soon may have what it lacks a moment later. */
+/** Poll often: if a replica is dropped too early, its replacement may catch up moments later. */
 const LOOK_MS = 20
 const STOP_MS = 15_000
 const DATA_STEPS: ReadonlySet<string> = new Set<DataStep['kind']>([
@@ -77,7 +75,7 @@ class Run extends Stage {
   private readonly readers: readonly Reader[]
   private readonly passing: PassingTopic
   private readonly flipped = new Set<number>()
-  /** Of topics, by name. */
+  /** Topic ids by name. */
   private readonly ids = new Map<string, TopicId>()
 
   constructor(plan: ReplicationPlan, loop: Loop) {
@@ -189,7 +187,7 @@ class Run extends Stage {
     const { brokers, plan } = this
     for (const machine of brokers.all) machine.start()
     await this.until('the brokers have found one another', () => brokers.ready, START_MS_MAX)
-    // Nobody promises anything of a disk that is lost while the founder alone keeps the metadata.
+    // Disk loss is tolerated only once the metadata is replicated.
     await this.until('the metadata has its members', () => this.isKept(), START_MS_MAX)
     await this.untilAll('topics are made', [this.makeTopics()], START_MS_MAX)
     this.look()
@@ -246,7 +244,7 @@ class Run extends Stage {
     return undefined
   }
 
-  /** Days longer than a run, and so nothing is ever removed, whatever one clock shows. Of several wrong ones nobody promises that. */
+  /** Retention that must delete nothing despite one wrong clock. Disabled if several are wrong. */
   private retentionMs(): number {
     const set = this.plan.steps.flatMap((step) => (step.kind === 'wall' ? [step.broker] : []))
     return new Set(set).size <= 1 ? POLICY_DEFAULTS.retentionMs : -1
@@ -275,7 +273,7 @@ class Run extends Stage {
     this.say('the faults end')
     this.dataFaults.calm()
     this.faults.calm()
-    // A drain that timed out may take effect after it was undone: only who looks finds that out.
+    // A timed-out drain may apply after it was undone. The operator's polling corrects that.
     this.operator.start()
   }
 
@@ -284,7 +282,7 @@ class Run extends Stage {
     this.world.clock.after(LOOK_MS, () => this.look())
   }
 
-  // In the end.
+  // Final checks.
 
   private async proveAll(): Promise<void> {
     const { brokers, world } = this
@@ -296,7 +294,7 @@ class Run extends Stage {
     await this.untilAll('everything can be read', passes, CONVERGE_MS)
     const caughtUp = (): boolean => this.readers.every((reader) => reader.caughtUp)
     await this.until('those at the end have come to it', caughtUp, CONVERGE_MS)
-    // Where it was written just now segments may have ended.
+    // The writes above may have rolled segments.
     await this.untilWell(() => this.missing(), CONVERGE_MS)
     this.say(`${brokers.all.length} brokers, ${this.ends.count} sealed segments, all is well`)
   }
@@ -325,13 +323,13 @@ class Run extends Stage {
     return undefined
   }
 
-  /** What can be read is right; nobody has to answer. */
+  /** Final safety check: validates whatever is readable, without requiring availability. */
   private async lookOnce(): Promise<void> {
     const passes = this.readers.map((reader) => reader.pass(5000).then(() => {}))
     await this.untilAll('the last look', passes, CONVERGE_MS)
   }
 
-  /** All stop, so that what they hold is in their files; of the live everyone has all that it should have. */
+  /** Compares replicas. With `whole`, stops the brokers to flush them and checks completeness. */
   private async compare(whole: boolean): Promise<void> {
     if (this.over) return
     const { all } = this.brokers
@@ -372,7 +370,7 @@ class Run extends Stage {
     }
   }
 
-  /** Topics by the first copy of the metadata that is there. */
+  /** The topics known to the first running broker. */
   private known(): readonly Topic[] {
     const shards = this.brokers.all.find((machine) => machine.shards !== undefined)?.shards
     if (shards === undefined) return []

@@ -1,12 +1,12 @@
-// What happens to the brokers of a run and to their disks, beside what can go wrong in any cluster (../cluster/step.ts).
+// Data fault definitions, in addition to the faults in ../cluster/step.ts.
 
 import type { Step } from '../cluster/step.ts'
 import type { FileLoss } from './lost-files.ts'
 
 export type DataStep =
-  /** Its disk has no more room for a while but what is kept for what must always be written. */
+  /** The disk is full for `forMs`, except for reserved space. */
   | { readonly kind: 'full'; readonly broker: number; readonly forMs: number }
-  /** A bit of a segment that has ended flips on its disk; which, which byte and which bit are shares. */
+  /** Flips a bit in a sealed segment. `file` and `byte` are fractions from 0 to 1. */
   | {
       readonly kind: 'flip'
       readonly broker: number
@@ -16,9 +16,9 @@ export type DataStep =
     }
   /** Its newest segment files are deleted or shortened while it is down. */
   | { readonly kind: 'lose-files'; readonly broker: number; readonly loss: FileLoss }
-  /** It shall hold nothing for a while. */
+  /** Drains the broker for `forMs`. */
   | { readonly kind: 'drain'; readonly broker: number; readonly forMs: number }
-  /** A bit of its write-ahead log flips, likewise. */
+  /** Flips a bit in the WAL. `byte` is a fraction from 0 to 1. */
   | {
       readonly kind: 'flip-log'
       readonly broker: number
@@ -26,13 +26,13 @@ export type DataStep =
       readonly bit: number
     }
 
-/** What may be aimed (aimed.ts), `afterMs` after the aim was taken. */
+/** A fault that names brokers by role (aimed.ts), injected `afterMs` after roles are resolved. */
 export type StruckStep = Extract<
   Step | DataStep,
   { kind: 'cut' | 'slow-link' | 'power-cut' | 'slow-disk' | 'pause' | 'flip-log' | 'lose-files' }
 > & { readonly afterMs: number }
 
-/** Which range of the first topic is a share of those that it has; brokers are named by what they are to it. */
+/** Faults that target one range of the first topic, selected by `range` (0 to 1). */
 export interface AimedStep {
   readonly kind: 'aimed'
   readonly range: number

@@ -1,5 +1,5 @@
-// A client that writes records to one topic by the SDK, at its acks, and tells every outcome to the judge of records. What was
-// asked for with less than acks=all may be lost, or be there twice: then only what was read of it counts.
+// Producer workload, reporting to the RecordChecker. Below acks=all, records may be lost or
+// duplicated, so only their reads are tracked.
 
 import { type Prng, prng } from '../../base/prng.ts'
 import type { Producer, RecordPlace } from '../../client/api.ts'
@@ -22,9 +22,9 @@ export interface WriterOptions extends ClientOptions {
   readonly nowMs: () => number
   readonly judge: Judge
   readonly watcher: Watcher
-  /** Of acks=all, in the turn in which the producer is told. */
+  /** Called synchronously on an acks=all acknowledgement. */
   readonly onAcknowledged: (name: string, topic: TopicPlan, place: RecordPlace) => void
-  /** What is sent now is acknowledged at no offset below. */
+  /** The lowest offset at which a record sent now may be acknowledged. */
   readonly beginOf: (topic: TopicPlan, partition: number) => number
 }
 
@@ -68,7 +68,7 @@ export class Writer {
     }
   }
 
-  /** Resolves with the code of what went wrong. */
+  /** Resolves with an error code on failure. */
   private send(partition: number, bytes: number): Promise<string | undefined> {
     const { judge, number, plan, topic, watcher, onAcknowledged, beginOf } = this.options
     const strict = plan.acks === 'all'
@@ -95,7 +95,7 @@ export class Writer {
     )
   }
 
-  /** Every partition takes a record; resolves with what one said instead. */
+  /** Liveness check: writes to every partition. Resolves with the first failure, if any. */
   async prove(untilMs: number): Promise<string | undefined> {
     const { topic, nowMs, plan } = this.options
     const partitions = Array.from({ length: topic.partitions }, (_, partition) => partition)

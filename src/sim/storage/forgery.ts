@@ -1,13 +1,13 @@
-// Payload that imitates the write-ahead log: group headers which claim that far more was synced than ever was. If recovery,
-// looking for the next good group behind a torn one, believed one of them, a legal power cut would be taken for damage. What
-// keeps it from that is the salt of each file, so salts that were used before must not help.
+// Record payloads that imitate WAL group headers with a huge synced LSN. If recovery accepted one
+// while scanning past a torn group, it would report a normal power cut as corruption. The per-file
+// salt prevents this, provided that salts are never reused.
 
 import { WAL_DIR } from '../../storage/log-store.ts'
 import { decodeHeader, HEADER_PAGE_BYTES, RECORDS_AT } from '../../storage/wal/header.ts'
 import { GROUP_BYTES, putGroup } from '../../storage/wal/record.ts'
 import type { SimDisk } from '../ports/disk.ts'
 
-/** Two pages, so that a torn write may lose what stands before and keep some of them. */
+/** Two pages, so that a torn write can lose the real header and keep forged ones. */
 const FORGED_BYTES = 2 * HEADER_PAGE_BYTES
 const NEVER_REACHED = 2 ** 40
 

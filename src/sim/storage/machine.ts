@@ -1,4 +1,4 @@
-// The machine of a run: one broker, with files so small that little work turns every one of them over.
+// Broker settings for simulations. Files are small so that a light workload rotates them all.
 
 import { REPLICATION_DEFAULTS } from '../../broker/common/options.ts'
 import type { NativeDoorSettings } from '../../doors/native/settings.ts'
@@ -13,7 +13,7 @@ export const BROKER_PORT = 2921
 export const DATA_PORT = 2923
 const HTTP_PORT = 2924
 
-/** Wide enough for a few clients, and quick to end what hangs. */
+/** Limits sized for a few clients, with short timeouts. */
 export const DOOR_SETTINGS: NativeDoorSettings = {
   frameBytesMax: 4 * 1024 * 1024,
   connectionsMax: 100,
@@ -25,7 +25,7 @@ export const DOOR_SETTINGS: NativeDoorSettings = {
   answerTimeoutMs: 5000,
 }
 
-/** What of a broker's settings a seed decides. */
+/** The broker settings that vary by seed. */
 type SizeSettings = StoragePlan['settings']
 
 export function brokerSettings(host: string, sizes: SizeSettings): ServerSettings {

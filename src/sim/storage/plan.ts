@@ -1,8 +1,6 @@
-// What happens in one run, decided beforehand: settings, and steps in the order of their times. A plan is data, so that a
-// run which failed can be told, kept in a file, and shortened by leaving steps out.
-//
-// Each seed takes only some kinds of trouble and its own proportions of them (a run with everything at once would never get
-// far enough to go wrong in an interesting way).
+// Generates a storage test plan from a seed: settings, workload and timed faults. Plans are plain
+// data so that they can be saved and shrunk. Each seed enables a subset of fault kinds (swarm
+// testing), so that runs still make progress.
 
 import { type Prng, prng } from '../../base/prng.ts'
 import type { OperationKind } from '../ports/disk-faults.ts'
@@ -22,10 +20,7 @@ type Trouble =
   | 'rot'
 
 export type Step =
-  /**
-   * `records` records one after another, without waiting, by one producer to one partition; counted round where the topic
-   * has fewer.
-   */
+  /** Sends `records` records without waiting. `partition` is taken modulo the partition count. */
   | {
       readonly kind: 'send'
       readonly producer: number
@@ -33,34 +28,34 @@ export type Step =
       readonly partition: number
       readonly records: number
       readonly bytes: number
-      /** The records imitate the log's own. */
+      /** Whether payloads imitate WAL headers (forgery.ts). */
       readonly forged?: boolean
     }
-  /** A new consumer reads the topic from its beginning to the end as it is, whatever happens meanwhile. */
+  /** A new consumer reads the topic from its start to its current end. */
   | { readonly kind: 'read'; readonly topic: number }
   | { readonly kind: 'create'; readonly topic: number }
   | { readonly kind: 'delete'; readonly topic: number }
-  /** The topic gets `by` partitions more. */
+  /** Adds `by` partitions. */
   | { readonly kind: 'widen'; readonly topic: number; readonly by: number }
-  /** The topic's segments end after so many entries from then on. */
+  /** Changes the topic's entry limit per segment. */
   | { readonly kind: 'alter'; readonly topic: number; readonly segmentEntries: number }
   /** The broker's process is killed; unsynced bytes stay readable. */
   | { readonly kind: 'kill'; readonly downMs: number }
-  /** The machine loses its power; `keep` some unsynced pages and names, or none. */
+  /** Cuts the power. `keep` says whether any unsynced changes survive. */
   | { readonly kind: 'power-cut'; readonly keep: 'some' | 'none'; readonly downMs: number }
-  /** As kill or power-cut, at the `operations`-th disk operation from then on, also in recovery. */
+  /** Crashes at the `operations`-th disk operation from now, which may be during recovery. */
   | {
       readonly kind: 'crash-at-operation'
       readonly operations: number
       readonly keep: 'all' | 'some' | 'none'
       readonly downMs: number
-      /** The starts that follow crash too, each at so many operations, before one is let through. */
+      /** Further crashes, each this many operations after the previous one. */
       readonly startsToo?: readonly number[]
     }
   /** The next sync, or write, below `prefix` fails. */
   | { readonly kind: 'fail-sync'; readonly prefix: string }
   | { readonly kind: 'fail-write'; readonly prefix: string }
-  /** So many operations of a kind fail, after some that do not: what a broker may survive, or not. */
+  /** After `spared` matching operations succeed, the next `times` fail. */
   | {
       readonly kind: 'fail'
       readonly operation: OperationKind
@@ -68,7 +63,7 @@ export type Step =
       readonly spared: number
       readonly times: number
     }
-  /** Nothing more fits on the disk, for a while. */
+  /** The disk is full for `forMs`. */
   | { readonly kind: 'full'; readonly forMs: number }
   | { readonly kind: 'slow'; readonly latencyMs: number; readonly forMs: number }
   | { readonly kind: 'reset' }
@@ -77,9 +72,8 @@ export type Step =
   /** A graceful stop, and a start after a while. */
   | { readonly kind: 'stop'; readonly downMs: number }
   /**
-   * A bit of a file below `prefix` flips: which file and which byte of it are shares, 0 to 1. After a graceful stop; after
-   * a kill with nothing under way, so that all is in the log and the log says so; or in a file of a topic while the broker
-   * runs.
+   * Flips a bit in a file under `prefix`; `file` and `byte` are fractions from 0 to 1. Happens
+   * after a graceful stop, after killing an idle broker, or (topic files only) while it runs.
    */
   | {
       readonly kind: 'rot'
@@ -91,7 +85,7 @@ export type Step =
       readonly downMs: number
     }
 
-/** `atMs` counts from when the first topics are there; what is below 0 comes before the first start. */
+/** `atMs` counts from the creation of the initial topics. Negative means before the first start. */
 export type TimedStep = Step & { readonly atMs: number }
 
 interface ProducerPlan {
@@ -114,7 +108,7 @@ export interface StoragePlan {
   readonly topics: readonly {
     readonly partitions: number
     readonly segmentEntries: number
-    /** Made before the first step. */
+    /** Whether the topic is created before the first step. */
     readonly atOnce: boolean
   }[]
   readonly producers: readonly ProducerPlan[]
@@ -238,7 +232,7 @@ function steps(
     .sort((a, b) => a.atMs - b.atMs)
 }
 
-/** Now and then more than a file of the log takes. */
+/** Record size, occasionally larger than a WAL file. */
 function bytesOfRecords(chance: Prng): number {
   const kind = chance.below(60)
   if (kind === 0) return chance.below(120_000)

@@ -1,9 +1,8 @@
-// One run of one plan: the whole broker (storage, metadata journal, native door) and the SDK on simulated ports.
+// Storage scenario: one complete broker and the SDK on a faulty disk.
 //
-//   topics are made ─> the plan's steps, each at its time ─> faults end, everything settles ─> all is read
-//     ─> power is cut, nothing unsynced stays ─> all is read again
+//   create topics ─> run the plan ─> end faults ─> read all ─> power cut ─> read all again
 //
-// A run is the same to the letter each time. What is wrong is told in `violations`, what happened in `story`.
+// Runs are deterministic. The outcome lists `violations` and the event trace (`story`).
 
 import { assert } from '../../base/assert.ts'
 import { Judge } from '../judge.ts'
@@ -25,9 +24,9 @@ export interface Outcome {
   readonly troubledOperations: number
 }
 
-/** After the last fault everything must have an outcome within this. */
+/** Time allowed for pending operations to finish after the last fault. */
 const SETTLE_MS_MAX = 100_000
-/** A mark that says what was synced is written when nothing has followed for 20 ms. */
+/** The WAL writes a sync mark after this much idle time. */
 const MARKED_AFTER_MS = 20
 
 export async function runStorage(plan: StoragePlan, loop: Loop): Promise<Outcome> {
@@ -43,7 +42,7 @@ class Run extends Stage {
   private readonly machine: Machine
   private readonly workload: Workload
   private troubledOperations = 0
-  /** Of log files that the present process has not written: it must have chosen others. */
+  /** WAL salts from earlier boots, which the current boot must not reuse. */
   private salts: readonly number[] = []
 
   constructor(plan: StoragePlan, loop: Loop) {
@@ -84,7 +83,7 @@ class Run extends Stage {
     await this.checkDeleted()
   }
 
-  /** Something is wrong, or there is nobody left to be asked. */
+  /** Also stops the run when the broker refuses to start on corrupt files. */
   protected override get over(): boolean {
     return super.over || this.machine.refuses
   }
@@ -170,7 +169,7 @@ class Run extends Stage {
     }
   }
 
-  /** At the first of `operations`; then again at each of the others, counted from that crash. */
+  /** Crashes after each given number of disk operations, counted from the previous crash. */
   private crashAfter(
     step: TimedStep & { kind: 'crash-at-operation' },
     [first, ...others]: readonly number[],

@@ -1,20 +1,20 @@
-// The topics of a run as their owner knows them: which exist, which life of a name this is, and whether that is certain.
+// The workload's expected state of a topic name across creations and deletions.
 
 import type { TopicId } from '../../model/ids.ts'
 
-/** `unsure`: a creation or deletion is under way, or nobody knows how it ended. */
+/** `unsure`: a creation or deletion is in flight or has an unknown outcome. */
 type State = 'absent' | 'present' | 'unsure'
 
 export class TopicLife {
   readonly name: string
   readonly partitions: number
   readonly segmentEntries: number
-  /** Partitions that this life has now, for certain. */
+  /** Acknowledged partition count. */
   width: number
   state: State = 'absent'
   id: TopicId | undefined
   private lives = 0
-  /** Sends into this life that have no outcome yet. */
+  /** Sends in flight. */
   readonly sending: Set<Promise<void>> = new Set()
 
   constructor(
@@ -27,7 +27,7 @@ export class TopicLife {
     this.width = partitions
   }
 
-  /** What the judge calls the records of this life. */
+  /** The RecordChecker's name for this incarnation of the topic. */
   get log(): string {
     return `${this.name}#${this.lives}`
   }

@@ -1,4 +1,4 @@
-// Clients of a run, by the SDK: each step that is theirs is begun at its time and has its outcome told to the judge.
+// Executes the client steps of a storage plan through the SDK and reports to the RecordChecker.
 
 import { assert } from '../../base/assert.ts'
 import type { Producer } from '../../client/api.ts'
@@ -12,18 +12,18 @@ import { BROKER_HOST, BROKER_PORT } from './machine.ts'
 import type { Step, StoragePlan } from './plan.ts'
 import { TopicLife } from './topics.ts'
 
-/** Longer than any fault of a run: what takes this long will never end. */
+/** Longer than any fault, so a timeout indicates a hang. */
 const PATIENCE_MS = 60_000
 
-/** More than a WAL file of some plans. */
+/** Larger than a WAL file in some plans. */
 const MESSAGE_BYTES_MAX = 128 * 1024
 
 export interface ClientWatcher extends Watcher {
-  /** DAMAGED is an answer that may be given. */
+  /** Whether DAMAGED errors are acceptable. */
   mayBeDamaged(): boolean
-  /** So far. */
+  /** Number of failed disk operations so far. */
   diskFailures(): number
-  /** Bytes that would be taken for the log's own under a salt that was used before. */
+  /** A payload that imitates WAL headers with previously used salts. */
   forgery(): Uint8Array | undefined
 }
 
@@ -31,7 +31,7 @@ type SendStep = Extract<Step, { kind: 'send' }>
 
 export class Workload {
   readonly topics: readonly TopicLife[]
-  /** Of topics whose deletion was answered. */
+  /** Ids of deleted topics. */
   readonly deleted: TopicId[] = []
   private readonly judge: Judge
   private readonly watcher: ClientWatcher
@@ -59,7 +59,7 @@ export class Workload {
     }))
   }
 
-  /** Nothing that was begun is still without an outcome. */
+  /** Whether no operation is in flight. */
   get settled(): boolean {
     return this.pending.size === 0
   }
@@ -88,7 +88,7 @@ export class Workload {
     const { code, message, detail } = asEastGuardError(error)
     const maybeStored = (detail as { maybeStored?: boolean } | undefined)?.maybeStored ?? false
     this.watcher.say(`client: ${name} is rejected: ${code}, maybe stored: ${maybeStored}`)
-    // A producer that knew an earlier life of the topic is told once that there is another now.
+    // A producer gets UNKNOWN_TOPIC once after its topic is recreated.
     if (unexpected && code !== 'UNKNOWN_TOPIC' && !this.watcher.mayBeDamaged()) {
       this.watcher.violation(`${name} was given up: ${code}: ${message}`)
     }
@@ -165,7 +165,7 @@ export class Workload {
     } catch (error) {
       const { code, message } = asEastGuardError(error)
       this.watcher.say(`client: ${log} is not ${what}: ${code}`)
-      // Another change may have made it wider meanwhile.
+      // INVALID_POLICY is expected if a concurrent request added more partitions.
       if (this.lives(topic, log) && code !== 'INVALID_POLICY') {
         this.watcher.violation(`${log} cannot be ${what}: ${code}: ${message}`)
       }
@@ -185,9 +185,9 @@ export class Workload {
     try {
       await this.client.admin().deleteTopic(topic.name)
     } catch (error) {
-      // An answer was lost: the first attempt had done it.
+      // UNKNOWN_TOPIC means that an earlier attempt succeeded but its response was lost.
       const { code, message } = asEastGuardError(error)
-      // Or its files could not be removed: the next start does it.
+      // After a disk error, the next start removes the files.
       if (code !== 'UNKNOWN_TOPIC' && this.watcher.diskFailures() === failuresBefore) {
         this.watcher.violation(`${topic.log} cannot be deleted: ${code}: ${message}`)
         return
@@ -215,7 +215,7 @@ export class Workload {
     let count = 0
     try {
       for await (const { partition, offset, value } of consumer) {
-        // A topic of the same name that was made meanwhile is another log.
+        // Stop if the topic was recreated during the read.
         if (topic.log !== log) break
         assert(value !== null, 'all records of a run have values')
         reading.record(partition, offset, value)
@@ -226,7 +226,7 @@ export class Workload {
     } catch (error) {
       const { code, message } = asEastGuardError(error)
       this.watcher.say(`client: a reading of ${log} ended with ${code}`)
-      // What could not be read now may be read later.
+      // Read errors are acceptable if a disk fault occurred during the read.
       const failed = code === 'DAMAGED' || code === 'DISK_FAILED'
       const unreadable = failed && this.watcher.diskFailures() > failuresBefore
       if (this.lives(topic, log) && !unreadable && !this.isDamage(code)) {
@@ -235,7 +235,7 @@ export class Workload {
     }
   }
 
-  /** At the end: what should be there is listed, and nothing else. */
+  /** Checks that exactly the expected topics are listed. */
   checkTopics(): void {
     this.track(
       this.client
