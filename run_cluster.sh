@@ -1,16 +1,17 @@
 #!/usr/bin/env bash
 # A local cluster of three brokers to play with, in .test_cluster beside this script.
 #
-#   bash run_cluster.sh                 stop, wipe, install and build what is missing, start three brokers, prove it
-#   bash run_cluster.sh start [N]       start what does not run, or broker N; data is kept
-#   bash run_cluster.sh add             one broker more, which joins
-#   bash run_cluster.sh stop [N]        stop all, or broker N, in order
+#   bash run_cluster.sh                 wipe, build, start three brokers and run a smoke test
+#   bash run_cluster.sh start [N]       start all stopped brokers, or broker N, keeping data
+#   bash run_cluster.sh add             add a broker to the cluster
+#   bash run_cluster.sh stop [N]        gracefully stop all brokers, or broker N
 #   bash run_cluster.sh kill N          end broker N with SIGKILL, as a crash would
 #   bash run_cluster.sh status | logs [N]
 #   bash run_cluster.sh clean [N]       stop all, or broker N, and remove the data
 #
-# Broker N has the ports of broker 1 plus 10 for each before it. EASTGUARD_CLIENT_PORT, EASTGUARD_CLUSTER_PORT,
-# EASTGUARD_DATA_PORT and EASTGUARD_HTTP_PORT choose those of broker 1; a cluster then keeps them. Needs bash and Node.js 20.19 or later with npm.
+# Broker N uses broker 1's ports plus 10 * (N - 1). Set broker 1's with EASTGUARD_CLIENT_PORT,
+# EASTGUARD_CLUSTER_PORT, EASTGUARD_DATA_PORT and EASTGUARD_HTTP_PORT when creating the cluster.
+# Needs bash and Node.js 20.19 or later with npm.
 
 set -euo pipefail
 
@@ -20,20 +21,20 @@ client_port="${EASTGUARD_CLIENT_PORT:-2921}"
 cluster_port="${EASTGUARD_CLUSTER_PORT:-2922}"
 data_port="${EASTGUARD_DATA_PORT:-2923}"
 http_port="${EASTGUARD_HTTP_PORT:-2924}"
-# A cluster that is there keeps its ports, whoever asks.
+# An existing cluster keeps its ports, regardless of the environment.
 ports_file="$dir/ports"
 if (($# > 0)) && [[ -f "$ports_file" ]]; then read -r client_port cluster_port data_port http_port <"$ports_file"; fi
-# One that was made before there was a data port has three.
+# Older ports files have no data port.
 if [[ -z "$http_port" ]]; then http_port="$data_port" data_port=$((client_port + 2)); fi
-# A broker refuses variables with this prefix that it does not know, and this one is ours.
+# Brokers reject unknown EASTGUARD_ variables, and only this script uses this one.
 unset EASTGUARD_TEST_CLUSTER
 server="$root/build/bin/eastguard.js"
 cli="$root/build/bin/eg-cli.js"
 brokers=3
-# Without any news of what it is at.
+# Start-up times out after this long without progress.
 ready_within_s=60
 tell_after_s=3
-# In which nothing changes that it lacks.
+# Replication times out after this long without progress.
 settled_within_s=120
 stop_within_s=20
 
@@ -59,7 +60,7 @@ known() {
   done | sed 's/^broker-//' | grep -E '^[0-9]+$' | sort -n || true
 }
 
-# It has told its directory which cluster it belongs to; before that it can be nobody's seed.
+# Whether broker $1 has stored a cluster id. Only then can it be a seed.
 has_cluster() { grep -qs '"cluster": *{' "$dir/broker-$1/node.json"; }
 
 running() {
@@ -69,7 +70,7 @@ running() {
   done
 }
 
-# The process id of broker $1, if it runs and is ours: ids are used again, so the command line is looked at too.
+# Prints the pid of broker $1 if it is running. Checks the command line because pids are reused.
 our_pid() {
   local pid command file
   file="$(pid_file_of "$1")"
@@ -85,7 +86,7 @@ our_pid() {
   printf '%s' "$pid"
 }
 
-# The programs are newer than all that they are made of.
+# Whether the build is newer than its sources.
 is_built() {
   local sources=("$root/src" "$root/scripts" "$root"/*.json "$root/node_modules/.package-lock.json")
   [[ -f "$server" && -f "$cli" && -z "$(find "${sources[@]}" -newer "$server" 2>/dev/null)" ]]
@@ -106,7 +107,7 @@ need_build() {
   [[ -f "$cli" ]] || fail "nothing is built yet: bash run_cluster.sh"
 }
 
-# Says which of the ports are in use, TCP or UDP.
+# Prints the given ports that are in use, TCP or UDP.
 ports_in_use() {
   node -e '
     const net = require("node:net"), udp = require("node:dgram")
@@ -135,7 +136,7 @@ check_ports() {
   EASTGUARD_CLIENT_PORT=3921 EASTGUARD_CLUSTER_PORT=3922 EASTGUARD_DATA_PORT=3923 EASTGUARD_HTTP_PORT=3924 bash run_cluster.sh"
 }
 
-# Cluster addresses of all other brokers that know the cluster. None at all: broker $1 founds one.
+# Prints the other members' cluster addresses. With none, broker $1 bootstraps a new cluster.
 seeds_for() {
   local n list=""
   for n in $(known); do
@@ -149,7 +150,7 @@ launch() {
   mkdir -p "$dir/broker-$n"
   printf '%s %s %s %s\n' "$client_port" "$cluster_port" "$data_port" "$http_port" >"$ports_file"
   seeds="$(seeds_for "$n")"
-  # Its own session, so that Ctrl-C in this terminal does not reach it.
+  # Use a new session so that Ctrl-C in this terminal does not reach the broker.
   if command -v setsid >/dev/null 2>&1; then prefix=(setsid); fi
   (
     cd "$dir"
@@ -161,7 +162,8 @@ launch() {
   printf '%s' "$!" >"$(pid_file_of "$n")"
 }
 
-# Prints why not. Bash asks by itself: to start Node ten times a second would take a processor from the broker.
+# Probes /readyz and prints the reason if not ready. Uses /dev/tcp because starting Node ten times a
+# second would take CPU from the broker.
 is_ready() {
   local answer=""
   {
@@ -183,10 +185,10 @@ wait_until_ready() {
   local n="$1" pid began=$SECONDS moved=$SECONDS why last="" told=""
   pid="$(<"$(pid_file_of "$n")")"
   until why="$(is_ready "$n")"; do
-    kill -0 "$pid" 2>/dev/null || show_log_and_fail "$n" "broker $n ended while starting"
-    # A start that is slow (many ranges, a busy machine) says how far it is; one that says nothing new may be stuck.
+    kill -0 "$pid" 2>/dev/null || show_log_and_fail "$n" "broker $n exited during start-up"
+    # A slow start reports progress, and each change resets the timeout.
     if [[ "$why" != "$last" ]]; then last="$why" moved=$SECONDS; fi
-    ((SECONDS - moved < ready_within_s)) || show_log_and_fail "$n" "broker $n is not ready, and for $ready_within_s s it was at the same${why:+ ($why)}"
+    ((SECONDS - moved < ready_within_s)) || show_log_and_fail "$n" "broker $n is not ready, and made no progress for $ready_within_s s${why:+ ($why)}"
     if [[ "$why" != "$told" ]] && ((SECONDS - began >= tell_after_s)); then
       say "broker $n is not ready yet: $why"
       told="$why" began=$SECONDS
@@ -206,7 +208,7 @@ client_seeds() {
 
 eg() { node "$cli" --seeds "$(client_seeds)" "$@"; }
 
-# What the cluster lacks, in one line.
+# Prints why the cluster is not settled, on one line.
 lacks() {
   eg --json describe-cluster 2>/dev/null | node -e '
     const { unsettled } = JSON.parse(require("node:fs").readFileSync(0, "utf8"))
@@ -214,15 +216,15 @@ lacks() {
   ' 2>/dev/null || true
 }
 
-# With many ranges on a busy machine it takes long: as long as something changes it goes on.
+# Waits as long as the cluster makes progress, which can be slow with many ranges.
 wait_until_settled() {
   local before now
-  say "waiting until the metadata is spread over the brokers, and ranges have their replicas"
+  say "waiting for metadata and ranges to be fully replicated"
   before="$(lacks)"
   until eg describe-cluster --wait "$settled_within_s"; do
     now="$(lacks)"
     if [[ "$now" == "$before" ]]; then return 1; fi
-    say "waiting for $settled_within_s s more, since something has changed"
+    say "still making progress; waiting up to $settled_within_s s more"
     before="$now"
   done
 }
@@ -232,10 +234,11 @@ start_all() {
   install_and_build
   for ((n = 1; n <= brokers; n++)); do mkdir -p "$dir/broker-$n"; done
   for n in $(known); do
-    if our_pid "$n" >/dev/null; then say "broker $n runs already"; else begun+=" $n"; fi
+    if our_pid "$n" >/dev/null; then say "broker $n is already running"; else begun+=" $n"; fi
   done
   for n in $begun; do check_ports "$n"; done
-  # Those that know one another need one another, so they start together; new ones come one by one and get their numbers in order.
+  # Existing members start together to form a quorum. New brokers join one at a time so that they
+  # are numbered in order.
   for n in $begun; do if has_cluster "$n"; then say "starting broker $n" && launch "$n"; fi; done
   for n in $begun; do
     if ! has_cluster "$n"; then say "starting broker $n, which is new" && launch "$n"; fi
@@ -245,7 +248,7 @@ start_all() {
 
 start_one() {
   if our_pid "$1" >/dev/null; then
-    say "broker $1 runs already"
+    say "broker $1 is already running"
     return
   fi
   install_and_build
@@ -258,13 +261,13 @@ start_one() {
 add() {
   local last
   need_build
-  [[ -n "$(running)" ]] || fail "no broker runs that a new one could join: bash run_cluster.sh start"
+  [[ -n "$(running)" ]] || fail "no broker is running; start the cluster first: bash run_cluster.sh start"
   last="$(known | tail -n 1)"
   start_one $((last + 1))
   wait_until_settled
 }
 
-# One record in and out again, as a user would do it.
+# Smoke test: publishes one record and consumes it.
 prove() {
   local topic="hello" message="Hello EastGuard!" seen
   eg create-topic "$topic" --if-not-exists --partitions 4 >/dev/null 2>&1
@@ -281,7 +284,7 @@ next_steps() {
   quoted="'${list//,/$separator}'"
   cat <<TEXT
 
-What to type next. With all brokers as seeds any of them may be down:
+What to type next. List every broker as a seed so that clients can connect if one is down:
 
   export EASTGUARD_SEEDS=$list
   ./eg-cli                                         a prompt; try 'help'
@@ -305,7 +308,7 @@ Health:  http://127.0.0.1:$http_port/readyz     logs: bash run_cluster.sh logs  
 TEXT
 }
 
-# Brokers that stop together cannot hand over to one another, so nobody waits for the one before.
+# Stops brokers in parallel: handing leadership to a broker that is about to stop is pointless.
 stop_these() {
   local n pid deadline stopping=""
   for n in "$@"; do
@@ -315,7 +318,7 @@ stop_these() {
     fi
   done
   if [[ -z "$stopping" ]]; then
-    if (($# == 1)); then say "broker $1 does not run"; else say "no broker runs"; fi
+    if (($# == 1)); then say "broker $1 is not running"; else say "no broker is running"; fi
   fi
   deadline=$((SECONDS + stop_within_s))
   for n in $stopping; do
@@ -335,7 +338,7 @@ stop_these() {
 
 kill_one() {
   local pid
-  pid="$(our_pid "$1")" || fail "broker $1 does not run"
+  pid="$(our_pid "$1")" || fail "broker $1 is not running"
   kill -KILL "$pid"
   while kill -0 "$pid" 2>/dev/null; do sleep 0.05; done
   rm -f "$(pid_file_of "$1")"
@@ -361,13 +364,13 @@ status() {
   for n in $(known); do
     if pid="$(our_pid "$n")"; then
       any=yes
-      say "broker $n runs (process $pid), data in $dir/broker-$n"
+      say "broker $n is running (process $pid), data in $dir/broker-$n"
     else
-      say "broker $n does not run, data in $dir/broker-$n"
+      say "broker $n is not running, data in $dir/broker-$n"
     fi
   done
   if [[ -z "$any" ]]; then
-    say "no broker runs"
+    say "no broker is running"
     return 1
   fi
   eg describe-cluster
@@ -392,7 +395,7 @@ number="${2-}"
 if (($# > 2)) || [[ -n "$number" && ! "$number" =~ ^[1-9][0-9]?$ ]]; then fail "$usage"; fi
 if [[ -n "$number" ]]; then
   [[ -d "$dir/broker-$number" || ("$1" == start && "$number" -le "$brokers") ]] ||
-    fail "there is no broker $number here; those that are: $(known | tr '\n' ' ')"
+    fail "there is no broker $number here; existing brokers: $(known | tr '\n' ' ')"
 fi
 
 case "${1-}${number:+ N}" in

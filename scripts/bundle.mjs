@@ -1,5 +1,5 @@
-// The programs, each as one file: build/src/cli/eastguard.js ─> build/bin/eastguard.js. Node takes twice as long to find and load
-// their five hundred modules as to do all else that a start needs.
+// Bundles each program into one file in build/bin. Unbundled, loading some 500 modules takes two
+// thirds of the start-up time.
 
 import { build } from 'esbuild'
 import { bundleOptions } from './bundle-options.mjs'
@@ -8,13 +8,13 @@ const common = {
   ...bundleOptions,
   format: 'esm',
   sourcemap: true,
-  // CommonJS packages call it.
+  // Bundled CommonJS packages need `require`.
   banner: { js: "import { createRequire } from 'node:module'\nconst require = createRequire(import.meta.url)" },
 }
 
 await Promise.all([
   build({ ...common, entryPoints: ['build/src/cli/eastguard.js', 'build/src/cli/eg-cli.js'], outdir: 'build/bin' }),
   build({ ...common, entryPoints: ['build/src/app/test-cluster/broker-main.js'], outfile: 'build/bin/test-broker.js' }),
-  // Tests start it dozens of times. It is no part of the package.
+  // Bundled because tests start it dozens of times. Not part of the package.
   build({ ...common, entryPoints: ['build/test/support/faulty-broker-main.js'], outdir: 'build/test-bin' }),
 ])

@@ -126,15 +126,15 @@ export class Judge {
     const name = nameIn(value)
     const state = this.states.get(name)
     if (state === undefined) {
-      wrong('bytes that nobody sent')
+      wrong('read a record that was never sent')
       return undefined
     }
-    if (Buffer.compare(value, state.value) !== 0) wrong(`${name} with other bytes than were sent`)
+    if (Buffer.compare(value, state.value) !== 0) wrong(`${name} differs from the bytes sent`)
     if (state.log !== log || state.partition !== partition) {
       wrong(`${name} belongs to ${state.log} ${state.partition}`)
       return undefined
     }
-    if (state.outcome === 'refused') wrong(`${name}, which was refused`)
+    if (state.outcome === 'refused') wrong(`read ${name}, which was rejected`)
     this.place(name, state, offset, 'read')
     return state
   }

@@ -117,7 +117,7 @@ export class Machine {
     this.say('starts')
     const late = this.world.clock.after(startMsMax, () => {
       if (this.starts === start && this.process === life && this.running === undefined) {
-        this.watcher.violation(`a start did not end within ${startMsMax} ms`)
+        this.watcher.violation(`start-up timed out after ${startMsMax} ms`)
       }
     })
     startServer({
@@ -127,7 +127,7 @@ export class Machine {
       hooks: {
         onFatal: (error) => {
           if (this.process === life) this.options.onFatal?.(error)
-          this.died(life, `it cannot go on: ${error.message}`)
+          this.died(life, `fatal error: ${error.message}`)
         },
         onMetadata: ({ nodeId, shards }) => {
           this.nodeId = nodeId
@@ -154,7 +154,7 @@ export class Machine {
           return
         }
         if (this.disk.failures === faultsBefore) {
-          this.watcher.violation(`the ${this.host} does not start: ${code ?? ''} ${message}`)
+          this.watcher.violation(`${this.host} failed to start: ${code ?? ''} ${message}`)
         }
         this.died(life, `the start failed: ${code ?? ''} ${message}`)
       },
@@ -193,7 +193,7 @@ export class Machine {
     this.pausedUntilMs = this.world.clock.monotonic() + forMs
     life.pause()
     this.world.clock.after(forMs, () => {
-      if (life.alive && life.paused) this.say('goes on')
+      if (life.alive && life.paused) this.say('resumes')
       life.resume({ timersFirst })
     })
     return true
@@ -210,7 +210,11 @@ export class Machine {
 
   /** Kills the broker and rolls its disk back to `image`. */
   restore(image: DiskImage, downMs: number, from: string): void {
-    this.kill({ keepUnsynced: false }, downMs, `gets its disk back as it was ${from}`)
+    this.kill(
+      { keepUnsynced: false },
+      downMs,
+      `has its disk rolled back to the snapshot taken ${from}`,
+    )
     this.disk.restore(image)
     this.restored = true
   }
@@ -253,7 +257,7 @@ export class Machine {
     const overdue = (): void => {
       const leftMs = this.pausedUntilMs + STOP_MS_MAX - clock.monotonic()
       if (leftMs > 0) late = clock.after(leftMs, overdue)
-      else if (life.alive) this.watcher.violation(`a stop did not end within ${STOP_MS_MAX} ms`)
+      else if (life.alive) this.watcher.violation(`shutdown timed out after ${STOP_MS_MAX} ms`)
     }
     let late = clock.after(STOP_MS_MAX, overdue)
     return running.stop().then(
@@ -287,7 +291,7 @@ export class Machine {
 
   /** Shifts this machine's wall clock. */
   setWall(byMs: number): void {
-    this.say(`wall clock is set by ${byMs} ms`)
+    this.say(`wall clock jumps by ${byMs} ms`)
     this.clock.wallShiftMs += byMs
   }
 
@@ -298,7 +302,7 @@ export class Machine {
 
   fail(plan: Required<Omit<FaultPlan, 'fault'>>): void {
     const { operation, path, spared, times } = plan
-    this.sayOfDisk(`after ${spared}, ${times} of ${operation} below '${path}' will fail`)
+    this.sayOfDisk(`${times} ${operation} calls under '${path}' will fail after ${spared} succeed`)
     this.planned.push(this.disk.fail({ ...plan, fault: 'io' }))
   }
 
@@ -319,7 +323,7 @@ export class Machine {
     this.timing.latencyMs = CALM_LATENCY_MS
     this.disk.capacityBytes = Number.POSITIVE_INFINITY
     for (const takeBack of this.planned) takeBack()
-    if (this.process?.paused === true) this.say('goes on')
+    if (this.process?.paused === true) this.say('resumes')
     this.process?.resume()
     this.start()
   }
@@ -343,7 +347,7 @@ export class Machine {
     if (this.process !== life) return
     // The callbacks of this turn still run, as in a process that is about to exit.
     this.world.clock.nextTurn(() => {
-      if (this.process === life) this.kill({ keepUnsynced: true }, RESTART_MS, `ends, ${why}`)
+      if (this.process === life) this.kill({ keepUnsynced: true }, RESTART_MS, `exits, ${why}`)
     })
   }
 

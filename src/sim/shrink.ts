@@ -1,6 +1,6 @@
-// Shortens a list that makes something fail, by leaving out ever smaller pieces while it still fails (Zeller's ddmin,
-// "Simplifying and isolating failure-inducing input", 2002, without the complements). The result is minimal in that no
-// single item can be left out.
+// Delta debugging: removes ever smaller chunks of a failing list while it still fails (after
+// Zeller, "Simplifying and isolating failure-inducing input", 2002). No single item of the result
+// can be removed.
 
 /** `fails` must hold for `items`. */
 export async function shrink<T>(

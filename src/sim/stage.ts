@@ -73,9 +73,9 @@ export class Stage implements Watcher {
       })
     } catch (error) {
       // An event threw: that ends a real process.
-      this.violation(`nobody caught ${error instanceof Error ? error.stack : String(error)}`)
+      this.violation(`uncaught error: ${error instanceof Error ? error.stack : String(error)}`)
     }
-    if (!done() && !this.over) this.violation(`never came true: ${what}`)
+    if (!done() && !this.over) this.violation(`timed out waiting until: ${what}`)
   }
 
   /** Runs until `missing` returns undefined. On timeout, reports its last result as a violation. */
@@ -83,7 +83,7 @@ export class Stage implements Watcher {
     const { clock } = this.world
     const deadline = clock.monotonic() + withinMs
     let lookAt = 0
-    let left: string | undefined = 'nothing was looked at'
+    let left: string | undefined = 'not checked yet'
     const look = (): boolean => {
       // Throttled, because the check costs more than most events.
       if (clock.monotonic() >= lookAt) {
@@ -92,8 +92,8 @@ export class Stage implements Watcher {
       }
       return left === undefined || clock.monotonic() > deadline
     }
-    await this.until('all is as it should be', look, 2 * withinMs)
-    if (left !== undefined && !this.over) this.violation(`it is not as it should be: ${left}`)
+    await this.until('the cluster converges', look, 2 * withinMs)
+    if (left !== undefined && !this.over) this.violation(`the cluster did not converge: ${left}`)
   }
 
   /** Runs until all promises settle. A rejection or a string result is a violation. */
@@ -120,11 +120,11 @@ export class Stage implements Watcher {
 
   protected judgeHistories(attempts: readonly Attempt[]): void {
     const verdict = checkLinearizable(attempts)
-    if (!verdict.ok) this.violation(`${verdict.name} has no order:\n${verdict.explanation}`)
+    if (!verdict.ok) this.violation(`${verdict.name} is not linearizable:\n${verdict.explanation}`)
   }
 
   private noteUncaught(): void {
     const error = this.loop.uncaught()
-    if (error !== undefined) this.violation(`nobody caught ${error.stack ?? error.message}`)
+    if (error !== undefined) this.violation(`uncaught error: ${error.stack ?? error.message}`)
   }
 }

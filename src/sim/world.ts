@@ -36,16 +36,16 @@ export type NetworkConditions = Omit<NetworkOptions, 'clock' | 'seed'>
 const DISK_LATENCY_MS = 2
 
 export function simWorld(seed: number, conditions: NetworkConditions = {}): World {
-  const chance: Prng = prng(seed)
+  const rng: Prng = prng(seed)
   const clock = new SimClock()
-  const network = simNetwork({ ...conditions, clock, seed: chance.u32() })
+  const network = simNetwork({ ...conditions, clock, seed: rng.u32() })
   return {
     clock,
     network,
     disk: (timing = {}) => {
-      const source = prng(chance.u32())
+      const source = prng(rng.u32())
       return simDisk({
-        seed: chance.u32(),
+        seed: rng.u32(),
         later: (run, slowMs) => {
           timing.onOperation?.()
           clock.after(slowMs + source.float() * (timing.latencyMs ?? DISK_LATENCY_MS), run)
@@ -53,6 +53,6 @@ export function simWorld(seed: number, conditions: NetworkConditions = {}): Worl
       })
     },
     process: (host, disk, onLog, machineClock = trueClock()) =>
-      new SimProcess({ host, clock, machineClock, network, disk, onLog, seed: chance.u32() }),
+      new SimProcess({ host, clock, machineClock, network, disk, onLog, seed: rng.u32() }),
   }
 }

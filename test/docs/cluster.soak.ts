@@ -98,7 +98,10 @@ test('a port that is in use is named, and a broker that ends shows the end of it
   assert.match(taken.err, new RegExp(`broker 2 cannot start: port ${PORTS[1] + shift + 10} `))
   const ended = await script('', { EASTGUARD_METADATA_SHARDS: '3' })
   assert.equal(ended.code, 1, ended.out)
-  assert.match(ended.err, /broker 1 ended while starting; the end of its log[\s\S]*a power of two/)
+  assert.match(
+    ended.err,
+    /broker 1 exited during start-up; the end of its log[\s\S]*a power of two/,
+  )
 })
 
 test('three brokers come up, one is killed and comes back, a fourth comes and goes, as the README says', async () => {

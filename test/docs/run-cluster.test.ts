@@ -122,7 +122,7 @@ test('help is no failure', async () => {
 test('a broker that says nothing new is given up', async () => {
   const stuck = await script('start 1', { HOW: 'stuck' })
   assert.equal(stuck.code, 1, stuck.out + stuck.err)
-  assert.match(stuck.err, /not ready, and for 2 s it was at the same \(thinking\)/)
+  assert.match(stuck.err, /not ready, and made no progress for 2 s \(thinking\)/)
   await script('clean')
 })
 

@@ -71,7 +71,7 @@ test('copies that are at the same place must be the same, also when one has gone
   other.copy.state.appliedIndex = 5
   assert.deepEqual(look(), [])
   other.copy.state.appliedIndex = 6
-  assert.match(look()[0] ?? '', /b2: its copy of shard 0 at 6 is not what another broker had/)
+  assert.match(look()[0] ?? '', /b2: its copy of shard 0 at 6 differs from another broker's/)
 })
 
 test('a copy never goes back while its broker runs, and a new start may begin behind', () => {
@@ -82,7 +82,7 @@ test('a copy never goes back while its broker runs, and a new start may begin be
   parts[0].copy.state.appliedIndex = 4
   assert.deepEqual(look(), [])
   parts[0].copy.state.appliedIndex = 3
-  assert.match(look()[0] ?? '', /goes back: 3, 4/)
+  assert.match(look()[0] ?? '', /fell from 4 to 3/)
 })
 
 test('a term has one leader, and who led others is in no older term again', () => {
@@ -122,7 +122,7 @@ test('what has committed is the same everywhere, and no proposal is in two place
   other.committed = holds(entry(1, 'x'))
   assert.deepEqual(look(), [])
   other.committed = holds(entry(1, 'x'), entry(2, 'z'))
-  assert.match(look()[0] ?? '', /b2 takes for committed in shard 0 at 2: command z/)
+  assert.match(look()[0] ?? '', /b2 committed a conflicting entry in shard 0 at 2: command z/)
   one.committed = holds(entry(1, 'x'), entry(2, 'y'), entry(3, 'x'))
-  assert.match(look()[0] ?? '', /proposal x was taken twice, at 1 and 3/)
+  assert.match(look()[0] ?? '', /proposal x was committed twice, at 1 and 3/)
 })

@@ -76,7 +76,9 @@ export class Copies {
     if (index === before) return
     seen.applied = index
     if (index < before) {
-      this.watcher.violation(`${host}: its copy of shard ${shard} goes back: ${index}, ${before}`)
+      this.watcher.violation(
+        `${host}: applied index of shard ${shard} fell from ${before} to ${index}`,
+      )
     }
     const bytes = encodeSnapshot(state)
     const sum = crc32cOf(bytes, 0, bytes.length)
@@ -85,7 +87,7 @@ export class Copies {
     if (known === undefined) states.set(index, sum)
     else if (known !== sum) {
       const where = `copy of shard ${shard} at ${index}`
-      this.watcher.violation(`${host}: its ${where} is not what another broker had there`)
+      this.watcher.violation(`${host}: its ${where} differs from another broker's`)
     }
   }
 
@@ -123,15 +125,15 @@ export class Copies {
     const known = entries.get(index)
     if (known === undefined) entries.set(index, told)
     else if (known !== told) {
-      const what = `shard ${shard} at ${index}: ${told}, and another ${known}`
-      this.watcher.violation(`${host} takes for committed in ${what}`)
+      const what = `shard ${shard} at ${index}: ${told}, expected ${known}`
+      this.watcher.violation(`${host} committed a conflicting entry in ${what}`)
     }
     if (id === undefined) return
     const place = proposals.get(id) ?? index
     proposals.set(id, place)
     if (place !== index) {
       this.watcher.violation(
-        `shard ${shard}: proposal ${id} was taken twice, at ${place} and ${index}`,
+        `shard ${shard}: proposal ${id} was committed twice, at ${place} and ${index}`,
       )
     }
   }

@@ -117,9 +117,7 @@ export class Faults {
       case 'half-open': {
         const other = this.peerOf(step.gone, step.peer)
         if (other === undefined) return false
-        watcher.say(
-          `network: ${step.gone} gives up its connections with ${other}, which is not told`,
-        )
+        watcher.say(`network: ${step.gone} silently drops its connections to ${other}`)
         return network.halfOpen(step.gone, other) > 0
       }
     }
@@ -135,12 +133,12 @@ export class Faults {
     this.active.add(step)
     this.weather()
     const lasts = step.forMs === Number.POSITIVE_INFINITY
-    watcher.say(`network: ${told(step)}${lasts ? ' ever again' : ''}`)
+    watcher.say(`network: ${told(step)}${lasts ? ' (permanent)' : ''}`)
     if (lasts) return
     world.clock.after(step.forMs, () => {
       if (!this.active.delete(step)) return
       this.weather()
-      watcher.say(`network: over: ${told(step)}`)
+      watcher.say(`network: fault ended: ${told(step)}`)
     })
   }
 
@@ -230,7 +228,7 @@ export class Faults {
     for (const [i, broker] of brokers.entries()) {
       const machine = this.options.machines[broker] as Machine
       const crash = { keepUnsynced: keep === 'some' ? keep : false } as const
-      machine.powerOff(crash, downMs[i] ?? 1, `loses its power, ${keep} of what was unsynced stays`)
+      machine.powerOff(crash, downMs[i] ?? 1, `loses power (unsynced data kept: ${keep})`)
     }
     if (brokers.length > 1) this.hit('power cut of several')
     if (brokers.length === this.options.machines.length) this.hit('power cut of all')
@@ -242,7 +240,7 @@ export class Faults {
     const keepUnsynced = keep === 'all' ? true : keep === 'some' ? 'some' : false
     machine.crashAfter(operations, () => {
       this.hit(step.kind)
-      const how = `crashes in a disk operation, ${keep} stays`
+      const how = `crashes in a disk operation (unsynced data kept: ${keep})`
       if (keepUnsynced === true) machine.kill({ keepUnsynced }, downMs, how)
       else machine.powerOff({ keepUnsynced }, downMs, how)
     })
@@ -252,7 +250,7 @@ export class Faults {
 function told(step: LinkStep): string {
   switch (step.kind) {
     case 'partition': {
-      const what = { both: 'is cut off', out: 'is not heard', in: 'hears nothing' }[step.way]
+      const what = { both: 'is cut off', out: 'cannot send', in: 'cannot receive' }[step.way]
       return `{${step.side.join(' ')}} ${what}`
     }
     case 'cut':

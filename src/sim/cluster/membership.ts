@@ -1,7 +1,7 @@
 // Scripted shard placement, replacing gossip and the hash ring. Each shard's leader is given one
 // Raft membership change at a time until the shard has its target members.
 //
-//   missing ──add-learner──> learner ──promote, when it has caught up──> voter      surplus ──remove──> gone
+//   missing ──add-learner──> learner ──promote──> voter      surplus ──remove──> gone
 //
 // A broker that loses its disk returns as a new node. The old node is removed first: with both as
 // members, one more failure would lose the quorum.
@@ -47,7 +47,7 @@ export class Membership {
     const wanted = this.wanted[shard]
     if (wanted === undefined || wanted.length < REPLICAS) return
     this.wanted[shard] = wanted.map((_, i) => (first + i) % this.machines.length)
-    this.watcher.say(`membership: shard ${shard} shall be kept by ${this.told(shard)}`)
+    this.watcher.say(`membership: shard ${shard} is reassigned to ${this.told(shard)}`)
   }
 
   handOver(shard: number, broker: number): boolean {
@@ -55,7 +55,8 @@ export class Membership {
     const to = this.machines[broker]?.nodeId
     if (leader === undefined || to === undefined) return false
     const refusal = leader.shards.handOver(shard, to)
-    const how = refusal === undefined ? 'is handed' : `is not handed (${refusal})`
+    const how =
+      refusal === undefined ? 'transfers leadership' : `cannot transfer leadership (${refusal})`
     this.watcher.say(`membership: shard ${shard} ${how} from ${leader.host} to b${broker + 1}`)
     return refusal === undefined
   }
@@ -86,7 +87,7 @@ export class Membership {
     const refusal = shards.change(shard, change)
     if (refusal !== undefined) return
     this.watcher.say(
-      `membership: shard ${shard}, told to ${host}: ${change.kind} ${this.nameOf(change.node)}`,
+      `membership: shard ${shard}, proposed on ${host}: ${change.kind} ${this.nameOf(change.node)}`,
     )
   }
 
@@ -129,7 +130,7 @@ export class Membership {
   }
 
   private nameOf(node: NodeId): string {
-    return this.machines.find(({ nodeId }) => nodeId === node)?.host ?? 'a node that is no more'
+    return this.machines.find(({ nodeId }) => nodeId === node)?.host ?? 'a former node'
   }
 
   private told(shard: number): string {

@@ -81,7 +81,7 @@ export class MetadataClient {
   /** Number of attempts with a definite result. */
   done = 0
   private readonly options: MetadataClientOptions
-  private readonly chance: Prng
+  private readonly rng: Prng
   private cluster: Cluster
   /** The cluster generation that the connections belong to. */
   private life: number
@@ -89,7 +89,7 @@ export class MetadataClient {
 
   constructor(options: MetadataClientOptions) {
     this.options = options
-    this.chance = prng(options.seed)
+    this.rng = prng(options.seed)
     this.life = options.realm.life
     this.cluster = this.connect()
   }
@@ -98,11 +98,11 @@ export class MetadataClient {
   async work(untilMs: number): Promise<void> {
     const { nowMs } = this.options
     while (!this.stopped && nowMs() < untilMs) {
-      await this.pause(this.chance.float() * this.thinkMsMax(untilMs))
+      await this.pause(this.rng.float() * this.thinkMsMax(untilMs))
       this.renew()
-      const name = `${this.options.realm.name}-${this.life}-${this.chance.below(NAMES)}`
+      const name = `${this.options.realm.name}-${this.life}-${this.rng.below(NAMES)}`
       const timeoutMs = this.pick(TIMEOUTS_MS)
-      const kind = this.chance.below(100)
+      const kind = this.rng.below(100)
       if (kind < 25) await this.create(name, timeoutMs)
       else if (kind < 45) await this.attempt(name, this.alteration(), timeoutMs)
       else if (kind < 60) await this.attempt(name, { kind: 'delete' }, timeoutMs)
@@ -151,17 +151,17 @@ export class MetadataClient {
   }
 
   private async create(name: string, timeoutMs: number): Promise<void> {
-    const ifNotExists = this.chance.below(3) === 0
+    const ifNotExists = this.rng.below(3) === 0
     const operation = {
       kind: 'create',
       policy: this.policy(),
       token: this.token(),
       ifNotExists,
     } as const
-    for (let left = 1 + this.chance.below(ATTEMPTS_MAX); left > 0; left--) {
+    for (let left = 1 + this.rng.below(ATTEMPTS_MAX); left > 0; left--) {
       const { kind } = await this.attempt(name, operation, timeoutMs)
       if (kind !== 'unknown' && kind !== 'refused') return
-      await this.pause(10 + this.chance.below(50))
+      await this.pause(10 + this.rng.below(50))
     }
   }
 
@@ -222,7 +222,8 @@ export class MetadataClient {
           request: { names: [name], brief: false },
           outcomeOf: ({ topics }) => {
             const first = topics[0]
-            if (first === undefined) throw new EastGuardError('DECODE_FAILED', 'no topic is told')
+            if (first === undefined)
+              throw new EastGuardError('DECODE_FAILED', 'the response contains no topic')
             if ('error' in first) throw new EastGuardError(first.error, first.message)
             const { topicId, policy } = first.topic
             return { kind: 'described', topicId, policy: factsOf(policy) }
@@ -249,22 +250,22 @@ export class MetadataClient {
   private policy(): Facts {
     return {
       segmentEntries: this.pick(SEGMENT_ENTRIES),
-      retentionMs: RETENTION_MS_LEAST + this.chance.below(RETENTIONS),
+      retentionMs: RETENTION_MS_LEAST + this.rng.below(RETENTIONS),
     }
   }
 
   private alteration(): Operation {
     const { segmentEntries = 10, retentionMs = 0 } = this.policy()
-    const both = this.chance.below(2) === 0
+    const both = this.rng.below(2) === 0
     return { kind: 'alter', changes: both ? { segmentEntries, retentionMs } : { retentionMs } }
   }
 
   private token(): string {
-    return toHex(this.chance.bytes(TOKEN_BYTES))
+    return toHex(this.rng.bytes(TOKEN_BYTES))
   }
 
   private pick<T>(from: readonly T[]): T {
-    return from[this.chance.below(from.length)] as T
+    return from[this.rng.below(from.length)] as T
   }
 
   private pause(ms: number): Promise<void> {

@@ -63,9 +63,9 @@ const TROUBLES: readonly Trouble[] = [
 ]
 
 export function clusterPlan(seed: number): ClusterPlan {
-  const chance = prng(seed)
-  const count = 1 + chance.below(BROKERS_MAX)
-  const mode = chance.below(2) === 0 ? 'safety' : 'liveness'
+  const rng = prng(seed)
+  const count = 1 + rng.below(BROKERS_MAX)
+  const mode = rng.below(2) === 0 ? 'safety' : 'liveness'
   const clients = (kind: string, many: number): readonly string[] =>
     Array.from({ length: many }, (_, i) => `${kind}${i + 1}`)
   const metadataClients = clients('m', METADATA_CLIENTS)
@@ -74,36 +74,36 @@ export function clusterPlan(seed: number): ClusterPlan {
   return {
     seed,
     mode,
-    brokers: Array.from({ length: count }, () => clockPlan(chance)),
-    settings: storagePlan(chance.u32()).settings,
+    brokers: Array.from({ length: count }, () => clockPlan(rng)),
+    settings: storagePlan(rng.u32()).settings,
     metadataClients,
     recordClients,
-    steps: steps(chance, hosts, mode === 'safety' ? RUN_MS : CALM_AT_MS),
-    ...(mode === 'liveness' && count >= 3 && chance.below(2) === 0 && { lastingCut: [0, 1] }),
-    ...(chance.below(2) === 0 && { entriesKept: ENTRIES_KEPT_FEW }),
+    steps: steps(rng, hosts, mode === 'safety' ? RUN_MS : CALM_AT_MS),
+    ...(mode === 'liveness' && count >= 3 && rng.below(2) === 0 && { lastingCut: [0, 1] }),
+    ...(rng.below(2) === 0 && { entriesKept: ENTRIES_KEPT_FEW }),
   }
 }
 
-function clockPlan(chance: Prng): ClockPlan {
+function clockPlan(rng: Prng): ClockPlan {
   const [slow, fast] = CLOCK_RATES
-  const rates = [1, slow, fast, slow + chance.float() * (fast - slow)]
+  const rates = [1, slow, fast, slow + rng.float() * (fast - slow)]
   return {
-    clockRate: rates[chance.below(rates.length)] ?? 1,
-    clockStartMs: chance.below(1_000_000_000),
+    clockRate: rates[rng.below(rates.length)] ?? 1,
+    clockStartMs: rng.below(1_000_000_000),
   }
 }
 
-function steps(chance: Prng, hosts: Hosts, untilMs: number): readonly TimedStep[] {
+function steps(rng: Prng, hosts: Hosts, untilMs: number): readonly TimedStep[] {
   const alone = hosts.brokers === 1
-  const kinds = TROUBLES.filter((kind) => chance.below(3) === 0 && (kind !== 'restore' || alone))
+  const kinds = TROUBLES.filter((kind) => rng.below(3) === 0 && (kind !== 'restore' || alone))
   if (kinds.length === 0) return []
   // Only one broker may lose its disk, which a three-member shard tolerates.
-  const loser = hosts.brokers === 2 ? undefined : chance.below(hosts.brokers)
+  const loser = hosts.brokers === 2 ? undefined : rng.below(hosts.brokers)
   const made: TimedStep[] = []
-  for (let left = 3 + chance.below(25); left > 0; left--) {
-    const kind = kinds[chance.below(kinds.length)] as Trouble
-    const atMs = chance.below(untilMs)
-    for (const step of trouble(chance, kind, hosts, loser)) {
+  for (let left = 3 + rng.below(25); left > 0; left--) {
+    const kind = kinds[rng.below(kinds.length)] as Trouble
+    const atMs = rng.below(untilMs)
+    for (const step of trouble(rng, kind, hosts, loser)) {
       made.push({ ...step, atMs: Math.min(untilMs, atMs + (step.afterMs ?? 0)) })
     }
   }

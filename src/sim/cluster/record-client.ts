@@ -36,7 +36,7 @@ export class RecordClient {
   /** Number of read passes that reached the log end. */
   readToEnd = 0
   private readonly options: RecordClientOptions
-  private readonly chance: Prng
+  private readonly rng: Prng
   private client: EastGuardClient
   private producer: Producer
   /** The record generation when the client connected. */
@@ -47,7 +47,7 @@ export class RecordClient {
 
   constructor(options: RecordClientOptions) {
     this.options = options
-    this.chance = prng(options.seed)
+    this.rng = prng(options.seed)
     this.life = options.machines.recordsLife
     this.client = this.connect()
     this.producer = this.client.producer({ deliveryTimeoutMs: PATIENCE_MS, acks: 'all' })
@@ -56,20 +56,20 @@ export class RecordClient {
   async work(untilMs: number): Promise<void> {
     const { ports, nowMs } = this.options
     while (nowMs() < untilMs) {
-      await pause(ports.clock, this.chance.below(THINK_MS_MAX))
+      await pause(ports.clock, this.rng.below(THINK_MS_MAX))
       this.renew()
-      const topic = this.chance.below(TOPICS)
-      if (this.chance.below(READ_EVERY) === 0) await this.read(topic, PATIENCE_MS)
+      const topic = this.rng.below(TOPICS)
+      if (this.rng.below(READ_EVERY) === 0) await this.read(topic, PATIENCE_MS)
       else await this.write(topic)
     }
     await Promise.all(this.sending)
   }
 
   /** Reads every topic to its end. Resolves with the first failure, if any. */
-  async prove(patienceMs: number): Promise<string | undefined> {
+  async prove(timeoutMs: number): Promise<string | undefined> {
     this.renew()
     for (let topic = 0; topic < TOPICS; topic++) {
-      const failure = (await this.made(topic, patienceMs)) ?? (await this.read(topic, patienceMs))
+      const failure = (await this.made(topic, timeoutMs)) ?? (await this.read(topic, timeoutMs))
       if (failure !== undefined) return `${this.log(topic)}: ${failure}`
     }
     return undefined
@@ -95,11 +95,11 @@ export class RecordClient {
     const { life, producer } = this
     const log = this.log(topic)
     if ((await this.made(topic, PATIENCE_MS)) !== undefined || machines.recordsLife !== life) return
-    const partition = this.chance.below(PARTITIONS)
-    const count = 1 + this.chance.below(RECORDS_MAX)
+    const partition = this.rng.below(PARTITIONS)
+    const count = 1 + this.rng.below(RECORDS_MAX)
     watcher.say(`${host}: writes ${count} records to ${log} ${partition}`)
     for (let i = 0; i < count; i++) {
-      const bytes = this.chance.below(RECORD_BYTES_MAX)
+      const bytes = this.rng.below(RECORD_BYTES_MAX)
       const { name, value } = judge.send(log, number, partition, bytes)
       const sent = producer.send({ topic: log, partition, value }).then(
         (place) => {
@@ -117,7 +117,7 @@ export class RecordClient {
   }
 
   /** Reads a topic to its end. Resolves with the reason on failure. */
-  private async read(topic: number, patienceMs: number): Promise<string | undefined> {
+  private async read(topic: number, timeoutMs: number): Promise<string | undefined> {
     const { judge, host, watcher, machines } = this.options
     const { life } = this
     const log = this.log(topic)
@@ -128,7 +128,7 @@ export class RecordClient {
       const consumer = this.client.consumer({
         topic: log,
         stopAtEnd: true,
-        unavailableTimeoutMs: patienceMs,
+        unavailableTimeoutMs: timeoutMs,
       })
       for await (const { partition, offset, value } of consumer) {
         if (machines.recordsLife !== life) return 'the disk was lost'
@@ -142,7 +142,7 @@ export class RecordClient {
       return undefined
     } catch (error) {
       const code = codeOf(error)
-      watcher.say(`${host}: a reading of ${log} ended with ${code} after ${count} records`)
+      watcher.say(`${host}: reading ${log} ended with ${code} after ${count} records`)
       return code
     }
   }

@@ -138,7 +138,7 @@ class Run extends Stage {
     const whole = machines.all.filter((_, broker) => !cut.includes(broker))
     await this.until('brokers are up again', () => whole.every(({ ready }) => ready), CONVERGE_MS)
     if (cut.length === 0) {
-      await this.until('shards are kept by whom they should', () => membership.settled, CONVERGE_MS)
+      await this.until('shards have their target members', () => membership.settled, CONVERGE_MS)
     }
     const proofs = this.metadata.map((client, i) => {
       const broker = i % machines.all.length
@@ -151,7 +151,7 @@ class Run extends Stage {
   /** Final safety check: validates whatever is readable, without requiring availability. */
   private async lookOnce(): Promise<void> {
     const looks = this.records.map((client) => client.prove(5000).then(() => {}))
-    await this.untilAll('the last look', looks, CONVERGE_MS)
+    await this.untilAll('the final read completes', looks, CONVERGE_MS)
   }
 
   outcome(): ClusterOutcome {

@@ -14,53 +14,52 @@ const PREFIXES = ['wal', 'journal', 'topics', ''] as const
 
 /** `loser` is the only broker allowed to lose its disk, if any. */
 export function trouble(
-  chance: Prng,
+  rng: Prng,
   kind: Trouble,
   hosts: Hosts,
   loser: number | undefined,
 ): readonly DrawnStep[] {
-  const place = places(chance, hosts)
-  const broker = chance.below(hosts.brokers)
-  const forMs = duration(chance)
-  const downMs = 1 + chance.below(chance.below(4) === 0 ? 10_000 : 500)
+  const place = places(rng, hosts)
+  const broker = rng.below(hosts.brokers)
+  const forMs = duration(rng)
+  const downMs = 1 + rng.below(rng.below(4) === 0 ? 10_000 : 500)
   switch (kind) {
     case 'partition':
       return [{ kind, side: place.side(), way: place.way(), forMs }]
     case 'cut': {
       const [from, to] = place.pair()
-      return [{ kind, from, to, way: chance.below(2) === 0 ? 'both' : 'one', forMs }]
+      return [{ kind, from, to, way: rng.below(2) === 0 ? 'both' : 'one', forMs }]
     }
     case 'slow-link': {
       const [from, to] = place.pair()
-      const latencyMs = 1 + chance.below(chance.below(2) === 0 ? 50 : 1000)
-      return [{ kind, from, to, latencyMs, bytesPerMs: 1 + chance.below(200), forMs }]
+      const latencyMs = 1 + rng.below(rng.below(2) === 0 ? 50 : 1000)
+      return [{ kind, from, to, latencyMs, bytesPerMs: 1 + rng.below(200), forMs }]
     }
     case 'lossy-link': {
       const [from, to] = place.pair()
-      const share = (): number => (chance.below(2) === 0 ? 0 : chance.float() / 2)
-      const shares = { lost: share(), doubled: share(), late: 0.01 + chance.float() / 2 }
-      return [{ kind, from, to, ...shares, lateMs: 1 + chance.below(300), forMs }]
+      const share = (): number => (rng.below(2) === 0 ? 0 : rng.float() / 2)
+      const shares = { lost: share(), doubled: share(), late: 0.01 + rng.float() / 2 }
+      return [{ kind, from, to, ...shares, lateMs: 1 + rng.below(300), forMs }]
     }
     case 'reset':
       return [{ kind, host: place.any() }]
     case 'reset-after': {
-      const bytes = 1 + chance.below(chance.below(2) === 0 ? 40 : 2000)
-      return [{ kind, to: place.any(), peer: chance.float(), bytes }]
+      const bytes = 1 + rng.below(rng.below(2) === 0 ? 40 : 2000)
+      return [{ kind, to: place.any(), peer: rng.float(), bytes }]
     }
     case 'half-open':
-      return [{ kind, gone: place.any(), peer: chance.float() }]
+      return [{ kind, gone: place.any(), peer: rng.float() }]
     case 'pause':
-      return [{ kind, broker, forMs, timersFirst: chance.below(2) === 0 }]
+      return [{ kind, broker, forMs, timersFirst: rng.below(2) === 0 }]
     case 'power-cut': {
       const all = Array.from({ length: hosts.brokers }, (_, i) => i)
-      const hit =
-        chance.below(3) === 0 ? all : all.filter((i) => i === broker || chance.below(3) === 0)
+      const hit = rng.below(3) === 0 ? all : all.filter((i) => i === broker || rng.below(3) === 0)
       return [
         {
           kind,
           brokers: hit,
-          keep: chance.below(3) === 0 ? 'none' : 'some',
-          downMs: hit.map(() => 1 + chance.below(downMs)),
+          keep: rng.below(3) === 0 ? 'none' : 'some',
+          downMs: hit.map(() => 1 + rng.below(downMs)),
         },
       ]
     }
@@ -69,8 +68,8 @@ export function trouble(
         {
           kind,
           broker,
-          operations: 1 + chance.below(chance.below(2) === 0 ? 20 : 200),
-          keep: (['all', 'some', 'none'] as const)[chance.below(3)] ?? 'some',
+          operations: 1 + rng.below(rng.below(2) === 0 ? 20 : 200),
+          keep: (['all', 'some', 'none'] as const)[rng.below(3)] ?? 'some',
           downMs,
         },
       ]
@@ -78,16 +77,16 @@ export function trouble(
     case 'stop':
       return [{ kind, broker, downMs }]
     case 'wall':
-      return [{ kind, broker, byMs: (chance.below(60) - 30) * DAY_MS }]
+      return [{ kind, broker, byMs: (rng.below(60) - 30) * DAY_MS }]
     case 'slow-disk':
-      return [{ kind, broker, latencyMs: 5 + chance.below(200), forMs }]
+      return [{ kind, broker, latencyMs: 5 + rng.below(200), forMs }]
     case 'fail-disk':
       return [
         {
           kind,
           broker,
-          operation: chance.below(2) === 0 ? 'sync' : 'write',
-          prefix: PREFIXES[chance.below(PREFIXES.length)] as string,
+          operation: rng.below(2) === 0 ? 'sync' : 'write',
+          prefix: PREFIXES[rng.below(PREFIXES.length)] as string,
         },
       ]
     case 'wipe':
@@ -95,17 +94,17 @@ export function trouble(
     case 'restore':
       return [
         { kind: 'copy', broker },
-        { kind, broker, downMs, afterMs: 1 + chance.below(15_000) },
+        { kind, broker, downMs, afterMs: 1 + rng.below(15_000) },
       ]
     case 'move':
     case 'hand-over':
-      return [{ kind, shard: chance.below(SHARDS), broker }]
+      return [{ kind, shard: rng.below(SHARDS), broker }]
   }
 }
 
-function duration(chance: Prng): number {
-  const longest = [300, 2000, 10_000, 30_000][chance.below(4)] ?? 2000
-  return 1 + chance.below(longest)
+function duration(rng: Prng): number {
+  const longest = [300, 2000, 10_000, 30_000][rng.below(4)] ?? 2000
+  return 1 + rng.below(longest)
 }
 
 interface Places {
@@ -116,27 +115,27 @@ interface Places {
 }
 
 /** Picks fault locations, favouring broker-to-broker links. Never pairs two clients. */
-function places(chance: Prng, { brokers, clients }: Hosts): Places {
-  const broker = (): string => brokerHost(chance.below(brokers))
-  const client = (): string => clients[chance.below(clients.length)] as string
+function places(rng: Prng, { brokers, clients }: Hosts): Places {
+  const broker = (): string => brokerHost(rng.below(brokers))
+  const client = (): string => clients[rng.below(clients.length)] as string
   const pair = (): readonly [string, string] => {
     const one = broker()
-    const other = brokers > 1 && chance.below(3) > 0 ? broker() : client()
+    const other = brokers > 1 && rng.below(3) > 0 ? broker() : client()
     if (one === other) return pair()
-    return chance.below(2) === 0 ? [one, other] : [other, one]
+    return rng.below(2) === 0 ? [one, other] : [other, one]
   }
   return {
-    any: () => (chance.below(3) > 0 ? broker() : client()),
+    any: () => (rng.below(3) > 0 ? broker() : client()),
     pair,
     side: () => {
       const all = Array.from({ length: brokers }, (_, i) => brokerHost(i))
       // Isolate one broker or a random subset. Clients can be on either side.
       const first = broker()
-      const few = chance.below(2) === 0
-      const inside = all.filter((host) => host === first || (!few && chance.below(2) === 0))
-      const share = chance.below(3)
-      return [...inside, ...clients.filter(() => share > 0 && chance.below(3) < share)]
+      const few = rng.below(2) === 0
+      const inside = all.filter((host) => host === first || (!few && rng.below(2) === 0))
+      const share = rng.below(3)
+      return [...inside, ...clients.filter(() => share > 0 && rng.below(3) < share)]
     },
-    way: () => (['both', 'both', 'out', 'in'] as const)[chance.below(4)] ?? 'both',
+    way: () => (['both', 'both', 'out', 'in'] as const)[rng.below(4)] ?? 'both',
   }
 }

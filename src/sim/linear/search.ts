@@ -21,8 +21,8 @@ export interface Candidate {
   readonly callMs: number
   readonly returnMs: number | undefined
   /**
-   * fixed: takes effect between call and return, with this outcome. optional: between them, or never. open: at any time
-   * after the call, or never.
+   * When the operation takes effect. `fixed`: between call and return, with this outcome.
+   * `optional`: between them, or never. `open`: any time after the call, or never.
    */
   readonly mode: 'fixed' | 'optional' | 'open'
   /** Index of the candidate that must take effect first. */
@@ -53,7 +53,7 @@ class Search {
   private readonly underWay = new Set<number>()
   /** Open operations in call order, grouped by effect. */
   private readonly open = new Map<string, number[]>()
-  private situations = new Situations()
+  private configurations = new Situations()
   private stepsLeft: number
 
   constructor(candidates: readonly Candidate[], stepsMax: number) {
@@ -65,7 +65,7 @@ class Search {
         for (const key of Object.keys(operation.policy)) keys.add(key)
     }
     this.keys = [...keys]
-    this.situations.add({ state: NOTHING_YET, done: [], used: [] }, this.keys)
+    this.configurations.add({ state: NOTHING_YET, done: [], used: [] }, this.keys)
   }
 
   run(): Verdict {
@@ -76,8 +76,8 @@ class Search {
       }
       const next = this.return(at)
       if (this.stepsLeft <= 0) return { kind: 'undecided' }
-      if (next.size === 0) return { kind: 'stuck', at, states: this.situations.states() }
-      this.situations = next
+      if (next.size === 0) return { kind: 'stuck', at, states: this.configurations.states() }
+      this.configurations = next
     }
     return { kind: 'ordered' }
   }
@@ -94,18 +94,18 @@ class Search {
     this.underWay.add(at)
     if (mode !== 'fixed' || !onlyLooks(outcome)) return
     const next = new Situations()
-    for (const situation of this.situations) next.add(this.looked(situation), this.keys)
-    this.situations = next
+    for (const configuration of this.configurations) next.add(this.looked(configuration), this.keys)
+    this.configurations = next
   }
 
   private return(at: number): Situations {
     const next = new Situations()
     const later: Situation[] = []
     const optional = this.candidate(at).mode === 'optional'
-    for (const situation of this.situations) {
-      const done = situation.done.includes(at)
-      if (done || optional) next.add(returned(situation, at), this.keys)
-      if (!done) later.push(situation)
+    for (const configuration of this.configurations) {
+      const done = configuration.done.includes(at)
+      if (done || optional) next.add(returned(configuration, at), this.keys)
+      if (!done) later.push(configuration)
     }
     this.lead(later, at, next)
     this.underWay.delete(at)
@@ -127,19 +127,19 @@ class Search {
   }
 
   /** Yields the configurations reachable by applying one operation. */
-  private *steps(situation: Situation): Generator<Situation> {
+  private *steps(configuration: Situation): Generator<Situation> {
     for (const at of this.underWay) {
-      if (situation.done.includes(at) || !this.mayGo(situation, at)) continue
-      const state = this.stateAfter(situation.state, at)
+      if (configuration.done.includes(at) || !this.mayGo(configuration, at)) continue
+      const state = this.stateAfter(configuration.state, at)
       if (state === undefined) continue
-      yield this.looked({ ...situation, state, done: inserted(situation.done, at) })
+      yield this.looked({ ...configuration, state, done: inserted(configuration.done, at) })
     }
     for (const same of this.open.values()) {
-      const at = same.find((one) => !situation.used.includes(one))
+      const at = same.find((one) => !configuration.used.includes(one))
       if (at === undefined) continue
-      const state = this.stateAfter(situation.state, at)
+      const state = this.stateAfter(configuration.state, at)
       if (state === undefined) continue
-      yield this.looked({ ...situation, state, used: inserted(situation.used, at) })
+      yield this.looked({ ...configuration, state, used: inserted(configuration.used, at) })
     }
   }
 
@@ -152,21 +152,21 @@ class Search {
   }
 
   /** Applies every in-flight read whose result matches the state. */
-  private looked(situation: Situation): Situation {
-    let { done } = situation
+  private looked(configuration: Situation): Situation {
+    let { done } = configuration
     for (let before = -1; before !== done.length; ) {
       before = done.length
       for (const at of this.underWay) {
         const { mode, operation, outcome } = this.candidate(at)
         if (mode !== 'fixed' || !onlyLooks(outcome) || done.includes(at)) continue
-        if (!this.mayGo({ ...situation, done }, at)) continue
+        if (!this.mayGo({ ...configuration, done }, at)) continue
         this.stepsLeft--
-        if (answered(situation.state, operation, outcome) === situation.state) {
+        if (answered(configuration.state, operation, outcome) === configuration.state) {
           done = inserted(done, at)
         }
       }
     }
-    return { ...situation, done }
+    return { ...configuration, done }
   }
 
   private mayGo({ done }: Situation, at: number): boolean {
@@ -189,13 +189,13 @@ class Situations {
   size = 0
 
   /** Returns false if an equal or dominating configuration is present. */
-  add(situation: Situation, keys: readonly string[]): boolean {
-    const key = `${situation.done.join()};${stateKey(situation.state, keys)}`
+  add(configuration: Situation, keys: readonly string[]): boolean {
+    const key = `${configuration.done.join()};${stateKey(configuration.state, keys)}`
     const alike = this.known.get(key) ?? []
-    if (alike.some(({ used }) => isPart(used, situation.used))) return false
-    const kept = alike.filter(({ used }) => !isPart(situation.used, used))
+    if (alike.some(({ used }) => isPart(used, configuration.used))) return false
+    const kept = alike.filter(({ used }) => !isPart(configuration.used, used))
     this.size += 1 + kept.length - alike.length
-    kept.push(situation)
+    kept.push(configuration)
     this.known.set(key, kept)
     return true
   }
@@ -235,8 +235,8 @@ function effectKey(operation: Operation): string {
   return JSON.stringify(operation)
 }
 
-function returned(situation: Situation, at: number): Situation {
-  return { ...situation, done: situation.done.filter((one) => one !== at) }
+function returned(configuration: Situation, at: number): Situation {
+  return { ...configuration, done: configuration.done.filter((one) => one !== at) }
 }
 
 function inserted(ascending: readonly number[], one: number): readonly number[] {

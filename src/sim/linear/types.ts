@@ -1,6 +1,6 @@
 // Histories of metadata operations on topics, as their callers saw them.
 //
-//   client-1   ├── create ──────┤ created t1          an operation takes effect at one moment between
+//   client-1   ├── create ──────┤ created t1          an operation takes effect atomically between
 //   client-2        ├── describe ──┤ absent           its call and its return, if at all
 //   client-3            ├── alter ─── ...  unknown    or at any moment after its call, or never
 //

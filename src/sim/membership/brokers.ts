@@ -135,7 +135,7 @@ export class Brokers {
     if (!(error instanceof EastGuardError) || error.code !== 'CLUSTER_MISMATCH') return
     if (this.standings[broker] !== 'mistaken') {
       this.watcher.violation(
-        `${brokerHost(broker)} has not founded a cluster by mistake, and stops`,
+        `${brokerHost(broker)} stopped with CLUSTER_MISMATCH despite correct seeds`,
       )
       return
     }

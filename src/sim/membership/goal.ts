@@ -33,12 +33,12 @@ export function missingOfShards(goal: Goal, shards: readonly Kept[]): string | u
     // Two voters tolerate no failure, so the second stays a learner until there is a third.
     const enough = wanted.length < goal.copies && voters.length === 1 ? learners : []
     const missing = wanted.find((node) => !voters.includes(node) && !enough.includes(node))
-    if (missing !== undefined) return `shard ${shard} is not kept by ${goal.live.get(missing)}`
+    if (missing !== undefined) return `shard ${shard} has no replica on ${goal.live.get(missing)}`
     const surplus = [...voters, ...learners].find(
       (node) => !wanted.includes(node) && !mayStay(goal, wanted, node),
     )
     if (surplus !== undefined) {
-      return `shard ${shard} is still kept by ${goal.live.get(surplus) ?? `${surplus}, which is gone`}`
+      return `shard ${shard} still has a replica on ${goal.live.get(surplus) ?? `${surplus}, which is gone`}`
     }
     const [first] = wanted.filter((node) => voters.includes(node))
     if (leader !== first) return `shard ${shard} is led by ${goal.live.get(leader)}`
@@ -72,7 +72,7 @@ function unevenness(members: readonly NodeId[], shards: readonly Kept[]): string
 
 /** Describes the first error in a broker's cluster description, if any. */
 export function missingOfView(goal: Goal, told: Described | undefined): string | undefined {
-  if (told === undefined) return 'it does not say'
+  if (told === undefined) return 'describe-cluster failed'
   const seen = told.brokers.filter(({ state }) => state === 'alive').map(({ nodeId }) => nodeId)
   const absent = [...goal.live].find(([node]) => !seen.includes(node))
   if (absent !== undefined) return `it does not see ${absent[1]}`
@@ -83,7 +83,7 @@ export function missingOfView(goal: Goal, told: Described | undefined): string |
     const host = goal.live.get(nodeId)
     if (host === undefined) continue
     if (nodeNumber === 0) return `it does not know the number of ${host}`
-    if (role !== goal.roleOf(nodeId)) return `it takes ${host} for ${role}`
+    if (role !== goal.roleOf(nodeId)) return `it reports the wrong role for ${host}: ${role}`
     if (role !== 'member' && (shards > 0 || leads > 0)) return `it says that ${host} holds shards`
   }
   return undefined

@@ -85,7 +85,7 @@ export class Operator {
         break
       } catch (error) {
         if (!(error instanceof EastGuardError)) throw error
-        watcher.say(`operator: ${node} is not made ${role}: ${error.code}`)
+        watcher.say(`operator: cannot set ${node} to ${role}: ${error.code}`)
         if (error.code === 'UNKNOWN_BROKER' || error.code === 'METADATA_CONFLICT') break
       }
       await pause(ports.clock, 500)

@@ -78,64 +78,64 @@ const COMINGS: readonly Coming[] = [
 ]
 
 export function membershipPlan(seed: number): MembershipPlan {
-  const chance = prng(seed)
-  const many = chance.below(MANY_EVERY) === 0
-  const count = many ? 8 + chance.below(MANY - 7) : 1 + chance.below(FEW_MAX)
-  const first = chance.below(2) === 0 ? count : 1 + chance.below(count)
-  const packetLoss = (chance.below(3) === 0 ? 0.1 : 0) * chance.float()
+  const rng = prng(seed)
+  const many = rng.below(MANY_EVERY) === 0
+  const count = many ? 8 + rng.below(MANY - 7) : 1 + rng.below(FEW_MAX)
+  const first = rng.below(2) === 0 ? count : 1 + rng.below(count)
+  const packetLoss = (rng.below(3) === 0 ? 0.1 : 0) * rng.float()
   const clients = Array.from({ length: many ? 1 : 3 }, (_, i) => `m${i + 1}`)
   return {
     seed,
-    shards: many || chance.below(3) > 0 ? 4 : 8,
-    brokers: Array.from({ length: count }, (_, i) => memberPlan(chance, i, first)),
-    settings: storagePlan(chance.u32()).settings,
-    replaceMs: 4000 + chance.below(8000),
-    tidy: chance.below(2) === 0,
+    shards: many || rng.below(3) > 0 ? 4 : 8,
+    brokers: Array.from({ length: count }, (_, i) => memberPlan(rng, i, first)),
+    settings: storagePlan(rng.u32()).settings,
+    replaceMs: 4000 + rng.below(8000),
+    tidy: rng.below(2) === 0,
     packetLoss,
-    packetDoubling: (chance.below(3) === 0 ? 0.2 : 0) * chance.float(),
+    packetDoubling: (rng.below(3) === 0 ? 0.2 : 0) * rng.float(),
     clients,
     thinkMsMax: many ? 2000 : 1200,
-    steps: steps(chance, { brokers: count, clients }, first),
+    steps: steps(rng, { brokers: count, clients }, first),
     // With packet loss, a slow response cannot be attributed to the isolated broker.
-    ending: packetLoss === 0 && chance.below(2) === 0 ? 'black hole' : 'restart',
+    ending: packetLoss === 0 && rng.below(2) === 0 ? 'black hole' : 'restart',
   }
 }
 
-function memberPlan(chance: Prng, broker: number, first: number): MemberPlan {
+function memberPlan(rng: Prng, broker: number, first: number): MemberPlan {
   return {
-    ...drawnClock(chance),
-    seeds: seedsOf(chance, broker, first),
-    startsAtMs: broker < first ? chance.below(3000) : undefined,
+    ...drawnClock(rng),
+    seeds: seedsOf(rng, broker, first),
+    startsAtMs: broker < first ? rng.below(3000) : undefined,
   }
 }
 
 /** Seed lists lead transitively to broker 0, which bootstraps. Seeds may be down at first. */
-function seedsOf(chance: Prng, broker: number, first: number): readonly number[] {
-  const itself = chance.below(2) === 0 ? [broker] : []
+function seedsOf(rng: Prng, broker: number, first: number): readonly number[] {
+  const itself = rng.below(2) === 0 ? [broker] : []
   if (broker === 0) return itself
   const older = Math.min(broker, first)
-  const seeds = Array.from({ length: 1 + chance.below(3) }, () => chance.below(older))
+  const seeds = Array.from({ length: 1 + rng.below(3) }, () => rng.below(older))
   return [...itself, ...new Set(seeds)]
 }
 
-function steps(chance: Prng, hosts: Hosts, first: number): readonly TimedStep[] {
+function steps(rng: Prng, hosts: Hosts, first: number): readonly TimedStep[] {
   const made: TimedStep[] = []
   const at = (step: MembershipStep): void => {
-    made.push({ ...step, atMs: chance.below(CALM_AT_MS) })
+    made.push({ ...step, atMs: rng.below(CALM_AT_MS) })
   }
   for (let broker = first; broker < hosts.brokers; broker++) at({ kind: 'join', broker })
-  const kinds = TROUBLES.filter(() => chance.below(4) === 0)
-  for (let left = kinds.length === 0 ? 0 : chance.below(12); left > 0; left--) {
-    const kind = kinds[chance.below(kinds.length)] as Trouble
-    for (const step of trouble(chance, kind, hosts, undefined)) {
+  const kinds = TROUBLES.filter(() => rng.below(4) === 0)
+  for (let left = kinds.length === 0 ? 0 : rng.below(12); left > 0; left--) {
+    const kind = kinds[rng.below(kinds.length)] as Trouble
+    for (const step of trouble(rng, kind, hosts, undefined)) {
       if (isPlain(step)) at(step)
     }
   }
-  const comings = COMINGS.filter(() => chance.below(3) === 0)
-  for (let left = comings.length === 0 ? 0 : 1 + chance.below(6); left > 0; left--) {
-    const step = coming(chance, comings[chance.below(comings.length)] as Coming, hosts)
+  const comings = COMINGS.filter(() => rng.below(3) === 0)
+  for (let left = comings.length === 0 ? 0 : 1 + rng.below(6); left > 0; left--) {
+    const step = coming(rng, comings[rng.below(comings.length)] as Coming, hosts)
     at(step)
-    if (step.kind === 'drain' && chance.below(3) > 0) at({ kind: 'undrain', broker: step.broker })
+    if (step.kind === 'drain' && rng.below(3) > 0) at({ kind: 'undrain', broker: step.broker })
   }
   return made.sort((a, b) => a.atMs - b.atMs)
 }
@@ -144,9 +144,9 @@ function isPlain(step: Step): step is Exclude<MembershipStep, ComingStep> {
   return !['move', 'hand-over', 'wipe', 'copy', 'restore'].includes(step.kind)
 }
 
-function coming(chance: Prng, kind: Coming, hosts: Hosts): MembershipStep {
-  const broker = chance.below(hosts.brokers)
-  const downMs = 1 + chance.below(chance.below(2) === 0 ? 500 : 8000)
+function coming(rng: Prng, kind: Coming, hosts: Hosts): MembershipStep {
+  const broker = rng.below(hosts.brokers)
+  const downMs = 1 + rng.below(rng.below(2) === 0 ? 500 : 8000)
   switch (kind) {
     case 'retire':
     case 'drain':
@@ -156,15 +156,15 @@ function coming(chance: Prng, kind: Coming, hosts: Hosts): MembershipStep {
     case 'remove':
       return { kind, broker, downMs }
     case 'mass-restart': {
-      const each = Array.from({ length: hosts.brokers }, () => 1 + chance.below(downMs))
-      return { kind, gently: chance.below(2) === 0, downMs: each }
+      const each = Array.from({ length: hosts.brokers }, () => 1 + rng.below(downMs))
+      return { kind, gently: rng.below(2) === 0, downMs: each }
     }
     case 'long partition': {
       // Long enough for SWIM to declare the isolated brokers dead and gossip it.
       const inside = Array.from({ length: hosts.brokers }, (_, i) => brokerHost(i)).filter(
-        (_, i) => i === broker || chance.below(3) === 0,
+        (_, i) => i === broker || rng.below(3) === 0,
       )
-      return { kind: 'partition', side: inside, way: 'both', forMs: 12_000 + chance.below(15_000) }
+      return { kind: 'partition', side: inside, way: 'both', forMs: 12_000 + rng.below(15_000) }
     }
   }
 }

@@ -170,7 +170,7 @@ class Run extends Stage {
   /** Describes the first unmet convergence condition, if any. */
   private missing(): string | undefined {
     const { brokers, comings, watch } = this
-    if (!comings.done) return 'the operator has not got what was asked for'
+    if (!comings.done) return 'operator requests are still pending'
     const down = brokers.members.find((broker) => !this.isReady(broker))
     if (down !== undefined) return `${brokerHost(down)} is not up`
     const kept = watch.settled
@@ -229,7 +229,7 @@ class Run extends Stage {
       )
     // Flush out half-open connections left by earlier faults.
     const now = this.world.clock.monotonic()
-    await this.untilAll('everybody is asked', proofs(now + CONVERGE_MS), 2 * CONVERGE_MS)
+    await this.untilAll('the other brokers respond', proofs(now + CONVERGE_MS), 2 * CONVERGE_MS)
     for (const host of this.hosts) {
       if (host !== brokerHost(hidden)) faults.cutForEver(brokerHost(hidden), host)
     }
@@ -250,7 +250,7 @@ class Run extends Stage {
     const { brokers, comings, plan, watch } = this
     const before = watch.moves
     const gently = plan.seed % 2 === 0
-    this.say('all are started anew')
+    this.say('restarting all brokers')
     const { seed, replaceMs } = plan
     const last = brokers.members.at(-1)
     // In half the runs, the last broker returns long after the others have settled.
@@ -264,7 +264,7 @@ class Run extends Stage {
       brokers.all.map((_, broker) => downMs(broker)),
       gently,
     )
-    await this.untilAll('all stop', [this.pause(STOP_MS)], 2 * STOP_MS)
+    await this.untilAll('all brokers stop', [this.pause(STOP_MS)], 2 * STOP_MS)
     const up = (): boolean => brokers.members.every((one) => this.isReady(one))
     await this.until('all are up again', up, START_MS_MAX)
     await this.untilAll('time passes', [this.pause(STILL_MS)], 2 * STILL_MS)

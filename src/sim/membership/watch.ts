@@ -177,8 +177,8 @@ export class Watch {
     const { voters } = members
     const there = voters.filter((node) => atMs - (this.lastThere.get(node) ?? -GONE_MS) < GONE_MS)
     if (there.length >= Math.floor(voters.length / 2) + 1) return
-    const who = `${this.names(voters)}, of whom only ${this.names(there)} have been there lately`
-    this.options.watcher.violation(`shard ${number} takes a step to the voters ${who}`)
+    const who = `${this.names(voters)}, of which only ${this.names(there)} were recently alive`
+    this.options.watcher.violation(`shard ${number} changed its voters to ${who}`)
   }
 
   /** Runs one poll after the promotion, so that the voter has time to learn the commit index. */
@@ -200,14 +200,14 @@ export class Watch {
     const { kept, led } = shard
     const voters = kept?.view.members.voters ?? []
     const { machines, linksAreBad, watcher } = this.options
-    const atEase = machines().filter(
+    const healthy = machines().filter(
       ({ shards, nodeId, latencyMs }) =>
         shards !== undefined &&
         latencyMs <= CALM_LATENCY_MS &&
         nodeId !== undefined &&
         voters.includes(nodeId),
     )
-    const should = !linksAreBad() && atEase.length >= Math.floor(voters.length / 2) + 1
+    const should = !linksAreBad() && healthy.length >= Math.floor(voters.length / 2) + 1
     if (led || kept === undefined || !should) {
       shard.missingSince = undefined
       return
@@ -215,13 +215,13 @@ export class Watch {
     shard.missingSince ??= now
     if (now - shard.missingSince <= LEADERLESS_MS) return
     shard.missingSince = undefined
-    const who = `${atEase.map(({ host }) => host).join(' ')} of ${this.names(voters)}`
-    watcher.violation(`shard ${number} has no leader for long, though ${who} are there`)
+    const who = `${healthy.map(({ host }) => host).join(' ')} of ${this.names(voters)}`
+    watcher.violation(`shard ${number} had no leader for ${LEADERLESS_MS} ms with ${who} healthy`)
   }
 
   private names(nodes: readonly NodeId[]): string {
     const name = (node: NodeId): string =>
-      this.options.machines().find(({ nodeId }) => nodeId === node)?.host ?? 'one that is no more'
+      this.options.machines().find(({ nodeId }) => nodeId === node)?.host ?? 'a former node'
     return nodes.map(name).join(' ')
   }
 }

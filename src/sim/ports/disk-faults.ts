@@ -88,7 +88,7 @@ export class Faults {
   plan(wanted: FaultPlan): () => void {
     const { operation, fault } = wanted
     const syncs = operation === 'sync' || operation === 'syncDir'
-    assert(!syncs || fault !== 'full', 'the port tells of no sync that there was no room for it')
+    assert(!syncs || fault !== 'full', 'a sync cannot fail with a full disk')
     const plan = { ...wanted, seen: 0 }
     this.plans = [...this.plans, plan]
     return () => {

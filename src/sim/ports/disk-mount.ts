@@ -34,22 +34,22 @@ export interface DiskWork<T> {
 const ZEROS: Uint8Array = new Uint8Array(64 * PAGE_BYTES)
 
 export class MountedDisk implements Disk {
-  private readonly platter: Platter
+  private readonly device: Platter
   private readonly mount: number
 
-  constructor(platter: Platter) {
-    this.platter = platter
-    this.mount = platter.crashes
+  constructor(device: Platter) {
+    this.device = device
+    this.mount = device.crashes
   }
 
   private operate<T>(work: DiskWork<T>): Promise<T> {
-    return this.platter.operate(this.mount, work)
+    return this.device.operate(this.mount, work)
   }
 
   open(path: string, options: OpenOptions): Promise<DiskFile> {
     checkPath(path)
     const opened = (): SimFile => {
-      const { tree } = this.platter
+      const { tree } = this.device
       const { dir, name } = tree.place(path)
       const found = dir.current.get(name)
       if (found?.kind === 'directory') throw new DiskError('io', path, `${path} is a directory`)
@@ -64,7 +64,7 @@ export class MountedDisk implements Disk {
     }
     return this.operate({
       what: { kind: 'open', path },
-      run: () => new MountedFile(this.platter, this.mount, path, opened(), options),
+      run: () => new MountedFile(this.device, this.mount, path, opened(), options),
       stopped: ({ chance }) => {
         if (chance.below(2) === 0) ifPossible(opened)
       },
@@ -73,34 +73,34 @@ export class MountedDisk implements Disk {
 
   makeDir(path: string): Promise<void> {
     checkPath(path)
-    return this.change({ kind: 'makeDir', path }, () => this.platter.tree.making(path))
+    return this.change({ kind: 'makeDir', path }, () => this.device.tree.making(path))
   }
 
   rename(from: string, to: string): Promise<void> {
     checkPath(from)
     checkPath(to)
     return this.change({ kind: 'rename', path: from, to }, () =>
-      this.platter.tree.renaming(from, to),
+      this.device.tree.renaming(from, to),
     )
   }
 
   remove(path: string): Promise<void> {
     checkPath(path)
     assert(path !== '.', 'the data directory itself is never removed')
-    return this.change({ kind: 'remove', path }, () => this.platter.tree.removing(path))
+    return this.change({ kind: 'remove', path }, () => this.device.tree.removing(path))
   }
 
   /** Applies directory changes. A crash or error applies a random prefix of them. */
   private change(what: DiskWork<void>['what'], steps: () => readonly Step[]): Promise<void> {
-    const { platter } = this
+    const { device } = this
     const part = (chance: Prng): void =>
       ifPossible(() => {
         const all = steps()
-        platter.tree.take(all.slice(0, chance.below(all.length + 1)))
+        device.tree.take(all.slice(0, chance.below(all.length + 1)))
       })
     return this.operate({
       what,
-      run: () => platter.tree.take(steps()),
+      run: () => device.tree.take(steps()),
       stopped: ({ chance }) => part(chance),
       failed: part,
     })
@@ -111,7 +111,7 @@ export class MountedDisk implements Disk {
     return this.operate({
       what: { kind: 'list', path },
       run: () =>
-        [...this.platter.tree.dir(path).current].map(([name, { kind }]) => ({ name, kind })),
+        [...this.device.tree.dir(path).current].map(([name, { kind }]) => ({ name, kind })),
     })
   }
 
@@ -119,14 +119,14 @@ export class MountedDisk implements Disk {
     checkPath(path)
     return this.operate({
       what: { kind: 'syncDir', path },
-      run: () => this.platter.tree.syncDir(this.platter.tree.dir(path)),
+      run: () => this.device.tree.syncDir(this.device.tree.dir(path)),
     })
   }
 
   space(): Promise<DiskSpace> {
     return this.operate({
       what: { kind: 'space', path: '.' },
-      run: () => this.platter.space(),
+      run: () => this.device.space(),
     })
   }
 
@@ -136,7 +136,7 @@ export class MountedDisk implements Disk {
     return this.operate({
       what,
       run: () => {
-        const { locks, tree } = this.platter
+        const { locks, tree } = this.device
         if (locks.has(path)) throw diskFault('locked', 'lock', path)
         tree.take(tree.making(path))
         locks.add(path)
@@ -149,14 +149,14 @@ export class MountedDisk implements Disk {
 
 class MountedFile implements DiskFile {
   readonly path: string
-  private readonly platter: Platter
+  private readonly device: Platter
   private readonly mount: number
   private readonly file: SimFile
   private readonly options: OpenOptions
   private closed = false
 
-  constructor(platter: Platter, mount: number, path: string, file: SimFile, options: OpenOptions) {
-    this.platter = platter
+  constructor(device: Platter, mount: number, path: string, file: SimFile, options: OpenOptions) {
+    this.device = device
     this.mount = mount
     this.path = path
     this.file = file
@@ -165,7 +165,7 @@ class MountedFile implements DiskFile {
 
   private operate<T>(work: DiskWork<T>): Promise<T> {
     assert(!this.closed, `${this.path} is used after it was closed`)
-    return this.platter.operate(this.mount, work)
+    return this.device.operate(this.mount, work)
   }
 
   read(into: Uint8Array, position: number): Promise<number> {
@@ -204,7 +204,7 @@ class MountedFile implements DiskFile {
 
   /** A partial write of up to `most` bytes. With O_DSYNC it is also a failed sync. */
   private writePrefix(bytes: Uint8Array, position: number, most: number): void {
-    const chance = this.platter.failing
+    const chance = this.device.failing
     this.file.write(bytes.slice(0, chance.below(most + 1)), position)
     if (this.options.durable === true) this.file.failSync(this.file.beginSync(), chance)
   }
@@ -286,7 +286,7 @@ class MountedFile implements DiskFile {
   /** Clamps `end` to the available disk space. */
   private roomFor(end: number): number {
     const { size } = this.file
-    return end <= size ? end : size + this.platter.room(end - size)
+    return end <= size ? end : size + this.device.room(end - size)
   }
 }
 

@@ -2,7 +2,7 @@
 //
 //   const sim = simDisk({ seed })
 //   const disk = sim.mount()                    the running process's view
-//   ... sim.crash({ keepUnsynced: false }) ...  the process is gone; calls through `disk` never come back
+//   sim.crash({ keepUnsynced: false })          calls through `disk` never complete
 //   const again = sim.mount()                   what the next process finds
 //
 // `keepUnsynced` selects the crash: true kills the process but keeps the page cache, false is a
@@ -71,7 +71,7 @@ export interface SimDisk {
   readonly trace: readonly Operation[]
   forgetTrace(): void
 
-  /** Everything that is on the disk and in its cache. Pages are shared, so it is cheap: no bytes are copied. */
+  /** Captures the disk and its page cache. Cheap, because pages are shared. */
   snapshot(): DiskImage
   /** Crashes the disk and rolls it back to `image`. */
   restore(image: DiskImage): void

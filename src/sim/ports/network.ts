@@ -240,7 +240,7 @@ class Network implements SimNetwork {
   }
 
   resetAfter(from: string, to: string, bytes: number): void {
-    assert(bytes > 0, 'a connection is reset behind some byte')
+    assert(bytes > 0, 'resetAfter needs a positive byte count')
     this.links.between(from, to).resetAfter(bytes)
   }
 

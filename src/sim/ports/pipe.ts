@@ -1,11 +1,9 @@
 // One direction of a simulated TCP connection: data arrives once and in order, or the sender times
 // out.
 //
-//   send ──link passes──> delivered ──way back passes──> acknowledged
-//     │                       └──way back is cut──> unacknowledged ─┐
-//     │                       └──something before it is missing──> kept until that has come
-//     └──link is cut, chunk lost──> lost ───────────────────────────┴──> again after 200 ms, 400 ms, ... 3 s
-//                                                                          └──nothing for the time-out──> given up
+//   send ──link up──> delivered in order ──reverse link up──> acknowledged
+//     │                    └──reverse link cut──┐
+//     └──link cut or chunk lost─────────────────┴──> retry after 200 ms ... 3 s ──> timeout
 //
 // A short cut stalls a connection and a long one breaks it; an idle connection is unaffected.
 // Acknowledgements are not events: the reverse link is checked at delivery.

@@ -113,16 +113,16 @@ export class SimFile {
   failSync(ticket: number, chance: Prng): void {
     const dropped = chance.below(4) === 0
     for (const [page, older] of this.older) {
-      const [platter] = older
-      if (platter === undefined || platter.replacedIn > ticket || chance.below(4) === 0) continue
+      const [onDevice] = older
+      if (onDevice === undefined || onDevice.replacedIn > ticket || chance.below(4) === 0) continue
       const [next, ...left] = older.filter(({ replacedIn }) => replacedIn > ticket)
       if (next !== undefined) {
-        this.older.set(page, [{ ...next, value: platter.value }, ...left])
+        this.older.set(page, [{ ...next, value: onDevice.value }, ...left])
         continue
       }
       this.older.delete(page)
-      if (dropped) this.setPage(page, platter.value)
-      else this.lost.set(page, platter.value)
+      if (dropped) this.setPage(page, onDevice.value)
+      else this.lost.set(page, onDevice.value)
     }
     const [size] = this.olderSizes
     if (size !== undefined && this.olderSizes.every(({ replacedIn }) => replacedIn <= ticket)) {
@@ -136,7 +136,7 @@ export class SimFile {
     for (const [page, older] of this.older) {
       this.setPage(page, survivingPage(older, this.page(page), luck))
     }
-    for (const [page, platter] of this.lost) this.setPage(page, platter)
+    for (const [page, onDevice] of this.lost) this.setPage(page, onDevice)
     const size = survivingSize(this.olderSizes, this.lostSize ?? this.size, luck)
     this.older.clear()
     this.lost.clear()
@@ -215,8 +215,8 @@ export class SimFile {
       const changed = older.map((one) => ({ ...one, value: change(one.value) }))
       this.older.set(page, changed)
     }
-    const platter = this.lost.get(page)
-    if (platter !== undefined) this.lost.set(page, change(platter))
+    const onDevice = this.lost.get(page)
+    if (onDevice !== undefined) this.lost.set(page, change(onDevice))
   }
 
   private replace(page: number, next: Page): void {
@@ -283,14 +283,14 @@ function cutPage(page: Page, kept: number): Page {
 }
 
 function survivingPage(older: readonly Older<Page>[], newest: Page, luck: Luck | undefined): Page {
-  const platter = older[0]?.value ?? newest
-  if (luck === undefined) return platter
+  const onDevice = older[0]?.value ?? newest
+  if (luck === undefined) return onDevice
   const { chance, share } = luck
   const pick =
     chance.float() < share ? newest : (older[chance.below(older.length)]?.value ?? newest)
   if (chance.below(8) > 0) return pick
   // Torn write: only the first sectors reached the device.
-  const torn = platter.slice()
+  const torn = onDevice.slice()
   const end = sectorEnd(chance.below(PAGE_BYTES))
   torn.set(newest.subarray(0, end))
   return torn
@@ -301,8 +301,8 @@ function survivingSize(
   newest: number,
   luck: Luck | undefined,
 ): number {
-  const platter = older[0]?.value ?? newest
-  if (luck === undefined || older.length === 0) return platter
+  const onDevice = older[0]?.value ?? newest
+  if (luck === undefined || older.length === 0) return onDevice
   const { chance, share } = luck
   if (chance.float() < share) return newest
   const pick = older[chance.below(older.length)]?.value ?? newest

@@ -2,7 +2,7 @@
 //
 //   current   what open and list see
 //   durable   what is left after a power cut
-//   pending   steps between the two, in order; each is atomic (a rename is one step that changes two names)
+//   pending   the ordered, atomic steps between the two (a rename is one step)
 //
 // `syncDir` persists its directory's steps and the earlier steps that they depend on. Other steps
 // stay pending, so code that syncs the wrong directory loses files.

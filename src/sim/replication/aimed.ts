@@ -41,9 +41,9 @@ const REPLICAS = [LEADER, ...FOLLOWERS] as const
 /** Time for the WAL to write a sync mark. Until then, corruption looks like a torn write. */
 const MARKED_MS = 50
 
-export function aimedSteps(chance: Prng, aim: Aim, brokers: number): AimedStep['steps'] {
+export function aimedSteps(rng: Prng, aim: Aim, brokers: number): AimedStep['steps'] {
   const others = OTHERS.filter((broker) => broker < brokers)
-  const forMs = 2500 + chance.below(5000)
+  const forMs = 2500 + rng.below(5000)
   const cut = (from: number, to: number, afterMs: number = 0): StruckStep => {
     const hosts = { from: brokerHost(from), to: brokerHost(to) }
     return { kind: 'cut', ...hosts, way: 'both', forMs, afterMs }
@@ -54,17 +54,17 @@ export function aimedSteps(chance: Prng, aim: Aim, brokers: number): AimedStep['
   switch (aim) {
     case 'stuck':
       return [
-        slow(LEADER, 800 + chance.below(800)),
-        ...FOLLOWERS.map((broker) => slow(broker, 100 + chance.below(500))),
+        slow(LEADER, 800 + rng.below(800)),
+        ...FOLLOWERS.map((broker) => slow(broker, 100 + rng.below(500))),
       ]
     case 'deserted':
       return [
-        ...FOLLOWERS.map((broker) => cut(LEADER, broker, chance.below(50))),
-        ...others.map((broker) => slow(broker, 50 + chance.below(500))),
+        ...FOLLOWERS.map((broker) => cut(LEADER, broker, rng.below(50))),
+        ...others.map((broker) => slow(broker, 50 + rng.below(500))),
       ]
     case 'unheard': {
       const from = brokerHost(LEADER)
-      const late = { latencyMs: 400 + chance.below(300), bytesPerMs: 200, forMs, afterMs: 0 }
+      const late = { latencyMs: 400 + rng.below(300), bytesPerMs: 200, forMs, afterMs: 0 }
       return [
         ...others.map((broker) => cut(LEADER, broker)),
         ...FOLLOWERS.map((broker) => {
@@ -74,21 +74,21 @@ export function aimedSteps(chance: Prng, aim: Aim, brokers: number): AimedStep['
     }
     case 'lost':
     case 'unsure': {
-      const downMs = REPLICAS.map(() => 1 + chance.below(9000))
+      const downMs = REPLICAS.map(() => 1 + rng.below(9000))
       const steps: StruckStep[] = []
       let afterMs = 1
       if (aim === 'unsure') {
-        downMs[LEADER] = 1 + chance.below(300)
-        for (const broker of FOLLOWERS) downMs[broker] = 5000 + chance.below(4000)
-        const shares = { byte: chance.float(), bit: chance.below(8) }
+        downMs[LEADER] = 1 + rng.below(300)
+        for (const broker of FOLLOWERS) downMs[broker] = 5000 + rng.below(4000)
+        const shares = { byte: rng.float(), bit: rng.below(8) }
         steps.push({ kind: 'flip-log', broker: LEADER, ...shares, afterMs: 0 })
         afterMs = MARKED_MS
       }
       return [...steps, { kind: 'power-cut', brokers: REPLICAS, keep: 'some', downMs, afterMs }]
     }
     case 'missing': {
-      const downMs = [10 + chance.below(300), ...FOLLOWERS.map(() => 5000 + chance.below(4000))]
-      const loss = FILE_LOSSES[chance.below(FILE_LOSSES.length)] as FileLoss
+      const downMs = [10 + rng.below(300), ...FOLLOWERS.map(() => 5000 + rng.below(4000))]
+      const loss = FILE_LOSSES[rng.below(FILE_LOSSES.length)] as FileLoss
       return [
         { kind: 'power-cut', brokers: REPLICAS, keep: 'some', downMs, afterMs: 0 },
         { kind: 'lose-files', broker: LEADER, loss, afterMs: 1 },
@@ -96,7 +96,7 @@ export function aimedSteps(chance: Prng, aim: Aim, brokers: number): AimedStep['
     }
     case 'unfenced':
       return [
-        { kind: 'pause', broker: LEADER, forMs, timersFirst: chance.below(2) === 0, afterMs: 0 },
+        { kind: 'pause', broker: LEADER, forMs, timersFirst: rng.below(2) === 0, afterMs: 0 },
         ...FOLLOWERS.flatMap((follower) => others.map((other) => cut(other, follower))),
       ]
   }

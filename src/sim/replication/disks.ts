@@ -70,7 +70,7 @@ export class Disks {
       typeof must === 'number'
         ? `${must} copies`
         : `copies on ${must.map(lacking).join(', or ')} too`
-    watcher.violation(`${name} is ${how} with ${owed} due, and durable on: ${where}`)
+    watcher.violation(`${name} is ${how} and needs ${owed}, but is durable only on: ${where}`)
   }
 
   /** After a replica is dropped, checks that the nodes in `left` have entry `end - 1`. */
@@ -91,7 +91,7 @@ export class Disks {
     if (holders >= Math.min(wanted, left.length)) return
     const names = lacking.map(({ host }) => host).join(' ')
     watcher.violation(
-      `a replica of ${key} is dropped, and ${names} of those left lack entry ${end - 1}`,
+      `a replica of ${key} is dropped, but remaining replicas ${names} lack entry ${end - 1}`,
     )
   }
 
@@ -105,7 +105,7 @@ export class Disks {
       if (!ready) continue
       for (const { segment, entry, batch } of unsyncedEntries(disk)) {
         if (has(disk, batch)) continue
-        watcher.violation(`${host} has entry ${entry} of ${segment}, and not after a power cut`)
+        watcher.violation(`${host} has entry ${entry} of ${segment}, but it is not durable`)
         return
       }
     }

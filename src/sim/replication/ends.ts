@@ -80,7 +80,8 @@ export class Ends {
       const where = `${host}: ${topic.name} range ${range.range} segment ${segment.segment}`
       const key = `${topic.topicId}/${range.range}/${segment.segment}`
       const back = before?.firstOffsets.some((first, i) => (segment.firstOffsets[i] ?? 0) < first)
-      if (back === true) this.watcher.violation(`${where} begins below the one before it`)
+      if (back === true)
+        this.watcher.violation(`${where} starts at a lower offset than the previous segment`)
       before = segment
       const isNew = this.isNew(segment)
       if (isNew) this.noteBegin(topic.topicId, range.firstPartition, segment)
@@ -189,7 +190,7 @@ export function missingOf(
     for (const segment of range.segments) {
       const where = `${topic.name} range ${range.range} segment ${segment.segment} (${segment.state})`
       const gone = segment.replicas.find((node) => !live.has(node))
-      if (gone !== undefined) return `${where} is still kept by ${gone}, which is gone`
+      if (gone !== undefined) return `${where} still has a replica on ${gone}, which is gone`
       if (segment.replicas.length !== replicas)
         return `${where} has ${segment.replicas.length} replicas`
       if (segment.state === 'open') continue

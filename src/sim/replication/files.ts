@@ -54,7 +54,7 @@ export function* unsyncedEntries(disk: SimDisk): Generator<{
   }
 }
 
-/** The batch of the last entry of a segment of `end` entries, from the first disk that has it in a file. */
+/** The batch of entry `end - 1`, from the first disk that has it in a segment file. */
 export function lastEntry(disks: readonly SimDisk[], key: string, end: number): Buffer | undefined {
   for (const disk of disks) {
     const path = disk.paths().find((one) => segmentOf(one) === key)

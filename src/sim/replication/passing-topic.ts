@@ -48,7 +48,7 @@ export class PassingTopic {
   private async life(untilMs: number): Promise<void> {
     const log = `${NAME}#${++this.lives}`
     const admin = this.client.admin()
-    const made = await this.insist('make', untilMs, async () => {
+    const made = await this.insist('create', untilMs, async () => {
       const { topicId } = await admin.createTopic(NAME, { policy: POLICY, ifNotExists: true })
       return topicId
     })
@@ -109,11 +109,11 @@ export class PassingTopic {
     while (nowMs() < untilMs) {
       try {
         const done = await run()
-        watcher.say(`${host}: ${what} ${NAME}, life ${this.lives}: done`)
+        watcher.say(`${host}: ${what} ${NAME}, incarnation ${this.lives}: done`)
         return done
       } catch (error) {
         const code = codeOf(error)
-        watcher.say(`${host}: ${what} ${NAME}, life ${this.lives}: ${code}`)
+        watcher.say(`${host}: ${what} ${NAME}, incarnation ${this.lives}: ${code}`)
       }
       await this.rest(200)
     }

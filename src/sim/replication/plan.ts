@@ -104,142 +104,142 @@ const LOSSES: readonly Loss[] = ['wipe', 'restore', 'flip', 'log', 'files']
 const HARMLESS: readonly Kind[] = ['wall', 'reset', 'slow-link']
 
 export function replicationPlan(seed: number): ReplicationPlan {
-  const chance = prng(seed)
+  const rng = prng(seed)
   // With three brokers there is no spare: after a failure, segments have two replicas.
   const brokers = seed % 3 === 0 ? 3 : 5
-  const mode = chance.below(2) === 0 ? 'safety' : 'liveness'
-  const loss = chance.below(2) === 0 ? LOSSES[chance.below(LOSSES.length)] : undefined
-  const topics = topicPlans(chance, loss !== undefined)
-  const writers = writerPlans(chance, topics)
+  const mode = rng.below(2) === 0 ? 'safety' : 'liveness'
+  const loss = rng.below(2) === 0 ? LOSSES[rng.below(LOSSES.length)] : undefined
+  const topics = topicPlans(rng, loss !== undefined)
+  const writers = writerPlans(rng, topics)
   const readers = READERS.map((reader, i) => ({
     ...reader,
     host: `r${i + 1}`,
-    near: chance.below(brokers),
+    near: rng.below(brokers),
   }))
   const clients = [...writers, ...readers].map(({ host }) => host)
   const hosts = { brokers, clients }
   return {
     seed,
     mode,
-    shards: 1 + chance.below(2),
-    brokers: Array.from({ length: brokers }, () => drawnClock(chance)),
-    settings: storagePlan(chance.u32()).settings,
-    drainTimeoutMs: chance.below(2) === 0 ? 200 : 3000,
-    frozenTimeoutMs: chance.below(2) === 0 ? SEGMENT_TIMING.frozenTimeoutMs : 1000,
+    shards: 1 + rng.below(2),
+    brokers: Array.from({ length: brokers }, () => drawnClock(rng)),
+    settings: storagePlan(rng.u32()).settings,
+    drainTimeoutMs: rng.below(2) === 0 ? 200 : 3000,
+    frozenTimeoutMs: rng.below(2) === 0 ? SEGMENT_TIMING.frozenTimeoutMs : 1000,
     topics,
     writers,
     readers,
-    steps: steps(chance, hosts, mode === 'safety' ? RUN_MS : CALM_AT_MS, loss),
+    steps: steps(rng, hosts, mode === 'safety' ? RUN_MS : CALM_AT_MS, loss),
   }
 }
 
 /** A main topic with many narrow ranges or one wide range, and a small second topic. */
-function topicPlans(chance: Prng, lossy: boolean): readonly TopicPlan[] {
-  const narrow = chance.below(2) === 0
-  const ranges = 4 + chance.below(9)
+function topicPlans(rng: Prng, lossy: boolean): readonly TopicPlan[] {
+  const narrow = rng.below(2) === 0
+  const ranges = 4 + rng.below(9)
   const main: TopicPlan = {
     name: 'main',
-    partitions: narrow ? ranges : 16 + chance.below(17),
+    partitions: narrow ? ranges : 16 + rng.below(17),
     ranges: narrow ? ranges : undefined,
     replicas: 3,
     minInsync: 2,
-    segmentEntries: narrow ? 3 + chance.below(8) : 10 + chance.below(40),
+    segmentEntries: narrow ? 3 + rng.below(8) : 10 + rng.below(40),
   }
-  const replicas = lossy ? 3 : 1 + chance.below(3)
+  const replicas = lossy ? 3 : 1 + rng.below(3)
   const beside: TopicPlan = {
     name: 'beside',
     partitions: 2,
     ranges: undefined,
     replicas,
     minInsync: replicas === 3 ? 2 : 1,
-    segmentEntries: 4 + chance.below(12),
+    segmentEntries: 4 + rng.below(12),
   }
   return [main, beside]
 }
 
-function writerPlans(chance: Prng, topics: readonly TopicPlan[]): readonly WriterPlan[] {
-  const acks = ['all', 'all', '1', chance.below(2) === 0 ? 'all' : '0'] as const
+function writerPlans(rng: Prng, topics: readonly TopicPlan[]): readonly WriterPlan[] {
+  const acks = ['all', 'all', '1', rng.below(2) === 0 ? 'all' : '0'] as const
   return acks.map((one, i) => ({
     host: `w${i + 1}`,
-    topic: i === 1 ? topics.length - 1 : i === 3 ? chance.below(topics.length) : 0,
+    topic: i === 1 ? topics.length - 1 : i === 3 ? rng.below(topics.length) : 0,
     acks: one,
-    thinkMsMax: 1200 + chance.below(2000),
+    thinkMsMax: 1200 + rng.below(2000),
   }))
 }
 
 function steps(
-  chance: Prng,
+  rng: Prng,
   hosts: Hosts,
   untilMs: number,
   loss: Loss | undefined,
 ): readonly TimedStep[] {
   const made: TimedStep[] = []
-  const loser = chance.below(hosts.brokers)
+  const loser = rng.below(hosts.brokers)
   const wrong = (loser + 1) % hosts.brokers
   const add = (step: ReplicationStep, atMs: number): void => {
     made.push({ ...step, atMs: Math.min(untilMs, atMs) })
   }
   const few = loss === 'restore' ? HARMLESS : KINDS
-  const kinds = few.filter(() => chance.below(4) === 0)
-  for (let left = kinds.length === 0 ? 0 : 6 + chance.below(25); left > 0; left--) {
-    const atMs = chance.below(untilMs)
-    for (const step of drawn(chance, kinds[chance.below(kinds.length)] as Kind, hosts)) {
+  const kinds = few.filter(() => rng.below(4) === 0)
+  for (let left = kinds.length === 0 ? 0 : 6 + rng.below(25); left > 0; left--) {
+    const atMs = rng.below(untilMs)
+    for (const step of drawn(rng, kinds[rng.below(kinds.length)] as Kind, hosts)) {
       // Only one clock at a time may be wrong.
       add(step.kind === 'wall' ? { ...step, broker: wrong } : step, atMs)
     }
   }
   if (loss === 'flip') {
-    for (let left = 1 + chance.below(4); left > 0; left--) {
-      const shares = { file: chance.float(), byte: chance.float(), bit: chance.below(8) }
-      add({ kind: 'flip', broker: loser, ...shares }, chance.below(untilMs))
+    for (let left = 1 + rng.below(4); left > 0; left--) {
+      const shares = { file: rng.float(), byte: rng.float(), bit: rng.below(8) }
+      add({ kind: 'flip', broker: loser, ...shares }, rng.below(untilMs))
     }
   }
-  const downMs = 1 + chance.below(chance.below(2) === 0 ? 300 : 10_000)
-  if (loss === 'wipe') add({ kind: 'wipe', broker: loser, downMs }, chance.below(untilMs))
+  const downMs = 1 + rng.below(rng.below(2) === 0 ? 300 : 10_000)
+  if (loss === 'wipe') add({ kind: 'wipe', broker: loser, downMs }, rng.below(untilMs))
   if (loss === 'restore') {
-    const atMs = chance.below(untilMs)
+    const atMs = rng.below(untilMs)
     add({ kind: 'copy', broker: loser }, atMs)
-    if (chance.below(2) === 0) add({ kind: 'kill', broker: loser, downMs: 100 }, atMs + 500)
-    add({ kind: 'restore', broker: loser, downMs }, atMs + 1000 + chance.below(15_000))
+    if (rng.below(2) === 0) add({ kind: 'kill', broker: loser, downMs: 100 }, atMs + 500)
+    add({ kind: 'restore', broker: loser, downMs }, atMs + 1000 + rng.below(15_000))
   }
-  if (loss !== 'restore') made.push(...aimed(chance, hosts, untilMs, loss))
+  if (loss !== 'restore') made.push(...aimed(rng, hosts, untilMs, loss))
   return made.sort((a, b) => a.atMs - b.atMs)
 }
 
 /** Only `unsure` and `missing` lose data. */
 function aimed(
-  chance: Prng,
+  rng: Prng,
   hosts: Hosts,
   untilMs: number,
   loss: Loss | undefined,
 ): readonly TimedStep[] {
   const harmless = AIMS.filter((aim) => aim !== 'unsure' && aim !== 'missing')
-  const some = chance.below(2) === 0 ? 1 + chance.below(3) : 0
-  const aims = Array.from({ length: some }, () => harmless[chance.below(harmless.length)] as Aim)
+  const some = rng.below(2) === 0 ? 1 + rng.below(3) : 0
+  const aims = Array.from({ length: some }, () => harmless[rng.below(harmless.length)] as Aim)
   if (loss === 'log') aims.push('unsure')
   if (loss === 'files') aims.push('missing')
   return aims.map((aim) => {
-    const steps = aimedSteps(chance, aim, hosts.brokers)
-    return { kind: 'aimed', range: chance.float(), steps, atMs: chance.below(untilMs) }
+    const steps = aimedSteps(rng, aim, hosts.brokers)
+    return { kind: 'aimed', range: rng.float(), steps, atMs: rng.below(untilMs) }
   })
 }
 
-function drawn(chance: Prng, kind: Kind, hosts: Hosts): readonly ReplicationStep[] {
-  const broker = chance.below(hosts.brokers)
+function drawn(rng: Prng, kind: Kind, hosts: Hosts): readonly ReplicationStep[] {
+  const broker = rng.below(hosts.brokers)
   // Always longer than a lease, and often shorter than the client timeout.
-  const forMs = 2500 + chance.below(chance.below(2) === 0 ? 4000 : 10_000)
+  const forMs = 2500 + rng.below(rng.below(2) === 0 ? 4000 : 10_000)
   if (kind === 'alone') {
     const others = Array.from({ length: hosts.brokers }, (_, i) => i).filter((i) => i !== broker)
     const from = brokerHost(broker)
-    const way = chance.below(3) === 0 ? 'one' : 'both'
+    const way = rng.below(3) === 0 ? 'one' : 'both'
     return others.map((to) => ({ kind: 'cut', from, to: brokerHost(to), way, forMs }))
   }
-  if (kind === 'pause' && chance.below(2) === 0) {
-    return [{ kind, broker, forMs, timersFirst: chance.below(2) === 0 }]
+  if (kind === 'pause' && rng.below(2) === 0) {
+    return [{ kind, broker, forMs, timersFirst: rng.below(2) === 0 }]
   }
-  if (kind === 'full') return [{ kind, broker, forMs: 500 + chance.below(8000) }]
-  if (kind === 'drain') return [{ kind, broker, forMs: 3000 + chance.below(15_000) }]
-  const steps = trouble(chance, kind, hosts, undefined) as readonly ReplicationStep[]
+  if (kind === 'full') return [{ kind, broker, forMs: 500 + rng.below(8000) }]
+  if (kind === 'drain') return [{ kind, broker, forMs: 3000 + rng.below(15_000) }]
+  const steps = trouble(rng, kind, hosts, undefined) as readonly ReplicationStep[]
   return steps.map(ofRecords)
 }
 

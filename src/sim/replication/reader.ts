@@ -37,7 +37,7 @@ export class Reader {
   passes = 0
   complete = 0
   private readonly options: ReaderOptions
-  private readonly chance: Prng
+  private readonly rng: Prng
   private readonly client: EastGuardClient
   private readonly stop = new AbortController()
   /** Position of the tailing consumer, by partition. */
@@ -46,7 +46,7 @@ export class Reader {
   constructor(options: ReaderOptions) {
     const { plan, seed } = options
     this.options = options
-    this.chance = prng(seed)
+    this.rng = prng(seed)
     this.client = connect(plan.host, options, plan.near)
   }
 
@@ -55,7 +55,7 @@ export class Reader {
     while (nowMs() < untilMs && !this.stop.signal.aborted) {
       if (plan.tail) await this.follow()
       else await this.pass(PATIENCE_MS)
-      await pause(ports.clock, plan.tail ? 100 : this.chance.below(REST_MS_MAX))
+      await pause(ports.clock, plan.tail ? 100 : this.rng.below(REST_MS_MAX))
     }
   }
 
@@ -95,7 +95,7 @@ export class Reader {
   }
 
   /** Reads the topic to its end. Resolves with an error code on failure. */
-  async pass(patienceMs: number): Promise<string | undefined> {
+  async pass(timeoutMs: number): Promise<string | undefined> {
     const { judge, topic, plan, watcher } = this.options
     const reading = judge.reading(topic.name)
     this.passes++
@@ -104,7 +104,7 @@ export class Reader {
       const consumer = this.client.consumer({
         topic: topic.name,
         stopAtEnd: true,
-        unavailableTimeoutMs: patienceMs,
+        unavailableTimeoutMs: timeoutMs,
       })
       for await (const { partition, offset, value } of consumer) {
         this.record(reading, partition, offset, value)
@@ -116,7 +116,7 @@ export class Reader {
       return undefined
     } catch (error) {
       const code = codeOf(error)
-      watcher.say(`${plan.host}: a reading of ${topic.name} ended with ${code} after ${count}`)
+      watcher.say(`${plan.host}: reading ${topic.name} ended with ${code} after ${count}`)
       this.failed(code)
       return code
     }

@@ -189,7 +189,7 @@ class Run extends Stage {
     await this.until('the brokers have found one another', () => brokers.ready, START_MS_MAX)
     // Disk loss is tolerated only once the metadata is replicated.
     await this.until('the metadata has its members', () => this.isKept(), START_MS_MAX)
-    await this.untilAll('topics are made', [this.makeTopics()], START_MS_MAX)
+    await this.untilAll('topics are created', [this.makeTopics()], START_MS_MAX)
     this.look()
     const begin = clock.monotonic()
     for (const step of plan.steps) clock.after(step.atMs, () => this.take(step))
@@ -293,10 +293,10 @@ class Run extends Stage {
     const passes = this.readers.map((reader) => reader.pass(CONVERGE_MS))
     await this.untilAll('everything can be read', passes, CONVERGE_MS)
     const caughtUp = (): boolean => this.readers.every((reader) => reader.caughtUp)
-    await this.until('those at the end have come to it', caughtUp, CONVERGE_MS)
+    await this.until('tailing consumers have caught up', caughtUp, CONVERGE_MS)
     // The writes above may have rolled segments.
     await this.untilWell(() => this.missing(), CONVERGE_MS)
-    this.say(`${brokers.all.length} brokers, ${this.ends.count} sealed segments, all is well`)
+    this.say(`${brokers.all.length} brokers, ${this.ends.count} sealed segments, converged`)
   }
 
   private missing(): string | undefined {
@@ -304,7 +304,7 @@ class Run extends Stage {
     brokers.renewRefused()
     const down = brokers.all.find(({ ready }) => !ready)
     if (down !== undefined) return `${down.host} is not up`
-    if (operator.pending > 0) return 'the operator has not got what was asked for'
+    if (operator.pending > 0) return 'operator requests are still pending'
     const left = this.passing.left(brokers.all)
     if (left !== undefined) return left
     for (const { host, shards } of brokers.all) {
@@ -326,7 +326,7 @@ class Run extends Stage {
   /** Final safety check: validates whatever is readable, without requiring availability. */
   private async lookOnce(): Promise<void> {
     const passes = this.readers.map((reader) => reader.pass(5000).then(() => {}))
-    await this.untilAll('the last look', passes, CONVERGE_MS)
+    await this.untilAll('the final read completes', passes, CONVERGE_MS)
   }
 
   /** Compares replicas. With `whole`, stops the brokers to flush them and checks completeness. */
@@ -338,7 +338,7 @@ class Run extends Stage {
     this.disks.mustKeep()
     if (whole) {
       const stopped = all.map((machine) => machine.stop(RUN_MS))
-      await this.untilAll('all stop', stopped, STOP_MS)
+      await this.untilAll('all brokers stop', stopped, STOP_MS)
       if (this.over) return
     }
     const files = this.disks.compare()

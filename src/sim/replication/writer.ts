@@ -30,7 +30,7 @@ export interface WriterOptions extends ClientOptions {
 
 export class Writer {
   private readonly options: WriterOptions
-  private readonly chance: Prng
+  private readonly rng: Prng
   private readonly client: EastGuardClient
   private readonly producer: Producer
   private readonly sending = new Set<Promise<void>>()
@@ -38,19 +38,19 @@ export class Writer {
   constructor(options: WriterOptions) {
     const { plan, seed } = options
     this.options = options
-    this.chance = prng(seed)
+    this.rng = prng(seed)
     this.client = connect(plan.host, options)
     this.producer = this.client.producer({
       acks: plan.acks,
       deliveryTimeoutMs: PATIENCE_MS,
-      lingerMs: this.chance.below(3),
+      lingerMs: this.rng.below(3),
     })
   }
 
   async work(untilMs: number): Promise<void> {
     const { ports, nowMs, plan } = this.options
     while (nowMs() < untilMs) {
-      await pause(ports.clock, 1 + this.chance.below(plan.thinkMsMax))
+      await pause(ports.clock, 1 + this.rng.below(plan.thinkMsMax))
       this.write()
     }
     await Promise.all(this.sending)
@@ -58,11 +58,11 @@ export class Writer {
 
   private write(): void {
     const { plan, topic, watcher } = this.options
-    const partition = this.chance.below(topic.partitions)
-    const count = 1 + this.chance.below(RECORDS_MAX)
+    const partition = this.rng.below(topic.partitions)
+    const count = 1 + this.rng.below(RECORDS_MAX)
     watcher.say(`${plan.host}: writes ${count} records to ${topic.name} ${partition}`)
     for (let i = 0; i < count; i++) {
-      const sent = this.send(partition, this.chance.below(RECORD_BYTES_MAX)).then(() => {})
+      const sent = this.send(partition, this.rng.below(RECORD_BYTES_MAX)).then(() => {})
       const tracked = sent.finally(() => this.sending.delete(tracked))
       this.sending.add(tracked)
     }
@@ -79,7 +79,7 @@ export class Writer {
         if (place.offset >= 0 && place.offset < begin) {
           const where = `${topic.name} ${partition} offset ${place.offset}`
           const what = `${name} is acknowledged at acks ${plan.acks} as ${where}`
-          watcher.violation(`${what}, but ${begin} had been sealed below before it was sent`)
+          watcher.violation(`${what}, but offsets below ${begin} were sealed before it was sent`)
         }
         if (!strict) return undefined
         judge.acknowledge(name, place.partition, place.offset)

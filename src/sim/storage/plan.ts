@@ -154,14 +154,14 @@ const TROUBLES: readonly Trouble[] = [
 ]
 
 export function storagePlan(seed: number): StoragePlan {
-  const chance = prng(seed)
-  const pick = <T>(from: readonly T[]): T => from[chance.below(from.length)] as T
-  const topics = Array.from({ length: 2 + chance.below(3) }, (_, i) => ({
-    partitions: 1 + chance.below(4),
+  const rng = prng(seed)
+  const pick = <T>(from: readonly T[]): T => from[rng.below(from.length)] as T
+  const topics = Array.from({ length: 2 + rng.below(3) }, (_, i) => ({
+    partitions: 1 + rng.below(4),
     segmentEntries: pick(SEGMENT_ENTRIES),
     atOnce: i < 2,
   }))
-  const producers = Array.from({ length: 1 + chance.below(3) }, () => ({
+  const producers = Array.from({ length: 1 + rng.below(3) }, () => ({
     codec: pick(CODECS),
     lingerMs: pick([0, 2, 5]),
     deliveryTimeoutMs: pick([150, 60_000, 60_000, 60_000]),
@@ -181,68 +181,62 @@ export function storagePlan(seed: number): StoragePlan {
     },
     topics,
     producers,
-    steps: steps(chance, topics, producers.length),
+    steps: steps(rng, topics, producers.length),
   }
 }
 
-function steps(
-  chance: Prng,
-  topics: StoragePlan['topics'],
-  producers: number,
-): readonly TimedStep[] {
-  const kinds = TROUBLES.filter(() => chance.below(3) === 0)
+function steps(rng: Prng, topics: StoragePlan['topics'], producers: number): readonly TimedStep[] {
+  const kinds = TROUBLES.filter(() => rng.below(3) === 0)
   const made: Step[] = []
-  for (let left = 10 + chance.below(30); left > 0; left--) {
-    const topic = chance.below(topics.length)
+  for (let left = 10 + rng.below(30); left > 0; left--) {
+    const topic = rng.below(topics.length)
     const { partitions } = topics[topic] as StoragePlan['topics'][number]
     made.push({
       kind: 'send',
-      producer: chance.below(producers),
+      producer: rng.below(producers),
       topic,
-      partition: chance.below(partitions + (chance.below(3) === 0 ? 3 : 0)),
-      records: 1 + chance.below(chance.below(8) === 0 ? 60 : 6),
-      bytes: bytesOfRecords(chance),
-      ...(chance.below(8) === 0 && { forged: true }),
+      partition: rng.below(partitions + (rng.below(3) === 0 ? 3 : 0)),
+      records: 1 + rng.below(rng.below(8) === 0 ? 60 : 6),
+      bytes: bytesOfRecords(rng),
+      ...(rng.below(8) === 0 && { forged: true }),
     })
   }
-  for (let left = 1 + chance.below(3); left > 0; left--)
-    made.push({ kind: 'read', topic: chance.below(topics.length) })
+  for (let left = 1 + rng.below(3); left > 0; left--)
+    made.push({ kind: 'read', topic: rng.below(topics.length) })
   for (let topic = 0; topic < topics.length; topic++) {
     // The first topic lives as long as the run.
-    const changes = topic === 0 ? 0 : chance.below(4)
+    const changes = topic === 0 ? 0 : rng.below(4)
     for (let i = 0; i < changes; i++)
-      made.push({ kind: chance.below(2) === 0 ? 'create' : 'delete', topic })
+      made.push({ kind: rng.below(2) === 0 ? 'create' : 'delete', topic })
   }
-  for (let left = chance.below(3); left > 0; left--) {
-    const topic = chance.below(topics.length)
-    const segmentEntries = SEGMENT_ENTRIES[chance.below(SEGMENT_ENTRIES.length)] ?? 5
+  for (let left = rng.below(3); left > 0; left--) {
+    const topic = rng.below(topics.length)
+    const segmentEntries = SEGMENT_ENTRIES[rng.below(SEGMENT_ENTRIES.length)] ?? 5
     made.push(
-      chance.below(2) === 0
-        ? { kind: 'widen', topic, by: 1 + chance.below(2) }
+      rng.below(2) === 0
+        ? { kind: 'widen', topic, by: 1 + rng.below(2) }
         : { kind: 'alter', topic, segmentEntries },
     )
   }
   if (kinds.length > 0) {
-    for (let left = 1 + chance.below(6); left > 0; left--) {
-      made.push(trouble(chance, kinds[chance.below(kinds.length)] as Trouble))
+    for (let left = 1 + rng.below(6); left > 0; left--) {
+      made.push(trouble(rng, kinds[rng.below(kinds.length)] as Trouble))
     }
   }
-  return made
-    .map((step) => ({ ...step, atMs: chance.below(RUN_MS) }))
-    .sort((a, b) => a.atMs - b.atMs)
+  return made.map((step) => ({ ...step, atMs: rng.below(RUN_MS) })).sort((a, b) => a.atMs - b.atMs)
 }
 
 /** Record size, occasionally larger than a WAL file. */
-function bytesOfRecords(chance: Prng): number {
-  const kind = chance.below(60)
-  if (kind === 0) return chance.below(120_000)
-  return chance.below(kind < 10 ? 9000 : 300)
+function bytesOfRecords(rng: Prng): number {
+  const kind = rng.below(60)
+  if (kind === 0) return rng.below(120_000)
+  return rng.below(kind < 10 ? 9000 : 300)
 }
 
-function trouble(chance: Prng, kind: Trouble): Step {
-  const downMs = 1 + chance.below(200)
-  const keep = chance.below(3) === 0 ? 'none' : 'some'
-  const prefix = PREFIXES[chance.below(PREFIXES.length)] as string
+function trouble(rng: Prng, kind: Trouble): Step {
+  const downMs = 1 + rng.below(200)
+  const keep = rng.below(3) === 0 ? 'none' : 'some'
+  const prefix = PREFIXES[rng.below(PREFIXES.length)] as string
   switch (kind) {
     case 'kill':
     case 'stop':
@@ -252,10 +246,10 @@ function trouble(chance: Prng, kind: Trouble): Step {
     case 'crash-at-operation':
       return {
         kind,
-        operations: 1 + chance.below(chance.below(2) === 0 ? 20 : 200),
-        keep: chance.below(3) === 0 ? 'all' : keep,
+        operations: 1 + rng.below(rng.below(2) === 0 ? 20 : 200),
+        keep: rng.below(3) === 0 ? 'all' : keep,
         downMs,
-        startsToo: Array.from({ length: chance.below(3) }, () => 1 + chance.below(60)),
+        startsToo: Array.from({ length: rng.below(3) }, () => 1 + rng.below(60)),
       }
     case 'fail-sync':
     case 'fail-write':
@@ -263,28 +257,28 @@ function trouble(chance: Prng, kind: Trouble): Step {
     case 'fail':
       return {
         kind,
-        operation: FAILING[chance.below(FAILING.length)] as OperationKind,
-        prefix: chance.below(2) === 0 ? 'topics' : prefix,
-        spared: chance.below(chance.below(2) === 0 ? 3 : 30),
-        times: 1 + chance.below(3),
+        operation: FAILING[rng.below(FAILING.length)] as OperationKind,
+        prefix: rng.below(2) === 0 ? 'topics' : prefix,
+        spared: rng.below(rng.below(2) === 0 ? 3 : 30),
+        times: 1 + rng.below(3),
       }
     case 'full':
-      return { kind, forMs: 1 + chance.below(600) }
+      return { kind, forMs: 1 + rng.below(600) }
     case 'slow':
-      return { kind, latencyMs: 5 + chance.below(100), forMs: 1 + chance.below(600) }
+      return { kind, latencyMs: 5 + rng.below(100), forMs: 1 + rng.below(600) }
     case 'reset':
       return { kind }
     case 'wall':
-      return { kind, byMs: (chance.below(60) - 20) * DAY_MS }
+      return { kind, byMs: (rng.below(60) - 20) * DAY_MS }
     case 'rot': {
-      const when = (['stopped', 'killed', 'running'] as const)[chance.below(3)] ?? 'stopped'
+      const when = (['stopped', 'killed', 'running'] as const)[rng.below(3)] ?? 'stopped'
       return {
         kind,
         when,
         prefix: when === 'running' ? 'topics' : prefix,
-        file: chance.float(),
-        byte: chance.float(),
-        bit: chance.below(8),
+        file: rng.float(),
+        byte: rng.float(),
+        bit: rng.below(8),
         downMs,
       }
     }

@@ -75,7 +75,7 @@ class Run extends Stage {
     this.world.clock.after(last + 1, () => {})
     await this.until('the plan is done', () => this.world.clock.monotonic() >= end, SETTLE_MS_MAX)
     this.calm()
-    await this.until('everything has an outcome', () => workload.settled, SETTLE_MS_MAX)
+    await this.until('all operations have finished', () => workload.settled, SETTLE_MS_MAX)
     await this.readAll('after the faults')
     machine.kill({ keepUnsynced: false }, 1, 'loses its power for the last time')
     await this.until('the last start', () => machine.ready, SETTLE_MS_MAX)
@@ -132,7 +132,7 @@ class Run extends Stage {
         machine.kill(
           { keepUnsynced: step.keep === 'some' ? 'some' : false },
           step.downMs,
-          `loses its power, ${step.keep} of what was unsynced stays`,
+          `loses power (unsynced data kept: ${step.keep})`,
         )
         return
       case 'crash-at-operation':
@@ -157,7 +157,7 @@ class Run extends Stage {
         this.world.network.resetConnections('client')
         return
       case 'wall':
-        this.say(`clock: is set by ${step.byMs} ms`)
+        this.say(`clock: jumps by ${step.byMs} ms`)
         this.world.clock.shiftWall(step.byMs)
         return
       case 'stop':
@@ -178,7 +178,11 @@ class Run extends Stage {
     const { keep, downMs } = step
     const keepUnsynced = keep === 'all' ? true : keep === 'some' ? 'some' : false
     this.machine.crashAfter(first, () => {
-      this.machine.kill({ keepUnsynced }, downMs, `crashes in a disk operation, ${keep} stays`)
+      this.machine.kill(
+        { keepUnsynced },
+        downMs,
+        `crashes in a disk operation (unsynced data kept: ${keep})`,
+      )
       this.crashAfter(step, others)
     })
   }
@@ -205,7 +209,10 @@ class Run extends Stage {
 
   outcome(): Outcome {
     const violations = [...this.wrong, ...this.judge.violations]
-    assert(this.judge.acknowledged <= this.judge.sent, 'counts agree')
+    assert(
+      this.judge.acknowledged <= this.judge.sent,
+      'acknowledged records do not exceed sent records',
+    )
     return {
       violations,
       story: this.story,

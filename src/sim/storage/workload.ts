@@ -90,7 +90,7 @@ export class Workload {
     this.watcher.say(`client: ${name} is rejected: ${code}, maybe stored: ${maybeStored}`)
     // A producer gets UNKNOWN_TOPIC once after its topic is recreated.
     if (unexpected && code !== 'UNKNOWN_TOPIC' && !this.watcher.mayBeDamaged()) {
-      this.watcher.violation(`${name} was given up: ${code}: ${message}`)
+      this.watcher.violation(`${name} failed unexpectedly: ${code}: ${message}`)
     }
     this.judge.reject(name, maybeStored)
   }
@@ -225,7 +225,7 @@ export class Workload {
       this.watcher.say(`client: has read ${count} records of ${log}`)
     } catch (error) {
       const { code, message } = asEastGuardError(error)
-      this.watcher.say(`client: a reading of ${log} ended with ${code}`)
+      this.watcher.say(`client: reading ${log} ended with ${code}`)
       // Read errors are acceptable if a disk fault occurred during the read.
       const failed = code === 'DAMAGED' || code === 'DISK_FAILED'
       const unreadable = failed && this.watcher.diskFailures() > failuresBefore
