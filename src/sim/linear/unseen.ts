@@ -1,4 +1,4 @@
-// Search-space reduction: replaces policy values that are never compared with one placeholder.
+// Search-space reduction: replaces policy values that are never compared with one sentinel.
 // Operations that differ only in such values become equivalent.
 
 import type { Attempt, Facts, Operation } from './types.ts'

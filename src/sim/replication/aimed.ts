@@ -1,4 +1,4 @@
-// Fault combinations that target brokers by their role in one range. Plans use placeholders that
+// Fault combinations that target brokers by their role in one range. Plans use role names that
 // are resolved at injection: b1 is the leader, b2 and b3 are followers, and b4 and b5 hold no
 // replica (b4 is the coordinator, if either is). Three-broker plans omit b4 and b5.
 //
@@ -128,7 +128,7 @@ export function brokersByRole(
     .map(({ broker }) => broker)
 }
 
-/** Replaces a step's role placeholders with actual brokers. */
+/** Replaces a step's role names with actual brokers. */
 export function placed(step: StruckStep, brokers: readonly number[]): StruckStep {
   const of = (role: number): number => brokers[role] as number
   switch (step.kind) {
