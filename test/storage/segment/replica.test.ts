@@ -11,7 +11,6 @@ import { inspectSegment } from '../../../src/storage/segment/inspect.ts'
 import type { StoredSegment } from '../../../src/storage/segment/types.ts'
 import type { Segment } from '../../../src/storage/segment-log.ts'
 import { KIND_FENCE, KIND_SEAL } from '../../../src/storage/wal/types.ts'
-import { seedCount } from '../../support/seed-count.ts'
 import { settle } from '../support/ports.ts'
 import { shuffled } from '../support/shuffled.ts'
 import {
@@ -138,7 +137,7 @@ test('a seal below entries that are on their way to the file leaves none of them
       assert.deepEqual(plain(await scanAll(again)), plain(kept))
       if (end > 0) assert.equal(again.bytes, segment.bytes)
     }),
-    { numRuns: seedCount(150, 40) },
+    { numRuns: 150 },
   )
 })
 
@@ -162,7 +161,7 @@ test('a segment that is dropped while its seal cuts the file leaves no file', as
       assert.deepEqual(disk.paths(), [])
       await r.engine.close()
     }),
-    { numRuns: seedCount(150, 40) },
+    { numRuns: 150 },
   )
 })
 
@@ -421,7 +420,7 @@ test('replicas with the same entries have the same digest, whatever their blocks
       entries[at] = { ...(entries[at] as Entry), logTimeMs: logTimeMs + 1 }
       assert.notEqual(await digestOf(entries, seed), digest)
     }),
-    { numRuns: seedCount(60, 15) },
+    { numRuns: 60 },
   )
 })
 
@@ -495,6 +494,6 @@ test('a segment that is dropped while it is fenced, sealed or filled up ends all
       assert.equal(r.wal.released, r.wal.nextLsn)
       await r.engine.close()
     }),
-    { numRuns: seedCount(150, 40) },
+    { numRuns: 150 },
   )
 })
