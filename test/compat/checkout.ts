@@ -1,0 +1,55 @@
+// Runs the programs and the SDK of a built checkout: this one, or that of a release.
+
+import { spawnSync } from 'node:child_process'
+import { resolve } from 'node:path'
+import { pathToFileURL } from 'node:url'
+import type * as sdk from '../../src/index.ts'
+import { type BrokerProcess, spawnBroker } from '../support/broker-process.ts'
+
+export type Sdk = typeof sdk
+
+export interface Output {
+  readonly status: number | null
+  readonly stdout: string
+  readonly stderr: string
+}
+
+/** Keeps the data directory small and independent of the host name. */
+const FLAGS = [
+  '--metadata-shards=2',
+  '--wal-file-bytes=1MiB',
+  '--reserve-bytes=1MiB',
+  '--flush-age-ms=3000',
+  '--display-name=compat',
+  '--host-label=compat',
+]
+
+export async function load<Module>(root: string, path: string): Promise<Module> {
+  return (await import(pathToFileURL(resolve(root, path)).href)) as Module
+}
+
+/** `command` is split at spaces and starts with `eastguard` or `eg-cli`. */
+export function run(root: string, command: string, ...more: readonly string[]): Output {
+  const [program, ...args] = command.split(' ')
+  const path = resolve(root, `build/bin/${program}.js`)
+  const options = { encoding: 'utf8', input: 'a line\n', timeout: 60_000 } as const
+  return spawnSync(process.execPath, [path, ...args, ...more], options)
+}
+
+/** Runs `body` against a broker process, then stops the broker with `signal`. */
+export async function withBroker<T>(
+  root: string,
+  dataDir: string,
+  signal: 'SIGTERM' | 'SIGKILL',
+  body: (seeds: [string], broker: BrokerProcess) => Promise<T>,
+): Promise<T> {
+  const program = { path: resolve(root, 'build/bin/eastguard.js'), words: [] }
+  const broker = await spawnBroker({ dataDir, program, flags: FLAGS })
+  try {
+    await broker.ready(60_000)
+    return await body([`127.0.0.1:${broker.port}`], broker)
+  } finally {
+    broker.child.kill(signal)
+    await broker.exited
+  }
+}

@@ -1,0 +1,178 @@
+// Observes the public surface of a built checkout from outside, as one fact per line.
+
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { load, type Output, run, type Sdk, withBroker } from './checkout.ts'
+import { fileWith, pathsIn, tempDir, unpack } from './fixtures.ts'
+import { typeFacts } from './type-facts.ts'
+
+/** Run in this order against the data fixture. The last two fail. */
+const CLIENT_COMMANDS = [
+  'create-topic t 1',
+  'alter-topic t --config retention_ms=1h',
+  'publish t k v',
+  'produce t',
+  'consume sealed',
+  'consume binary',
+  'describe-topic sealed',
+  'list-topics',
+  'describe-cluster',
+  'drain-broker compat --undo',
+  'perf produce t --records 10',
+  'perf consume t',
+  'delete-topic t --yes',
+  'describe-topic missing',
+  'no-such-command',
+]
+
+async function exportFacts(root: string): Promise<string[]> {
+  const sdk = await load<Sdk>(root, 'build/src/index.js')
+  const testing = await load<object>(root, 'build/src/testing.js')
+  return [
+    ...Object.keys(sdk).map((name) => `export eastguard ${name}`),
+    ...Object.keys(testing).map((name) => `export eastguard/testing ${name}`),
+    ...Object.entries(sdk.ERRORS).map(
+      ([code, { number, retriable }]) => `error ${code} number=${number} retriable=${retriable}`,
+    ),
+  ]
+}
+
+/** The flags of a command and its subcommands. `only` limits the commands that are visited. */
+function flagFacts(root: string, command: string, only?: ReadonlySet<string>): string[] {
+  if (only?.has(`command ${command}`) === false) return []
+  const help = run(root, `${command} --help`).stdout
+  if (!help.includes(`Usage: ${command}`)) return []
+  const flags = [...help.matchAll(/^ {2}(?:(-\w), )?(--[\w-]+)( <)?/gm)].flatMap(
+    ([, short, long, value]) => [
+      `flag ${command} ${long}${value === undefined ? '' : ' <value>'}`,
+      ...(short === undefined ? [] : [`flag ${command} ${short} = ${long}`]),
+    ],
+  )
+  const names = /^Usage:.*\[command\]/m.test(help) ? help.match(/(?<=^ {2})[a-z][\w-]+/gm) : null
+  const nested = [...new Set(names)].flatMap((name) => flagFacts(root, `${command} ${name}`, only))
+  return [`command ${command}`, ...flags, ...nested]
+}
+
+/** Every key with its type. Defaults are pinned where clients depend on them. */
+function configFacts(root: string): string[] {
+  const { stdout } = run(root, 'eastguard --json config show')
+  const config = JSON.parse(stdout) as Record<string, { value: unknown }>
+  return [
+    ...jsonFacts('json [config show] .host', config['host']),
+    ...Object.entries(config).map(([key, { value }]) =>
+      /^default_|_port$|^host$|^data_dir$/.test(key)
+        ? `config ${key} = ${JSON.stringify(value)}`
+        : `config ${key}: ${typeof value}`,
+    ),
+    ...outputFacts('config check', run(root, 'eastguard --json config check')),
+  ]
+}
+
+/** Exit codes that are expensive to provoke are read from the constants that define them. */
+function exitConstantFacts(root: string): string[] {
+  const pattern = /\bEXIT_(INTERNAL|DISK|REMOVED|INTERRUPTED|PIPE_CLOSED) = \d+/g
+  return pathsIn(join(root, 'src'))
+    .filter((path) => path.endsWith('.ts'))
+    .flatMap((path) => readFileSync(join(root, 'src', path), 'utf8').match(pattern) ?? [])
+    .map((constant) => `exit ${constant}`)
+}
+
+/** JSON fields and exit codes of the commands that work on a stopped broker's files. */
+function fileToolFacts(root: string, release: string): string[] {
+  const dir = unpack(release, 'data-dir.json.gz')
+  const segment = fileWith(dir, 'topics', 'sealed record 0') ?? ''
+  const wal = fileWith(dir, 'wal', 'wal-only record 0') ?? ''
+  const facts = [
+    ...outputFacts('inspect segment', run(root, 'eastguard --json inspect --digest', segment)),
+    ...outputFacts('inspect wal', run(root, 'eastguard --json inspect', wal)),
+  ]
+  const bytes = readFileSync(segment)
+  bytes.write('corrupt', bytes.indexOf('sealed record 0'))
+  writeFileSync(segment, bytes)
+  return [...facts, ...outputFacts('repair corrupt', run(root, 'eastguard --json repair', dir))]
+}
+
+/** JSON fields, exit codes, routes and metrics that need a running broker. */
+async function brokerFacts(root: string, release: string): Promise<string[]> {
+  const { EastGuard } = await load<Sdk>(root, 'build/src/index.js')
+  const dir = unpack(release, 'data-dir.json.gz')
+  const facts: string[] = []
+  const stopped = await withBroker(root, dir, 'SIGTERM', async (seeds, broker) => {
+    {
+      await using client = new EastGuard({ seeds })
+      await client.admin().createTopic('binary')
+      const value = Uint8Array.of(0xff)
+      await client.producer().send({ topic: 'binary', key: value, value, headers: { value } })
+    }
+    for (const command of CLIENT_COMMANDS) {
+      facts.push(...outputFacts(command, run(root, `eg-cli --json --seeds ${seeds[0]} ${command}`)))
+    }
+    for (const path of ['/healthz', '/readyz', '/metrics']) {
+      const response = await fetch(`http://127.0.0.1:${broker.httpPort}${path}`)
+      facts.push(`route ${path} ${response.status}`, ...metricFacts(await response.text()))
+    }
+    for (const [name, dataDir, port] of [
+      ['invalid flag', dir, 'x'],
+      ['directory in use', dir, 0],
+      ['port in use', tempDir(), broker.port],
+    ] as const) {
+      const ports = `--client-port ${port} --cluster-port 0 --data-port 0 --http-port 0`
+      const { status } = run(
+        root,
+        `eastguard server ${ports} --reserve-bytes 1MiB --data-dir`,
+        dataDir,
+      )
+      facts.push(`exit [server, ${name}] ${status}`)
+    }
+    return broker
+  })
+  return [...facts, `exit [server, SIGTERM] ${await stopped.exited}`]
+}
+
+function metricFacts(text: string): string[] {
+  const types = text.match(/(?<=^# TYPE )eastguard_.*/gm) ?? []
+  const labels = [...text.matchAll(/^(eastguard_\w+)\{(.*)\}/gm)].flatMap(([, name, pairs]) =>
+    (pairs?.match(/\w+(?==")/g) ?? []).map((label) => `${name} label ${label}`),
+  )
+  return [...types, ...labels].map((fact) => `metric ${fact}`)
+}
+
+function outputFacts(name: string, { status, stdout, stderr }: Output): string[] {
+  const fields = (text: string, prefix: string): string[] =>
+    (text.match(/^\{.*/gm) ?? []).flatMap((line) => jsonFacts(prefix, JSON.parse(line)))
+  return [
+    `exit [${name}] ${status}`,
+    ...fields(stdout, `json [${name}] `),
+    ...(status === 0 ? [] : fields(stderr, `json [${name}] stderr `)),
+  ]
+}
+
+function jsonFacts(path: string, value: unknown): string[] {
+  // Whether a field is null can depend on timing, so a null pins only the field's name.
+  if (value === null) return [path]
+  if (typeof value !== 'object') return [path, `${path}: ${typeof value}`]
+  if (Array.isArray(value)) {
+    return [`${path}: array`, ...value.flatMap((item) => jsonFacts(`${path}[]`, item))]
+  }
+  return Object.entries(value).flatMap(([key, item]) => jsonFacts(`${path}.${key}`, item))
+}
+
+/** All facts, sorted. Given a snapshot, skips the types and commands that were added since. */
+export async function surfaceOf(
+  root: string,
+  release: string,
+  snapshot?: ReadonlySet<string>,
+): Promise<string[]> {
+  const types = snapshot && new Set([...snapshot].join('\n').match(/(?<=^type )\w+/gm))
+  const facts = [
+    ...(await exportFacts(root)),
+    ...typeFacts(root, types),
+    ...flagFacts(root, 'eastguard', snapshot),
+    ...flagFacts(root, 'eg-cli', snapshot),
+    ...configFacts(root),
+    ...exitConstantFacts(root),
+    ...fileToolFacts(root, release),
+    ...(await brokerFacts(root, release)),
+  ]
+  return [...new Set(facts)].sort()
+}
