@@ -1,6 +1,6 @@
 // Exponential back-off with jitter.
 
-interface Chance {
+interface RandomSource {
   /** In [0, 1). */
   float(): number
 }
@@ -8,11 +8,11 @@ interface Chance {
 /** The delay doubles up to a maximum. Each wait is a random 50-100% of it, to spread retries. */
 export class Backoff {
   private failures = 0
-  private readonly random: Chance
+  private readonly random: RandomSource
   private readonly minMs: number
   private readonly maxMs: number
 
-  constructor(random: Chance, minMs: number, maxMs: number) {
+  constructor(random: RandomSource, minMs: number, maxMs: number) {
     this.random = random
     this.minMs = minMs
     this.maxMs = maxMs

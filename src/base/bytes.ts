@@ -1,7 +1,7 @@
 // Numbers in bytes, big-endian, as in all our formats and Kafka's. Plain shifts on a Uint8Array: no
 // DataView per buffer and no BigInt. A "u53" is eight bytes whose value must fit a safe integer.
 
-import { fewBytes } from './slab.ts'
+import { allocBytes } from './slab.ts'
 
 const TWO_32 = 0x1_0000_0000
 
@@ -61,7 +61,7 @@ const SHORT_TEXT = 128
 
 export function utf8(text: string): Uint8Array<ArrayBuffer> {
   if (text.length > SHORT_TEXT) return encoder.encode(text)
-  const bytes = fewBytes(text.length)
+  const bytes = allocBytes(text.length)
   return putAscii(bytes, 0, text) ? bytes : encoder.encode(text)
 }
 
@@ -106,7 +106,7 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
 export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
   let length = 0
   for (const part of parts) length += part.length
-  const all = fewBytes(length)
+  const all = allocBytes(length)
   let at = 0
   for (const part of parts) {
     all.set(part, at)

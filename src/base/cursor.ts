@@ -14,7 +14,7 @@ import {
   putU32,
   utf8,
 } from './bytes.ts'
-import { fewBytes } from './slab.ts'
+import { allocBytes } from './slab.ts'
 
 /** Above this length, converting a string byte by byte is no faster than the built-in codec. */
 const SHORT_TEXT = 64
@@ -120,7 +120,7 @@ export class ByteWriter {
   private length = 0
 
   constructor(capacity: number = SMALL_BYTES) {
-    this.bytes = fewBytes(capacity)
+    this.bytes = allocBytes(capacity)
   }
 
   get size(): number {
@@ -131,7 +131,7 @@ export class ByteWriter {
     const at = this.length
     const need = at + by
     if (need > this.bytes.length) {
-      const larger = fewBytes(Math.max(need, 2 * this.bytes.length, GROWN_BYTES_MIN))
+      const larger = allocBytes(Math.max(need, 2 * this.bytes.length, GROWN_BYTES_MIN))
       larger.set(this.bytes.subarray(0, at))
       this.bytes = larger
     }

@@ -5,16 +5,16 @@
 
 const OTHERS = ''
 
-interface Told {
+interface LogWindow {
   readonly sinceMs: number
-  untold: number
+  suppressed: number
 }
 
 export class LogRateLimiter {
   private readonly everyMs: number
   private readonly namesMax: number
   /** Least recently logged first. */
-  private readonly told = new Map<string, Told>()
+  private readonly windows = new Map<string, LogWindow>()
 
   constructor(everyMs: number, namesMax: number) {
     this.everyMs = everyMs
@@ -23,23 +23,23 @@ export class LogRateLimiter {
 
   /** Records an occurrence. Undefined: suppress it. Otherwise the number suppressed before it. */
   next(name: string, nowMs: number): number | undefined {
-    const known = this.told.has(name) || this.hasRoom(nowMs) ? name : OTHERS
-    const last = this.told.get(known)
+    const known = this.windows.has(name) || this.hasRoom(nowMs) ? name : OTHERS
+    const last = this.windows.get(known)
     if (last !== undefined && nowMs - last.sinceMs < this.everyMs) {
-      last.untold++
+      last.suppressed++
       return undefined
     }
-    this.told.delete(known)
-    this.told.set(known, { sinceMs: nowMs, untold: 0 })
-    return last?.untold ?? 0
+    this.windows.delete(known)
+    this.windows.set(known, { sinceMs: nowMs, suppressed: 0 })
+    return last?.suppressed ?? 0
   }
 
   private hasRoom(nowMs: number): boolean {
-    if (this.told.size < this.namesMax) return true
-    for (const [name, { sinceMs }] of this.told) {
+    if (this.windows.size < this.namesMax) return true
+    for (const [name, { sinceMs }] of this.windows) {
       if (nowMs - sinceMs < this.everyMs) break
-      this.told.delete(name)
+      this.windows.delete(name)
     }
-    return this.told.size < this.namesMax
+    return this.windows.size < this.namesMax
   }
 }

@@ -1,6 +1,6 @@
 // "Did you mean" suggestions for misspelled names.
 
-const SLIPS_MAX = 2
+const EDIT_DISTANCE_MAX = 2
 
 /** The nearest of `names`; undefined when none is near. */
 export function nearestName<Name extends string>(
@@ -8,7 +8,7 @@ export function nearestName<Name extends string>(
   names: Iterable<Name>,
 ): Name | undefined {
   let nearest: Name | undefined
-  let least = SLIPS_MAX + 1
+  let least = EDIT_DISTANCE_MAX + 1
   for (const name of names) {
     const slips = distance(plain(written), plain(name))
     if (slips < least) {

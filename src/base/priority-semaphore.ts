@@ -1,20 +1,20 @@
 // A semaphore with two priorities, FIFO within each. Keeps one kind of work from exhausting a
 // shared resource, such as the IO thread pool.
 
-type Urgency = 'urgent' | 'calm'
+type Priority = 'urgent' | 'calm'
 
 export class PrioritySemaphore {
-  private readonly most: number
+  private readonly permits: number
   private running = 0
-  private readonly waiting: Readonly<Record<Urgency, (() => void)[]>> = { urgent: [], calm: [] }
+  private readonly waiting: Readonly<Record<Priority, (() => void)[]>> = { urgent: [], calm: [] }
 
   constructor(most: number) {
-    this.most = most
+    this.permits = most
   }
 
   /** Low-priority work starts only when no urgent work is waiting. Callers bound the queue. */
-  async run<T>(work: () => Promise<T>, how: Urgency = 'urgent'): Promise<T> {
-    if (this.running < this.most) this.running++
+  async run<T>(work: () => Promise<T>, how: Priority = 'urgent'): Promise<T> {
+    if (this.running < this.permits) this.running++
     else await new Promise<void>((resolve) => this.waiting[how].push(resolve))
     try {
       return await work()

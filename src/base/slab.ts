@@ -5,14 +5,14 @@
 
 const SLAB_BYTES = 4096
 /** Larger arrays get their own buffer, because allocation is a small part of their cost. */
-const FEW_BYTES_MOST = 1024
+const POOLED_BYTES_MAX = 1024
 
 let slab = new ArrayBuffer(SLAB_BYTES)
 let used = 0
 
 /** Returns a zero-filled array. Its `buffer` may be shared, so respect `byteOffset`. */
-export function fewBytes(length: number): Uint8Array<ArrayBuffer> {
-  if (length > FEW_BYTES_MOST) return new Uint8Array(length)
+export function allocBytes(length: number): Uint8Array<ArrayBuffer> {
+  if (length > POOLED_BYTES_MAX) return new Uint8Array(length)
   if (length > SLAB_BYTES - used) {
     slab = new ArrayBuffer(SLAB_BYTES)
     used = 0

@@ -3,14 +3,14 @@
 /** Each step takes no more than a few milliseconds. */
 export type Steps<T> = Generator<undefined, T, undefined>
 
-export function atOnce<T>(steps: Steps<T>): T {
+export function runStepsSync<T>(steps: Steps<T>): T {
   for (;;) {
     const { done, value } = steps.next()
     if (done === true) return value
   }
 }
 
-export async function inTurns<T>(
+export async function runStepsYielding<T>(
   steps: Steps<T>,
   clock: { nextTurn(run: () => void): void },
 ): Promise<T> {

@@ -18,7 +18,7 @@ import { TopicRuntime } from './range/topic-runtime.ts'
 import { TopicRuntimes } from './range/topic-runtimes.ts'
 import type { CoordinatorClient, Replicas } from './range/types.ts'
 import { FILE_READS_BYTES_MAX, FileReads } from './read/file-reads.ts'
-import { StaleWatch } from './read/staleness.ts'
+import { StaleReplicaMonitor } from './read/staleness.ts'
 import { Scrubber } from './repair/scrubber.ts'
 import { SegmentRepairer } from './repair/segment-repairer.ts'
 import { Channels } from './replication/channels.ts'
@@ -44,7 +44,7 @@ export class Broker {
   private readonly context: RangeContext
   private readonly stager: Stager
   private readonly collector: StorageGarbageCollector
-  private readonly staleWatch: StaleWatch
+  private readonly staleWatch: StaleReplicaMonitor
   private readonly data: DataPlane
   private readonly repairs: SegmentRepairer
   private readonly scrubber: Scrubber
@@ -64,9 +64,9 @@ export class Broker {
     this.context = makeContext(options, parts, {
       control: () => this.control,
       replicators: channels,
-      onSegmentClosed: (key) => this.stager.forget(key),
+      onSegmentClosed: (key) => this.stager.cancel(key),
       damaged: (key) => this.lifecycle.onSegmentDamaged(key),
-      stored: (key, token) => this.collector.staged(key, token),
+      stored: (key, token) => this.collector.onStaged(key, token),
     })
     const { context, runtimes } = this
     this.data = new DataPlane(context, runtimes, channels)
@@ -74,8 +74,8 @@ export class Broker {
     this.repairs = new SegmentRepairer(context, this.data.fetches)
     this.collector = new StorageGarbageCollector(context)
     this.lifecycle = new TopicLifecycle(context, runtimes, this.repairs, this.collector)
-    this.staleWatch = new StaleWatch(clock, context.watched, options.hwStaleMs)
-    context.seals.onSealed = (key) => this.repairs.lookAt(key)
+    this.staleWatch = new StaleReplicaMonitor(clock, context.watched, options.hwStaleMs)
+    context.seals.onSealed = (key) => this.repairs.check(key)
     const { stager, repairs } = this
     const shardAt = (shard: number): ShardAt => {
       return { shard, index: parts.metadata.appliedOf(shard) }
@@ -93,7 +93,7 @@ export class Broker {
     this.topics = new TopicService(options, parts, this.control)
     for (const topic of parts.metadata.state.topics.values()) {
       this.runtimes.add(new TopicRuntime(this.context, topic, true))
-      this.repairs.topicChanged(topic, undefined)
+      this.repairs.onTopicChanged(topic, undefined)
     }
     this.unlisten = parts.metadata.onChange((changed) => {
       for (const topicId of changed) this.lifecycle.onTopicChanged(topicId)
@@ -112,7 +112,7 @@ export class Broker {
     registerGauges(parts, context, repairs)
     this.maintenance.start()
     this.staleWatch.start()
-    this.collector.look().catch((error: unknown) => {
+    this.collector.collectAtStartup().catch((error: unknown) => {
       parts.ports.log.warn('could not scan for unreferenced files from earlier boots', {
         err: error,
       })
@@ -142,18 +142,18 @@ export class Broker {
   }
 
   /** Handles a message from a peer on the data port. */
-  received(from: NodeId, boot: number, message: DataMessage): void {
+  onDataMessage(from: NodeId, boot: number, message: DataMessage): void {
     if (!this.stopped) this.data.receive(from, boot, message)
   }
 
   /** Resumes the appends that were waiting for storage capacity. */
-  roomAgain(): void {
+  onCapacityAvailable(): void {
     const { parked } = this.context
     for (const follower of Array.from(parked)) {
       parked.delete(follower)
       follower.resume()
     }
-    for (const leader of this.context.blockedLeaders.all()) leader.resumeHeld()
+    for (const leader of this.context.blockedLeaders.all()) leader.resumeQueued()
   }
 
   /** Fails waiting requests with BROKER_STOPPED. The caller closes `parts` afterwards. */
@@ -162,7 +162,7 @@ export class Broker {
     this.stopped = true
     this.unlisten()
     // The tasks awaited below may be waiting for a segment to be sealed.
-    this.parts.store.hurry()
+    this.parts.store.stopWaitingForSpace()
     await Promise.all([this.maintenance.stop(), this.scrubber.stop()])
     this.control.stop()
     this.repairs.stop()

@@ -7,7 +7,7 @@ import type { RangeContext } from './range/context.ts'
 import { LeaderTicker } from './range/leader-ticker.ts'
 import { BlockedLeaders, ProduceQueueBudget } from './range/produce-queue.ts'
 import { ReplicaIndex } from './range/replica-index.ts'
-import type { Replicators } from './range/replicator.ts'
+import type { ReplicatorFactory } from './range/replicator.ts'
 import { SegmentSealer } from './range/segment-sealer.ts'
 import { StagedSnapshots } from './range/staged-snapshots.ts'
 import type { CoordinatorClient } from './range/types.ts'
@@ -15,7 +15,7 @@ import type { CoordinatorClient } from './range/types.ts'
 export interface ContextHooks {
   /** A getter, because the control plane is created after the context. */
   readonly control: () => CoordinatorClient
-  readonly replicators: Replicators
+  readonly replicators: ReplicatorFactory
   readonly onSegmentClosed: RangeContext['onSegmentClosed']
   readonly stored: RangeContext['stored']
   readonly damaged: RangeContext['damaged']

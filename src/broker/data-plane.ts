@@ -32,15 +32,15 @@ export class DataPlane {
   }
 
   private dialled(node: NodeId, up: boolean, boot: number): void {
-    this.channels.link(node, up, boot)
-    this.packages.link(node, up)
-    this.fetches.link(node, up)
+    this.channels.onLinkChanged(node, up, boot)
+    this.packages.onLinkChanged(node, up)
+    this.fetches.onLinkChanged(node, up)
   }
 
   private accepted(node: NodeId, up: boolean): void {
-    this.incoming.link(node, up)
-    this.received.link(node)
-    this.served.link(node)
+    this.incoming.onLinkChanged(node, up)
+    this.received.onLinkChanged(node)
+    this.served.onLinkChanged(node)
   }
 
   receive(from: NodeId, boot: number, message: DataMessage): void {
@@ -52,17 +52,17 @@ export class DataPlane {
       case 'watermarks':
         return this.incoming.watermarks(from, message)
       case 'opened':
-        return this.channels.opened(from, boot, message)
+        return this.channels.onOpened(from, boot, message)
       case 'acks':
-        return this.channels.acks(from, message)
+        return this.channels.onAcks(from, message)
       case 'refuse':
-        return this.channels.refuse(from, message)
+        return this.channels.onRefuse(from, message)
       case 'stage':
         return this.received.receive(from, message)
       case 'stage-stored':
-        return this.packages.stored(from, message)
+        return this.packages.onStored(from, message)
       case 'stage-dropped':
-        return this.received.dropped(from, message)
+        return this.received.onDropped(from, message)
       case 'fetch':
         return this.served.receive(from, message)
       case 'fetched':

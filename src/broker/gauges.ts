@@ -19,7 +19,7 @@ export function registerGauges(
   metrics.gauge(
     'eastguard_segments_under_repair',
     'Local replicas of sealed segments that are being repaired',
-    () => repairs.underWay,
+    () => repairs.pendingCount,
   )
   metrics.gauge(
     'eastguard_segments_unfit',

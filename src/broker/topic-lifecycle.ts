@@ -43,24 +43,24 @@ export class TopicLifecycle {
     const runtime = this.runtimes.get(topicId)
     const before = runtime?.topic
     if (topic === undefined) {
-      this.collector.topicGone(topicId)
+      this.collector.onTopicDeleted(topicId)
       if (runtime !== undefined) this.forget(runtime)
     } else if (runtime === undefined) {
       this.runtimes.add(new TopicRuntime(this.context, topic, this.recovering))
     } else runtime.update(topic)
     if (topic === undefined) return
-    this.repairs.topicChanged(topic, before)
-    this.collector.topicChanged(topic, before)
+    this.repairs.onTopicChanged(topic, before)
+    this.collector.onTopicChanged(topic, before)
   }
 
   /** Repairs a sealed segment. A replicated open segment is sealed first, then repaired. */
   onSegmentDamaged(key: SegmentKey): void {
-    this.repairs.lookAt(key)
+    this.repairs.check(key)
     const copy = this.runtimes.get(key.topicId)?.copyOfRange(key.range)
     const { damage } = this.context.store.find(key) ?? {}
     if (copy?.key.segment !== key.segment || copy.open.replicas.length === 1) return
     if (copy.role instanceof RangeLeader) copy.role.roll('damaged')
-    else if (copy.status === 'live' && damage !== undefined) copy.break(damage)
+    else if (copy.status === 'live' && damage !== undefined) copy.markDamaged(damage)
   }
 
   private forget(runtime: TopicRuntime): void {

@@ -5,7 +5,7 @@ import { createInterface } from 'node:readline'
 import { EastGuard } from '../app/client.ts'
 import { packageVersion } from '../app/version.ts'
 import { EXIT_PIPE_CLOSED } from './failure.ts'
-import { nearness } from './nearness.ts'
+import { localityFromEnv } from './locality.ts'
 import { terminalOutput } from './output.ts'
 import { ask } from './shell/ask.ts'
 import { runRepl } from './shell/repl.ts'
@@ -61,7 +61,7 @@ async function main(): Promise<number> {
       new EastGuard({
         seeds: list,
         clientName: 'eg-cli',
-        ...nearness(process.env),
+        ...localityFromEnv(process.env),
         log,
       }),
     confirm: interactive ? (question) => askOnce(question, interrupt) : undefined,

@@ -2,7 +2,7 @@
 // scans the whole list, so one listener per call would take quadratic time.
 
 export interface Abortable {
-  aborted(signal: AbortSignal): void
+  onAbort(signal: AbortSignal): void
 }
 
 interface Watch {
@@ -31,7 +31,7 @@ function begin(signal: AbortSignal): Watch {
   const waiting = new Set<Abortable>()
   const listener = (): void => {
     watches.delete(signal)
-    for (const watcher of waiting) watcher.aborted(signal)
+    for (const watcher of waiting) watcher.onAbort(signal)
   }
   const watch = { waiting, listener }
   watches.set(signal, watch)

@@ -47,9 +47,9 @@ import {
 } from './arguments.ts'
 import { signalOption, timeoutOption } from './call-options.ts'
 import type { Cluster } from './cluster.ts'
-import { askHolders } from './holders.ts'
 import { checkNames } from './names.ts'
 import { offsetsAt } from './offsets.ts'
+import { queryReplicas } from './query-replicas.ts'
 import { scrubCluster } from './scrub.ts'
 import { type Deadline, deadlineIn } from './timing.ts'
 
@@ -148,7 +148,7 @@ export class ClusterAdmin implements Admin {
     options: CallOptions = {},
   ): Promise<ReadonlyMap<NodeId, TopicView>> {
     checkTopicView(topic)
-    return askHolders(this.cluster, topic, this.deadline('describeReplicas', options))
+    return queryReplicas(this.cluster, topic, this.deadline('describeReplicas', options))
   }
 
   async describeTopics(

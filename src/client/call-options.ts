@@ -4,7 +4,7 @@
 import type { ClientLog } from './api.ts'
 import { type Fields, hasFields, invalidArgument, isOmitted, optionalObject } from './arguments.ts'
 import { unknownName } from './names.ts'
-import { TIMER_MS_MOST } from './timing.ts'
+import { TIMER_MS_MAX } from './timing.ts'
 
 /** Bounds the memory and the log lines spent on option names that never repeat. */
 const WARNINGS_MAX = 100
@@ -53,7 +53,7 @@ export function timeoutOption({ timeoutMs }: Fields): number | undefined {
   if (timeoutMs === undefined || timeoutMs === null) return undefined
   const ms =
     typeof timeoutMs === 'string' && /^\d+$/.test(timeoutMs) ? Number(timeoutMs) : timeoutMs
-  if (typeof ms === 'number' && !Number.isNaN(ms)) return Math.min(ms, TIMER_MS_MOST)
+  if (typeof ms === 'number' && !Number.isNaN(ms)) return Math.min(ms, TIMER_MS_MAX)
   throw invalidArgument('timeoutMs', timeoutMs, 'a number of milliseconds is needed')
 }
 

@@ -7,8 +7,8 @@ import type { Clock, Timer } from '../ports/clock.ts'
 /** Callbacks for the outcome of a request. Exactly one is called, once. */
 export interface Reply {
   /** Receives the response with its header. Decoding an error response throws. */
-  answered(payload: Uint8Array): void
-  failed(error: EastGuardError, maybeArrived: boolean): void
+  onResponse(payload: Uint8Array): void
+  onFailure(error: EastGuardError, maybeArrived: boolean): void
 }
 
 export interface Call {
@@ -23,7 +23,7 @@ export interface Call {
 }
 
 /** Minimum interval between deadline checks. */
-const SWEEP_MS_LEAST = 5
+const SWEEP_MS_MIN = 5
 /** Reserved for the handshake. */
 export const HELLO_REQUEST_ID = 0
 const REQUEST_ID_MAX = 0xffff_ffff
@@ -32,7 +32,7 @@ function dueMs({ written, deadlineMs, writtenByMs }: Call): number {
   return written ? deadlineMs : Math.min(deadlineMs, writtenByMs)
 }
 
-export class Calls {
+export class PendingCalls {
   private readonly clock: Clock
   private readonly onLate: (calls: readonly Call[]) => void
   private readonly calls = new Map<number, Call>()
@@ -85,7 +85,7 @@ export class Calls {
     if (deadlineMs >= this.timerAtMs) return
     this.timer?.cancel()
     this.timerAtMs = deadlineMs
-    const inMs = Math.max(SWEEP_MS_LEAST, deadlineMs - this.clock.monotonic())
+    const inMs = Math.max(SWEEP_MS_MIN, deadlineMs - this.clock.monotonic())
     this.timer = this.clock.after(inMs, () => this.sweep())
   }
 

@@ -13,7 +13,7 @@ import { describeTopics } from '../wire/native/describe-topics.ts'
 import type { Message } from '../wire/native/message.ts'
 import { CallOptionsReader } from './call-options.ts'
 import { BrokerConnection, type ClusterIdentity, type ConnectionSettings } from './connection.ts'
-import { mostTelling, outOfTime } from './failures.ts'
+import { mostInformative, retriesTimedOut } from './failures.ts'
 import type { ClientPorts } from './ports.ts'
 import { addressName, routeOf, type TopicRoute } from './route.ts'
 import { type Membership, SeedCheck } from './seed-check.ts'
@@ -23,16 +23,16 @@ export interface ClusterSettings extends ConnectionSettings {
   readonly seeds: readonly Address[]
   readonly requestTimeoutMs: number
   /** The client's own location, if known. */
-  readonly near?: Nearness
+  readonly near?: Locality
 }
 
 /** Host and rack labels; empty if unknown. */
-export interface Nearness {
+export interface Locality {
   readonly hostLabel: string
   readonly rackLabel: string
 }
 
-const NOWHERE: Nearness = { hostLabel: '', rackLabel: '' }
+const UNKNOWN_LOCALITY: Locality = { hostLabel: '', rackLabel: '' }
 
 interface KnownRoute {
   readonly route: TopicRoute
@@ -51,12 +51,12 @@ interface Lookup {
 /** Handshake timeout when there are other brokers to try. */
 const SEED_HELLO_MS = 1000
 /** Minimum timeout of one attempt. Exceeds the 2 s that a broker spends finding a shard leader. */
-const SEED_ATTEMPT_MS_LEAST = 3000
+const SEED_ATTEMPT_MS_MIN = 3000
 /** A route older than this is looked up again before it is used: partitions may have been added. */
 const ROUTE_AGE_MS_MAX = 60_000
 
 /** Errors after which the request is retried on a different broker. */
-const ASK_ANOTHER: ReadonlySet<ErrorCode> = new Set([
+const TRY_NEXT_BROKER: ReadonlySet<ErrorCode> = new Set([
   'CLUSTER_MISMATCH',
   'CONNECTION_FAILED',
   'TIMEOUT',
@@ -78,7 +78,7 @@ export class Cluster {
   private readonly routes = new Map<string, KnownRoute>()
   private readonly lookups = new Map<string, Lookup>()
   /** Discovered brokers, tried when the seeds do not respond. */
-  private found: readonly Address[] = []
+  private discovered: readonly Address[] = []
   private seed = 0
   private closed = false
 
@@ -89,8 +89,8 @@ export class Cluster {
     this.seedCheck = new SeedCheck(settings.seeds, ports, settings)
   }
 
-  get near(): Nearness {
-    return this.settings.near ?? NOWHERE
+  get near(): Locality {
+    return this.settings.near ?? UNKNOWN_LOCALITY
   }
 
   /** The connection to `address`, or without one to the broker currently used for metadata. */
@@ -125,23 +125,23 @@ export class Cluster {
       const leftMs = deadline.atMs - clock.monotonic()
       const asked = this.seed
       try {
-        const { answerMs, helloMs } = this.patienceWith(to, Math.max(1, leftMs))
+        const { answerMs, helloMs } = this.attemptTimeouts(to, Math.max(1, leftMs))
         return await this.at(to).request(message, request, answerMs, deadline.signal, helloMs)
       } catch (error) {
         if (!(error instanceof EastGuardError)) throw error
         // One broker may have been wiped while the others still form this client's cluster.
-        const brokers = this.settings.seeds.length + this.found.length
+        const brokers = this.settings.seeds.length + this.discovered.length
         const skip = error.code === 'CLUSTER_MISMATCH' && ++mismatches < brokers
         if (!error.retriable && !skip) throw error
         if (error.code === 'NOT_LEADER') to = redirectIn(error).brokers[0]?.address ?? to
-        if (ASK_ANOTHER.has(error.code)) {
+        if (TRY_NEXT_BROKER.has(error.code)) {
           if (to === undefined) this.nextSeed(asked)
           to = undefined
         }
         onRetry?.(error)
-        last = mostTelling(last, error)
+        last = mostInformative(last, error)
         const restMs = backoff.next()
-        if (clock.monotonic() + restMs >= deadline.atMs) throw outOfTime(what, last)
+        if (clock.monotonic() + restMs >= deadline.atMs) throw retriesTimedOut(what, last)
         await pause(clock, restMs, deadline.signal)
       }
     }
@@ -161,7 +161,7 @@ export class Cluster {
     } catch (error) {
       const late = error instanceof EastGuardError && error.code === 'TIMEOUT'
       const { last } = lookup.trouble
-      throw late && last !== undefined ? outOfTime(what, last) : error
+      throw late && last !== undefined ? retriesTimedOut(what, last) : error
     }
   }
 
@@ -183,7 +183,7 @@ export class Cluster {
   }
 
   /** The most informative failure of the topic's pending lookup. */
-  troubleWith(topic: string): EastGuardError | undefined {
+  lookupError(topic: string): EastGuardError | undefined {
     return this.lookups.get(topic)?.trouble.last
   }
 
@@ -196,7 +196,7 @@ export class Cluster {
   }
 
   /** Caches a route and evicts expired ones. The map is ordered oldest first. */
-  private keepRoute(topic: string, route: TopicRoute): void {
+  private cacheRoute(topic: string, route: TopicRoute): void {
     this.routes.delete(topic)
     for (const [name, known] of this.routes) {
       if (route.loadedAtMs - known.route.loadedAtMs < ROUTE_AGE_MS_MAX) break
@@ -206,13 +206,13 @@ export class Cluster {
   }
 
   /** Marks the route as stale. */
-  forgetRoute(route: TopicRoute): void {
+  markRouteStale(route: TopicRoute): void {
     const known = this.routes.get(route.view.name)
     if (known?.route === route) known.stale = true
   }
 
   /** Records NOT_LEADER. If the next lookup is no newer, later lookups use another broker. */
-  denyRoute(route: TopicRoute): void {
+  onNotLeader(route: TopicRoute): void {
     const known = this.routes.get(route.view.name)
     if (known?.route === route) known.denied = true
   }
@@ -237,27 +237,27 @@ export class Cluster {
 
   private seedAddress(): Address {
     const { seeds } = this.settings
-    const at = this.seed % (seeds.length + this.found.length)
-    return (at < seeds.length ? seeds[at] : this.found[at - seeds.length]) as Address
+    const at = this.seed % (seeds.length + this.discovered.length)
+    return (at < seeds.length ? seeds[at] : this.discovered[at - seeds.length]) as Address
   }
 
   private remember(brokers: readonly BrokerView[]): void {
     const seeds = new Set(this.settings.seeds.map(addressName))
-    this.found = brokers
+    this.discovered = brokers
       .filter(({ state }) => state === 'alive')
       .map(({ host, clientPort: port }) => ({ host, port }))
       .filter((address) => !seeds.has(addressName(address)))
   }
 
   /** Limits one attempt so that an unresponsive broker leaves time to try the next. */
-  private patienceWith(
+  private attemptTimeouts(
     to: Address | undefined,
     leftMs: number,
   ): { readonly answerMs: number; readonly helloMs: number } {
-    if (this.settings.seeds.length + this.found.length < 2) {
+    if (this.settings.seeds.length + this.discovered.length < 2) {
       return { answerMs: leftMs, helloMs: leftMs }
     }
-    const answerMs = Math.min(leftMs, Math.max(leftMs / 2, SEED_ATTEMPT_MS_LEAST))
+    const answerMs = Math.min(leftMs, Math.max(leftMs / 2, SEED_ATTEMPT_MS_MIN))
     return { answerMs, helloMs: this.at(to).ready ? answerMs : SEED_HELLO_MS }
   }
 
@@ -280,7 +280,7 @@ export class Cluster {
     if (running !== undefined) return running
     const trouble: Lookup['trouble'] = { last: undefined }
     const note = (error: EastGuardError): void => {
-      trouble.last = mostTelling(trouble.last, error)
+      trouble.last = mostInformative(trouble.last, error)
     }
     const found = this.load(topic, note).finally(() => this.lookups.delete(topic))
     const lookup = { found, trouble }
@@ -318,7 +318,7 @@ export class Cluster {
     const view = description.topic
     this.remember(cluster.brokers)
     const route = routeOf(this.newest(view, asked), cluster, clock.monotonic())
-    this.keepRoute(topic, route)
+    this.cacheRoute(topic, route)
     return route
   }
 }

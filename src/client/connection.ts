@@ -10,8 +10,8 @@
 
 import { Backoff } from '../base/backoff.ts'
 import { putU32 } from '../base/bytes.ts'
+import { Deque } from '../base/deque.ts'
 import { EastGuardError, messageOf } from '../base/errors.ts'
-import { Fifo } from '../base/fifo.ts'
 import { FrameReader } from '../model/frame-reader.ts'
 import { FRAME_BYTES_MAX, REQUESTS_IN_FLIGHT_MAX } from '../model/limits.ts'
 import type { Timer } from '../ports/clock.ts'
@@ -22,15 +22,15 @@ import { type HelloResponse, hello } from '../wire/native/hello.ts'
 import type { Message } from '../wire/native/message.ts'
 import { OPERATION, VERSION_MAX, VERSION_MIN } from '../wire/native/operations.ts'
 import { type Abortable, unwatchAbort, watchAbort } from './aborts.ts'
-import { type Call, Calls, HELLO_REQUEST_ID, type Reply } from './calls.ts'
+import { type Call, HELLO_REQUEST_ID, PendingCalls, type Reply } from './calls.ts'
 import { KeepAlive } from './keep-alive.ts'
 import type { ClientPorts } from './ports.ts'
 import { aborted } from './timing.ts'
 
 /** Receives the pushed frames of an open stream, then at most one connection error. */
 export interface StreamHandler {
-  pushed(payload: Uint8Array): void
-  lost(error: EastGuardError): void
+  onPush(payload: Uint8Array): void
+  onLost(error: EastGuardError): void
 }
 
 export interface ConnectionSettings {
@@ -62,18 +62,18 @@ export class BrokerConnection {
   private readonly backoff: Backoff
   private state: 'idle' | 'pausing' | 'opening' | 'ready' | 'closed' = 'idle'
   private stream: Stream | undefined
-  private readonly calls: Calls
-  private readonly waiting = new Fifo<Call>(WAITING_MAX)
+  private readonly calls: PendingCalls
+  private readonly waiting = new Deque<Call>(WAITING_MAX)
   private readonly streams = new Map<number, StreamHandler>()
   private written = 0
   private inFlightMax = REQUESTS_IN_FLIGHT_MAX
-  private choked = false
+  private backPressured = false
   private notBeforeMs = 0
   /** The last connection failure; undefined while connected. */
-  private trouble: EastGuardError | undefined
+  private lastError: EastGuardError | undefined
   private pauseTimer: Timer | undefined
   private readonly opening = new AbortController()
-  private readonly pulse: KeepAlive
+  private readonly keepAlive: KeepAlive
 
   constructor(
     address: Address,
@@ -85,12 +85,12 @@ export class BrokerConnection {
     this.ports = ports
     this.settings = settings
     this.cluster = cluster
-    this.calls = new Calls(ports.clock, (late) => this.late(late))
+    this.calls = new PendingCalls(ports.clock, (late) => this.onTimedOut(late))
     this.backoff = new Backoff(ports.random, settings.backoffMs, settings.backoffMaxMs)
-    this.pulse = new KeepAlive(ports.clock, {
-      waits: () => this.state === 'ready' && (this.calls.size > 0 || this.streams.size > 0),
+    this.keepAlive = new KeepAlive(ports.clock, {
+      isWaiting: () => this.state === 'ready' && (this.calls.size > 0 || this.streams.size > 0),
       ping: () => this.ping(),
-      dead: () => this.unanswered(),
+      onDead: () => this.onKeepAliveTimeout(),
     })
   }
 
@@ -127,15 +127,15 @@ export class BrokerConnection {
       written: false,
     }
     if (this.state === 'closed') {
-      reply.failed(closed(this.name), false)
+      reply.onFailure(closed(this.name), false)
       return requestId
     }
     this.calls.add(call)
-    if (this.state === 'ready' && this.waiting.size === 0 && this.hasRoom()) this.write(call)
+    if (this.state === 'ready' && this.waiting.size === 0 && this.hasCapacity()) this.write(call)
     else if (!this.waiting.push(call)) {
       this.calls.take(requestId)
       const message = `${this.waiting.limit} requests wait for ${this.name}`
-      reply.failed(new EastGuardError('TOO_MANY_REQUESTS', message), false)
+      reply.onFailure(new EastGuardError('TOO_MANY_REQUESTS', message), false)
     } else if (this.state === 'idle') this.openSoon()
     return requestId
   }
@@ -157,7 +157,7 @@ export class BrokerConnection {
         if (signal !== undefined) unwatchAbort(signal, waiting)
       }
       const waiting: Abortable = {
-        aborted: (by) => {
+        onAbort: (by) => {
           this.forget(requestId)
           reject(aborted(by, 'a request'))
         },
@@ -166,7 +166,7 @@ export class BrokerConnection {
       // Register first, because `call` may fail synchronously.
       if (signal !== undefined) watchAbort(signal, waiting)
       const reply: Reply = {
-        answered: (payload) => {
+        onResponse: (payload) => {
           settle()
           try {
             resolve(readResponse(message, payload))
@@ -174,7 +174,7 @@ export class BrokerConnection {
             reject(error instanceof Error ? error : new Error(String(error)))
           }
         },
-        failed: (error) => {
+        onFailure: (error) => {
           settle()
           reject(error)
         },
@@ -184,9 +184,9 @@ export class BrokerConnection {
   }
 
   /** Sends a frame that has no response. Drops it if not connected. */
-  tell(frame: Uint8Array): void {
+  sendOneWay(frame: Uint8Array): void {
     if (this.state === 'ready' && this.stream !== undefined && !this.stream.write([frame])) {
-      this.choked = true
+      this.backPressured = true
     }
   }
 
@@ -195,7 +195,7 @@ export class BrokerConnection {
    */
   attach(requestId: number, handler: StreamHandler): void {
     this.streams.set(requestId, handler)
-    if (this.state === 'ready') this.pulse.begin()
+    if (this.state === 'ready') this.keepAlive.begin()
   }
 
   detach(requestId: number): void {
@@ -214,13 +214,13 @@ export class BrokerConnection {
     return true
   }
 
-  private late(calls: readonly Call[]): void {
+  private onTimedOut(calls: readonly Call[]): void {
     for (const call of calls) if (call.written) this.written--
     for (const call of calls) {
       const message = `${this.name} did not answer in time`
       // For an unsent request, the connection failure is more informative than a timeout.
-      const error = call.written ? undefined : this.trouble
-      call.reply.failed(error ?? new EastGuardError('TIMEOUT', message), call.written)
+      const error = call.written ? undefined : this.lastError
+      call.reply.onFailure(error ?? new EastGuardError('TIMEOUT', message), call.written)
     }
   }
 
@@ -231,7 +231,7 @@ export class BrokerConnection {
     this.state = 'closed'
     this.opening.abort()
     this.pauseTimer?.cancel()
-    this.pulse.stop()
+    this.keepAlive.stop()
     const { stream } = this
     this.stream = undefined
     this.failEverything(closed(this.name))
@@ -242,29 +242,29 @@ export class BrokerConnection {
 
   /** Sends an empty describeTopics request as a cheap ping. */
   private ping(): boolean {
-    if (!this.hasRoom()) return false
+    if (!this.hasCapacity()) return false
     const frame = requestFrame(describeTopics, VERSION_MAX, 0, { names: [], brief: true })
-    this.call([frame], PING_TIMEOUT_MS, { answered: () => {}, failed: () => {} })
+    this.call([frame], PING_TIMEOUT_MS, { onResponse: () => {}, onFailure: () => {} })
     return true
   }
 
-  private unanswered(): void {
+  private onKeepAliveTimeout(): void {
     const message = `the connection to ${this.name} was closed: the broker does not answer`
     if (this.stream !== undefined) {
       this.drop(this.stream, new EastGuardError('CONNECTION_LOST', message))
     }
   }
 
-  private hasRoom(): boolean {
-    return !this.choked && this.written < this.inFlightMax
+  private hasCapacity(): boolean {
+    return !this.backPressured && this.written < this.inFlightMax
   }
 
   private write(call: Call): void {
     const { stream } = this
     if (stream === undefined) return
     call.written = true
-    if (!stream.write(call.frame)) this.choked = true
-    if (this.state === 'ready') this.pulse.begin()
+    if (!stream.write(call.frame)) this.backPressured = true
+    if (this.state === 'ready') this.keepAlive.begin()
     if (call.onWritten === undefined) {
       this.written++
       return
@@ -274,7 +274,7 @@ export class BrokerConnection {
   }
 
   private writeWaiting(): void {
-    while (this.state === 'ready' && this.hasRoom()) {
+    while (this.state === 'ready' && this.hasCapacity()) {
       const call = this.waiting.shift()
       if (call === undefined) return
       // Skip cancelled and timed-out requests, which stay in the queue.
@@ -297,13 +297,13 @@ export class BrokerConnection {
     const { connectTimeoutMs } = this.settings
     const options = { timeoutMs: connectTimeoutMs, signal: this.opening.signal }
     this.ports.streams.connect(this.address, options).then(
-      (stream) => this.greet(stream),
+      (stream) => this.onConnected(stream),
       (cause: unknown) => this.openFailed(cause),
     )
   }
 
   /** Starts reading from a new stream and sends the handshake. */
-  private greet(stream: Stream): void {
+  private onConnected(stream: Stream): void {
     if (this.state === 'closed') {
       stream.destroy()
       return
@@ -313,21 +313,21 @@ export class BrokerConnection {
     stream.handle({
       onData: (chunk) => {
         if (this.stream !== stream) return
-        this.pulse.heard()
+        this.keepAlive.onData()
         this.read(stream, frames, chunk)
       },
       onDrain: () => {
-        this.choked = false
+        this.backPressured = false
         this.writeWaiting()
       },
       onClose: (error) => {
-        if (this.stream === stream) this.lose(error)
+        if (this.stream === stream) this.onDisconnected(error)
       },
     })
-    this.sayHello(stream)
+    this.sendHello(stream)
   }
 
-  private sayHello(stream: Stream): void {
+  private sendHello(stream: Stream): void {
     const deadlineMs = this.ports.clock.monotonic() + this.settings.connectTimeoutMs
     const frame = requestFrame(hello, VERSION_MIN, HELLO_REQUEST_ID, {
       versionMin: VERSION_MIN,
@@ -336,9 +336,9 @@ export class BrokerConnection {
       clusterId: this.cluster.clusterId ?? '',
     })
     const reply: Reply = {
-      answered: (payload) => this.welcomed(stream, payload),
-      failed: (error) => {
-        if (this.stream === stream) this.drop(stream, this.noBroker(error))
+      onResponse: (payload) => this.onHelloResponse(stream, payload),
+      onFailure: (error) => {
+        if (this.stream === stream) this.drop(stream, this.handshakeError(error))
       },
     }
     const requestId = HELLO_REQUEST_ID
@@ -355,7 +355,7 @@ export class BrokerConnection {
     this.write(call)
   }
 
-  private welcomed(stream: Stream, payload: Uint8Array): void {
+  private onHelloResponse(stream: Stream, payload: Uint8Array): void {
     // Throws if the broker rejected the handshake; `read` then drops the connection.
     const welcome = readResponse(hello, payload)
     const expected = this.cluster.clusterId
@@ -368,7 +368,7 @@ export class BrokerConnection {
     this.welcome = welcome
     this.inFlightMax = Math.max(1, welcome.requestsInFlightMax)
     this.state = 'ready'
-    this.trouble = undefined
+    this.lastError = undefined
     this.backoff.reset()
     this.writeWaiting()
   }
@@ -381,22 +381,22 @@ export class BrokerConnection {
         this.dispatch(frame)
       })
     } catch (cause) {
-      this.drop(stream, this.misspoken(cause, answered))
+      this.drop(stream, this.protocolError(cause, answered))
     }
     this.writeWaiting()
   }
 
-  private misspoken(cause: unknown, answered: boolean): EastGuardError {
+  private protocolError(cause: unknown, answered: boolean): EastGuardError {
     const opening = this.state === 'opening'
     // The broker rejected the handshake: pass its error on.
     if (opening && answered && cause instanceof EastGuardError) return cause
-    if (opening) return this.noBroker(cause)
+    if (opening) return this.handshakeError(cause)
     const message = `${this.name} sent an invalid frame`
     return new EastGuardError('CONNECTION_LOST', message, { cause })
   }
 
   /** The error for a peer that accepts the connection but does not complete the handshake. */
-  private noBroker(cause: unknown): EastGuardError {
+  private handshakeError(cause: unknown): EastGuardError {
     const silent = cause instanceof EastGuardError && cause.code === 'TIMEOUT'
     const why = silent ? 'it does not answer' : 'the peer is not an EastGuard broker'
     return new EastGuardError('CONNECTION_FAILED', `no connection to ${this.name}: ${why}`, {
@@ -407,43 +407,43 @@ export class BrokerConnection {
   private dispatch(frame: Uint8Array): void {
     const requestId = requestIdOf(frame)
     if (operationOf(frame) === OPERATION.CONSUME_DATA) {
-      this.streams.get(requestId)?.pushed(frame)
+      this.streams.get(requestId)?.onPush(frame)
       return
     }
     const call = this.calls.take(requestId)
     if (call === undefined) return
     this.written--
-    call.reply.answered(frame)
+    call.reply.onResponse(frame)
   }
 
   private openFailed(cause: unknown): void {
     if (this.state === 'closed') return
     const why = messageOf(cause)
     const message = `no connection to ${this.name}: ${why}`
-    this.restAfter(new EastGuardError('CONNECTION_FAILED', message, { cause }))
+    this.resetAfterFailure(new EastGuardError('CONNECTION_FAILED', message, { cause }))
   }
 
-  private lose(cause: Error | undefined): void {
+  private onDisconnected(cause: Error | undefined): void {
     const why = cause === undefined ? 'the broker closed it' : cause.message
     const greeted = this.state === 'ready'
     const message = greeted
       ? `the connection to ${this.name} was lost: ${why}`
       : `no connection to ${this.name}: ${why} before the handshake; it may be starting or stopping, or the port is not its client_port`
     const code = greeted ? 'CONNECTION_LOST' : 'CONNECTION_FAILED'
-    this.restAfter(new EastGuardError(code, message, { cause }))
+    this.resetAfterFailure(new EastGuardError(code, message, { cause }))
   }
 
   private drop(stream: Stream, error: EastGuardError): void {
     stream.destroy()
-    if (this.stream === stream) this.restAfter(error)
+    if (this.stream === stream) this.resetAfterFailure(error)
   }
 
-  private restAfter(error: EastGuardError): void {
+  private resetAfterFailure(error: EastGuardError): void {
     this.stream = undefined
-    this.choked = false
-    this.pulse.stop()
+    this.backPressured = false
+    this.keepAlive.stop()
     this.state = 'idle'
-    this.trouble = error
+    this.lastError = error
     this.notBeforeMs = this.ports.clock.monotonic() + this.backoff.next()
     this.ports.log.debug(error.message, { code: error.code })
     this.failEverything(error)
@@ -455,8 +455,8 @@ export class BrokerConnection {
     this.streams.clear()
     while (this.waiting.shift() !== undefined) continue
     this.written = 0
-    for (const call of calls) call.reply.failed(error, call.written)
-    for (const handler of streams) handler.lost(error)
+    for (const call of calls) call.reply.onFailure(error, call.written)
+    for (const handler of streams) handler.onLost(error)
   }
 }
 

@@ -7,14 +7,14 @@ import { EastGuardError, type ErrorCode } from '../base/errors.ts'
 import { redirects } from '../model/redirect.ts'
 
 /** Errors that may be specific to one broker. */
-const OF_ONE_BROKER: ReadonlySet<ErrorCode> = new Set([
+const SINGLE_BROKER_CODES: ReadonlySet<ErrorCode> = new Set([
   'CONNECTION_FAILED',
   'CONNECTION_LOST',
   'UNKNOWN_TOPIC',
   'UNKNOWN_PARTITION',
 ])
 
-export function mostTelling(
+export function mostInformative(
   before: EastGuardError | undefined,
   now: EastGuardError,
 ): EastGuardError {
@@ -23,11 +23,11 @@ export function mostTelling(
 
 function weight({ code }: EastGuardError): number {
   if (code === 'TIMEOUT') return 0
-  if (OF_ONE_BROKER.has(code)) return 1
+  if (SINGLE_BROKER_CODES.has(code)) return 1
   return redirects(code) ? 2 : 3
 }
 
-export function outOfTime(what: string, last: EastGuardError): EastGuardError {
+export function retriesTimedOut(what: string, last: EastGuardError): EastGuardError {
   if (last.code === 'TIMEOUT') return last
   // Keep the last error's code: it is more informative than TIMEOUT, and also retriable.
   const message = `${what} timed out: ${last.message}`

@@ -9,28 +9,28 @@
 
 import type { Clock, Timer } from '../ports/clock.ts'
 
-interface PulseHooks {
+interface KeepAliveHooks {
   /** Whether any request or stream is open. */
-  waits(): boolean
+  isWaiting(): boolean
   /** Sends a ping. Returns false if back-pressure prevents it. */
   ping(): boolean
-  dead(): void
+  onDead(): void
 }
 
 const TICK_MS = 1000
 const PING_TICKS = 2
 const DEAD_TICKS = 7
-const DEAD_UNASKED_TICKS = 20
+const DEAD_WITHOUT_PING_TICKS = 20
 
 export class KeepAlive {
   private readonly clock: Clock
-  private readonly hooks: PulseHooks
+  private readonly hooks: KeepAliveHooks
   private timer: Timer | undefined
   private heardSince = false
   private silentTicks = 0
   private pinged = false
 
-  constructor(clock: Clock, hooks: PulseHooks) {
+  constructor(clock: Clock, hooks: KeepAliveHooks) {
     this.clock = clock
     this.hooks = hooks
   }
@@ -44,7 +44,7 @@ export class KeepAlive {
   }
 
   /** Records that data arrived. */
-  heard(): void {
+  onData(): void {
     this.heardSince = true
   }
 
@@ -54,7 +54,7 @@ export class KeepAlive {
   }
 
   private tick(): void {
-    if (!this.hooks.waits()) {
+    if (!this.hooks.isWaiting()) {
       this.timer = undefined
       return
     }
@@ -63,8 +63,8 @@ export class KeepAlive {
       this.pinged = false
     } else this.silentTicks++
     this.heardSince = false
-    if (this.silentTicks >= (this.pinged ? DEAD_TICKS : DEAD_UNASKED_TICKS)) {
-      this.hooks.dead()
+    if (this.silentTicks >= (this.pinged ? DEAD_TICKS : DEAD_WITHOUT_PING_TICKS)) {
+      this.hooks.onDead()
       return
     }
     if (this.silentTicks >= PING_TICKS && !this.pinged) this.pinged = this.hooks.ping()

@@ -8,8 +8,8 @@ import { AT_EARLIEST, AT_LATEST, listOffsets } from '../wire/native/list-offsets
 import { resumeSearch } from '../wire/native/resume-search.ts'
 import type { OffsetAt, PartitionOffset } from './api.ts'
 import type { Cluster } from './cluster.ts'
-import { mostTelling } from './failures.ts'
-import { outOfReach } from './out-of-reach.ts'
+import { mostInformative } from './failures.ts'
+import { unreachableError } from './out-of-reach.ts'
 import { RedirectHistory } from './redirect-history.ts'
 import { inRequests, routeTo, type TopicRoute } from './route.ts'
 import { type Deadline, pause } from './timing.ts'
@@ -22,7 +22,7 @@ export async function offsetsAt(
   at: OffsetAt,
   deadline: Deadline,
 ): Promise<PartitionOffset[]> {
-  const asked = await ask(cluster, topic, partitions, atNumber(at), deadline)
+  const asked = await lookUpOffsets(cluster, topic, partitions, atNumber(at), deadline)
   return partitions.map((partition) => found(asked, partition))
 }
 
@@ -76,7 +76,7 @@ function atNumber(at: OffsetAt): number {
 }
 
 /** The state of an offset lookup across retries. */
-interface Asking {
+interface OffsetLookup {
   route: TopicRoute
   /** Partitions not yet resolved. */
   left: readonly number[]
@@ -84,26 +84,26 @@ interface Asking {
   trouble: EastGuardError | undefined
 }
 
-async function ask(
+async function lookUpOffsets(
   cluster: Cluster,
   topic: TopicRoute,
   partitions: readonly number[],
   at: number,
   deadline: Deadline,
 ): Promise<Map<number, PartitionOffset>> {
-  const asking: Asking = { route: topic, left: partitions, trouble: undefined }
+  const asking: OffsetLookup = { route: topic, left: partitions, trouble: undefined }
   try {
-    return await askOn(cluster, asking, at, deadline)
+    return await lookUpWithRetries(cluster, asking, at, deadline)
   } catch (error) {
     if (!(error instanceof EastGuardError) || !error.retriable) throw error
     const { route, left, trouble } = asking
-    throw outOfReach(route, left[0] ?? 0, mostTelling(trouble, error))
+    throw unreachableError(route, left[0] ?? 0, mostInformative(trouble, error))
   }
 }
 
-async function askOn(
+async function lookUpWithRetries(
   cluster: Cluster,
-  asking: Asking,
+  asking: OffsetLookup,
   at: number,
   deadline: Deadline,
 ): Promise<Map<number, PartitionOffset>> {
@@ -144,7 +144,7 @@ async function askOn(
         }
         failure = failureOf(result.error, `${what}, partition ${partition}`)
         if (!failure.retriable) throw failure
-        if (result.error === 'NOT_LEADER') cluster.denyRoute(route)
+        if (result.error === 'NOT_LEADER') cluster.onNotLeader(route)
         if (redirects.get(partition)?.follow(route, groups[i]?.[0], result) === true) further = true
         again.push(partition)
       }
@@ -155,11 +155,11 @@ async function askOn(
       if (ports.clock.monotonic() < deadline.atMs) continue
       throw new EastGuardError('TIMEOUT', `${what}: the search timed out`)
     }
-    asking.trouble = mostTelling(asking.trouble, failure)
+    asking.trouble = mostInformative(asking.trouble, failure)
     const restMs = backoff.next()
     if (ports.clock.monotonic() + restMs >= deadline.atMs) throw failure
     await pause(ports.clock, restMs, deadline.signal)
-    cluster.forgetRoute(route)
+    cluster.markRouteStale(route)
     asking.route = await cluster.route(name, deadline, route)
     if (asking.route.view.topicId !== topicId) {
       throw new EastGuardError('UNKNOWN_TOPIC', `the topic '${name}' was deleted and recreated`)

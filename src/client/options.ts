@@ -3,7 +3,7 @@
 import * as z from 'zod'
 import { invalidArgument, optionalObject } from './arguments.ts'
 import { checkNames } from './names.ts'
-import { TIMER_MS_MOST } from './timing.ts'
+import { TIMER_MS_MAX } from './timing.ts'
 
 /** Returns the options with defaults filled in. Throws INVALID_ARGUMENT, naming `owner`. */
 export function checkOptions<Shape extends z.ZodRawShape>(
@@ -36,7 +36,7 @@ export function whole(least: number, most: number): z.ZodType<number> {
 }
 
 export function milliseconds(least: number): z.ZodType<number> {
-  return whole(least, TIMER_MS_MOST)
+  return whole(least, TIMER_MS_MAX)
 }
 
 export function text(): z.ZodType<string> {

@@ -5,31 +5,31 @@ import { EastGuardError } from '../base/errors.ts'
 import { redirectIn } from '../model/redirect.ts'
 import { addressName, type Replica, routeTo, type TopicRoute } from './route.ts'
 
-interface Plight {
+interface Diagnosis {
   readonly message: string
   readonly hint: string
 }
 
 /** Returns `last` unchanged unless it is a routing or connection error. */
-export function outOfReach(
+export function unreachableError(
   route: TopicRoute,
   partition: number,
   last: EastGuardError,
 ): EastGuardError {
-  if (!ELSEWHERE.has(last.code)) return last
-  const { message, hint } = plightOf(route, partition, last)
+  if (!ROUTING_CODES.has(last.code)) return last
+  const { message, hint } = diagnose(route, partition, last)
   return new EastGuardError('CONNECTION_FAILED', message, { cause: last, hint })
 }
 
 /** Routing and connection errors. */
-const ELSEWHERE: ReadonlySet<string> = new Set([
+const ROUTING_CODES: ReadonlySet<string> = new Set([
   'CONNECTION_FAILED',
   'CONNECTION_LOST',
   'NOT_LEADER',
   'NOT_REPLICA',
 ])
 
-function plightOf(route: TopicRoute, partition: number, last: EastGuardError): Plight {
+function diagnose(route: TopicRoute, partition: number, last: EastGuardError): Diagnosis {
   const where = `partition ${partition} of '${route.view.name}'`
   const { replicas, unavailable } = routeTo(route, partition)
   const brokers = last.code === 'NOT_REPLICA' ? named(route, last, replicas) : replicas
@@ -37,7 +37,7 @@ function plightOf(route: TopicRoute, partition: number, last: EastGuardError): P
   const [only] = brokers
   const why = unavailable === undefined ? '' : ` (${unavailable})`
   if (only === undefined) {
-    return { message: `no broker is known to store ${where}${why}`, hint: SEE }
+    return { message: `no broker is known to store ${where}${why}`, hint: DESCRIBE_HINT }
   }
   if (down.length === 0) {
     const which = brokers.length === 1 ? 'which does not serve' : 'none of which serves'
@@ -60,7 +60,7 @@ function plightOf(route: TopicRoute, partition: number, last: EastGuardError): P
   return { message, hint }
 }
 
-const SEE = 'describe-cluster shows which brokers are missing'
+const DESCRIBE_HINT = 'describe-cluster shows which brokers are missing'
 
 /** The replicas named in a redirect, which may be those of a sealed segment. */
 function named(

@@ -39,7 +39,7 @@ export interface TopicRoute {
   readonly brokers: ReadonlyMap<string, Replica>
 }
 
-const NOWHERE: PartitionRoute = {
+const UNKNOWN_ROUTE: PartitionRoute = {
   segment: SEGMENT_UNKNOWN,
   leader: undefined,
   replicas: [],
@@ -61,7 +61,10 @@ export function routeOf(
   // A dead broker may be listed without an address.
   const addressed = brokers.filter(({ host }) => host !== '')
   const replicas = new Map(addressed.map((broker) => [broker.nodeId, replicaOf(broker)]))
-  const partitions: PartitionRoute[] = Array.from({ length: view.policy.partitions }, () => NOWHERE)
+  const partitions: PartitionRoute[] = Array.from(
+    { length: view.policy.partitions },
+    () => UNKNOWN_ROUTE,
+  )
   for (const range of view.ranges) {
     if (range.state !== 'active') continue
     const open = range.segments.at(-1)?.segment ?? 0
@@ -85,7 +88,7 @@ function rangeRoute(
   unavailable: string | undefined,
 ): PartitionRoute {
   const open = range.segments.at(-1)
-  if (open === undefined) return NOWHERE
+  if (open === undefined) return UNKNOWN_ROUTE
   const [leader] = open.replicas
   return {
     segment: open.segment,
@@ -109,7 +112,7 @@ function replicaOf(broker: BrokerView): Replica {
 }
 
 export function routeTo(route: TopicRoute, partition: number): PartitionRoute {
-  return route.partitions[partition] ?? NOWHERE
+  return route.partitions[partition] ?? UNKNOWN_ROUTE
 }
 
 /** Splits per-partition items into chunks that fit one request each. */

@@ -5,7 +5,7 @@ import type { EastGuardError } from '../base/errors.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { ClientLog } from './api.ts'
 
-export const LASTING_MS = 5000
+export const STALL_WARNING_MS = 5000
 const GATHER_MS = 1000
 
 export class StallReporter {
@@ -16,7 +16,7 @@ export class StallReporter {
   /** The time of the first failure, by failing partition. */
   private readonly sinceMs = new Map<number, number>()
   private readonly reported = new Set<number>()
-  private toldMs: number | undefined
+  private reportedAtMs: number | undefined
 
   /** `done` completes the message "could not be ...". */
   constructor(clock: Clock, log: ClientLog, topic: string, done: 'written' | 'read') {
@@ -26,15 +26,15 @@ export class StallReporter {
     this.done = done
   }
 
-  failed(partition: number, error: EastGuardError): void {
+  onFailure(partition: number, error: EastGuardError): void {
     const nowMs = this.clock.monotonic()
     const since = this.sinceMs.get(partition) ?? nowMs
     this.sinceMs.set(partition, since)
-    if (this.reported.has(partition) || nowMs - since < LASTING_MS) return
-    if (this.toldMs !== undefined && nowMs - this.toldMs < GATHER_MS) return
+    if (this.reported.has(partition) || nowMs - since < STALL_WARNING_MS) return
+    if (this.reportedAtMs !== undefined && nowMs - this.reportedAtMs < GATHER_MS) return
     const first = this.reported.size === 0
-    this.toldMs = nowMs
-    const lasting = [...this.sinceMs].filter(([, ms]) => nowMs - ms >= LASTING_MS)
+    this.reportedAtMs = nowMs
+    const lasting = [...this.sinceMs].filter(([, ms]) => nowMs - ms >= STALL_WARNING_MS)
     const news = lasting.map(([one]) => one).filter((one) => !this.reported.has(one))
     for (const one of news) this.reported.add(one)
     const more = first ? '' : 'more '
@@ -47,10 +47,10 @@ export class StallReporter {
     )
   }
 
-  well(partition: number): void {
+  onSuccess(partition: number): void {
     if (!this.sinceMs.delete(partition) || !this.reported.delete(partition)) return
     if (this.reported.size > 0) return
-    this.toldMs = undefined
+    this.reportedAtMs = undefined
     this.log.info(`recovered: '${this.topic}' can be ${this.done} again`)
   }
 }

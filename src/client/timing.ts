@@ -6,7 +6,7 @@ import type { Clock } from '../ports/clock.ts'
 import { type Abortable, unwatchAbort, watchAbort } from './aborts.ts'
 
 /** The longest delay that Node timers support. */
-export const TIMER_MS_MOST = 0x7fff_ffff
+export const TIMER_MS_MAX = 0x7fff_ffff
 
 /** A call's deadline on the monotonic clock, and its abort signal. */
 export interface Deadline {
@@ -36,7 +36,7 @@ export function pause(clock: Clock, ms: number, signal?: AbortSignal): Promise<v
       resolve()
     })
     const waiting: Abortable = {
-      aborted: (by) => {
+      onAbort: (by) => {
         timer.cancel()
         reject(aborted(by, 'a pause'))
       },
@@ -62,7 +62,7 @@ export function within<T>(
       if (signal !== undefined) unwatchAbort(signal, waiting)
     }
     const waiting: Abortable = {
-      aborted: (by) => {
+      onAbort: (by) => {
         settle()
         reject(aborted(by, what))
       },
@@ -81,7 +81,7 @@ export function within<T>(
         reject(error instanceof Error ? error : new Error(String(error)))
       },
     )
-    if (signal?.aborted === true) waiting.aborted(signal)
+    if (signal?.aborted === true) waiting.onAbort(signal)
     else if (signal !== undefined) watchAbort(signal, waiting)
   })
 }

@@ -41,7 +41,7 @@ export function newestStart(starts: Starts): Start {
 }
 
 /** Whether the history `starts` includes the boot `met`, or begins after it. */
-export function inPast(met: Start, starts: Starts): boolean {
+export function isInBootHistory(met: Start, starts: Starts): boolean {
   if (met.bootCount > newestStart(starts).bootCount) return false
   if (met.bootCount < starts[0].bootCount) return true
   return starts.some(({ bootCount, id }) => bootCount === met.bootCount && id === met.id)

@@ -10,7 +10,7 @@ import type { ClusterId, NodeId } from './ids.ts'
 /** Datagram payload limit, chosen to avoid IP fragmentation. */
 export const PACKET_BYTES_MAX = 1400
 /** Bytes of each datagram reserved for encryption overhead. */
-export const PACKET_SEAL_BYTES = 40
+export const PACKET_ENCRYPTION_BYTES = 40
 /** Accusers tracked per suspicion. More would not shorten its time-out. */
 export const SUSPECTERS_MAX = 3
 /** The longest DNS name, in UTF-8 bytes. */
@@ -41,7 +41,7 @@ export interface Profile {
 }
 
 /** Identifies one boot of a node. The nonce distinguishes processes with equal boot counts. */
-export interface Life {
+export interface BootIdentity {
   readonly boot: number
   /** A random integer below 2^32. */
   readonly nonce: number
@@ -50,7 +50,7 @@ export interface Life {
 export const MEMBER_STATES = ['alive', 'suspect', 'dead', 'left'] as const
 export type MemberState = (typeof MEMBER_STATES)[number]
 
-export interface Member extends Life {
+export interface Member extends BootIdentity {
   readonly node: NodeId
   /** Raised only by the member itself, to change its profile, refute a suspicion or leave. */
   readonly incarnation: number
@@ -119,13 +119,13 @@ interface Gossip {
 /** Rejects the stale boot `refused`. `boot` is the count that the sender knows for that node. */
 interface Refused {
   readonly kind: 'refused'
-  readonly refused: Life
+  readonly refused: BootIdentity
   readonly boot: number
 }
 
 export type PacketBody = Ping | PingRequest | Ack | Nack | Gossip | Refused
 
-export interface Packet extends Life {
+export interface Packet extends BootIdentity {
   readonly cluster: NamedCluster
   readonly from: NodeId
   readonly body: PacketBody
@@ -134,7 +134,7 @@ export interface Packet extends Life {
 }
 
 /** A broker's full membership state, with its own record first. */
-export interface SyncState extends Life {
+export interface SyncState extends BootIdentity {
   readonly from: NodeId
   readonly updates: readonly Update[]
   readonly hints: readonly ShardHint[]

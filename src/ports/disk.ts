@@ -22,7 +22,7 @@ export class DiskError extends Error {
 }
 
 /** Whether the disk was full, which is the only retriable disk error. */
-export function foundNoRoom(error: unknown): error is DiskError {
+export function isDiskFullError(error: unknown): error is DiskError {
   return error instanceof DiskError && error.fault === 'full'
 }
 

@@ -7,7 +7,7 @@ export interface Secrets {
    * Encrypts the concatenated parts with AES-256-GCM and appends a 16-byte tag. `number` is the
    * nonce and must never be reused with the same key.
    */
-  seal(key: Uint8Array, number: number, parts: readonly Uint8Array[]): readonly Uint8Array[]
+  encrypt(key: Uint8Array, number: number, parts: readonly Uint8Array[]): readonly Uint8Array[]
   /** Decrypts a message. Returns undefined if authentication fails. */
-  open(key: Uint8Array, number: number, sealed: Uint8Array): Uint8Array | undefined
+  decrypt(key: Uint8Array, number: number, sealed: Uint8Array): Uint8Array | undefined
 }

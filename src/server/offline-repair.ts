@@ -24,7 +24,7 @@ import { forgetDamage, renewDamage, unreadableDamage } from '../storage/recovery
 import { renameUnnamedTopics } from '../storage/recovery/provisional-catalog.ts'
 import { acceptLosses } from '../storage/repair/accept-losses.ts'
 import { rebuildSegment } from '../storage/repair/rebuild.ts'
-import { type DirSurvey, surveyDir } from '../storage/repair/survey.ts'
+import { type DataDirScan, scanDataDir } from '../storage/repair/scan-data-dir.ts'
 import type { Catalog, LogStoreOptions } from '../storage/types.ts'
 
 export interface RepairOptions {
@@ -39,7 +39,7 @@ export interface RepairOptions {
     readonly journalFileBytes: number
   }
   /** Receives the findings before anything is changed. Resolves to true to proceed. */
-  accept(found: DirSurvey): Promise<boolean>
+  accept(found: DataDirScan): Promise<boolean>
 }
 
 /**
@@ -57,7 +57,7 @@ export async function repairDataDir(options: RepairOptions): Promise<boolean> {
   })
   let dataDir: DataDir | undefined
   try {
-    if (!(await options.accept(await look(disk)))) return false
+    if (!(await options.accept(await survey(disk)))) return false
     dataDir = await locked.open()
     await repair(options, dataDir)
     return true
@@ -67,14 +67,14 @@ export async function repairDataDir(options: RepairOptions): Promise<boolean> {
 }
 
 /** The catalog of an uninitialised data directory. */
-const NOTHING: Catalog = { topicName: () => undefined, segments: () => [] }
+const EMPTY_CATALOG: Catalog = { topicName: () => undefined, segments: () => [] }
 
-async function look(disk: Disk): Promise<DirSurvey> {
+async function survey(disk: Disk): Promise<DataDirScan> {
   const state = journaledState(await readJournal(disk))
   const node = await readNodeFile(disk)
-  if (node === undefined) return surveyDir(disk, WAL_DIR, NOTHING, [])
+  if (node === undefined) return scanDataDir(disk, WAL_DIR, EMPTY_CATALOG, [])
   const { nodeId } = node
-  return surveyDir(disk, WAL_DIR, catalogOf(state, nodeId), segmentFacts(state, nodeId))
+  return scanDataDir(disk, WAL_DIR, catalogOf(state, nodeId), segmentFacts(state, nodeId))
 }
 
 async function repair(options: RepairOptions, dataDir: DataDir): Promise<void> {
@@ -93,8 +93,8 @@ async function repair(options: RepairOptions, dataDir: DataDir): Promise<void> {
     await renameUnnamedTopics(disk, catalog)
     if (await unreadableDamage(disk)) await renewDamage(disk, catalog)
     const facts = segmentFacts(state, dataDir.nodeId)
-    const { states } = await surveyDir(disk, WAL_DIR, catalog, facts)
-    const listener = { roomAgain: () => undefined, failed }
+    const { states } = await scanDataDir(disk, WAL_DIR, catalog, facts)
+    const listener = { onCapacityAvailable: () => undefined, failed }
     const store = await openLogStore({
       ...ports,
       identity,
@@ -111,7 +111,7 @@ async function repair(options: RepairOptions, dataDir: DataDir): Promise<void> {
     if (failure !== undefined) throw failure
     await dataDir.confirm('journal')
     await dataDir.confirm('wal')
-    const { findings } = await surveyDir(disk, WAL_DIR, catalog, facts)
+    const { findings } = await scanDataDir(disk, WAL_DIR, catalog, facts)
     for (const { facts: about, base, entries, gaps, rebuild } of findings) {
       if (!rebuild) continue
       const { key, firstPartition, firstOffsets } = about

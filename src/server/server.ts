@@ -6,7 +6,7 @@
 import { assert } from '../base/assert.ts'
 import type { Broker } from '../broker/broker.ts'
 import { WallClocks } from '../broker/common/wall-clocks.ts'
-import { sweepStrays } from '../broker/maintenance/recovery.ts'
+import { finishDeletions } from '../broker/maintenance/recovery.ts'
 import { serveAdmin } from '../doors/admin/admin.ts'
 import type { Address } from '../ports/streams.ts'
 import { type DataDir, openDataDir } from '../storage/datadir/data-dir.ts'
@@ -32,7 +32,7 @@ import type { RunningBroker, ServerOptions } from './types.ts'
 export async function startServer(options: ServerOptions): Promise<RunningBroker> {
   const shutdown = new ShutdownStack()
   const fatal = new FatalErrorHandler(options.ports.log, options.hooks)
-  void options.stopping?.then(() => fatal.stopStart())
+  void options.stopping?.then(() => fatal.abortStartup())
   try {
     return await runPhases({ ...options, shutdown, fatal, notReady: 'the broker is starting' })
   } catch (error) {
@@ -102,9 +102,9 @@ async function joinCluster(startup: Startup, dataDir: DataDir): Promise<Discover
     ports,
     settings,
     dataDir,
-    onFatal: (error) => fatal.mustStop(error),
-    onFailed: (error) => fatal.diskFailed(error),
-    unlessEnded: (work) => fatal.unlessEnded(work),
+    onFatal: (error) => fatal.onFatal(error),
+    onFailed: (error) => fatal.onDiskFailed(error),
+    unlessEnded: (work) => fatal.unlessAborted(work),
   })
   shutdown.add(() => discovery.stop())
   return discovery
@@ -119,7 +119,7 @@ async function loadJournal(
   const { cluster } = dataDir
   assert(cluster !== undefined, 'the cluster id must be known after discovery')
   startup.notReady = 'the broker is reading its metadata journal'
-  const onFailed = (error: Error): void => fatal.diskFailed(error)
+  const onFailed = (error: Error): void => fatal.onDiskFailed(error)
   const journal = await openJournal({
     ...ports,
     fileBytes: settings.journalFileBytes,
@@ -136,7 +136,7 @@ async function loadJournal(
     discovery,
     journal,
     onFailed,
-    onRefusedAsOld: (by) => fatal.refusedAsOld(dataDir, by),
+    onRefusedAsOld: (by) => fatal.onRejectedAsOutdated(dataDir, by),
   }
 }
 
@@ -147,7 +147,7 @@ async function catchUpMetadata(startup: Startup, member: MetadataOptions): Promi
   const { log, cluster } = metadata
   startup.notReady = 'the broker is waiting for a metadata quorum'
   startup.hooks.onMetadata?.({ nodeId: dataDir.nodeId, cluster, shards: log.shards })
-  await startup.fatal.unlessEnded(joinMetadata(member, log))
+  await startup.fatal.unlessAborted(joinMetadata(member, log))
   await discovery.metadataLoaded(log.state)
   return metadata
 }
@@ -162,9 +162,11 @@ async function finishRecovery(
   shutdown.add(() => whileLeaving(discovery, () => metadata.handOver()))
   // Sweep after the Broker has subscribed to deletions, and before peers can stage segments that
   // the local metadata does not list yet.
-  await sweepStrays(broker.parts)
+  await finishDeletions(broker.parts)
   shutdown.add(
-    activateDeferredShards(metadata.log, broker.parts, broker, (error) => fatal.diskFailed(error)),
+    activateDeferredShards(metadata.log, broker.parts, broker, (error) =>
+      fatal.onDiskFailed(error),
+    ),
   )
 }
 
@@ -179,7 +181,7 @@ async function serve(
   shutdown.add(() => listeners.stop(fatal.reason === undefined ? settings.drainTimeoutMs : 0))
   await started.listenForPeers()
   listeners.open(started.broker.api)
-  discovery.clientPort(listeners.addresses.client.port)
+  discovery.advertiseClientPort(listeners.addresses.client.port)
   startup.removal = watchRemoval(startup, dataDir, metadata.log)
   shutdown.add(async () => startup.removal?.stop())
   // The first shutdown step transfers range leadership, so that no produce request fails.

@@ -4,7 +4,7 @@ import type { BrokerOptions, PeerInfo, ReplicationOptions } from '../broker/comm
 import type { MembersOptions } from '../broker/membership/types.ts'
 import type { Shards } from '../broker/metadata/shards/shards.ts'
 import type { ShardTiming } from '../broker/metadata/shards/types.ts'
-import type { NativeDoorSettings } from '../doors/native/settings.ts'
+import type { NativeListenerSettings } from '../doors/native/settings.ts'
 import type { ClusterId, NodeId } from '../model/ids.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Compute } from '../ports/compute.ts'
@@ -35,7 +35,7 @@ export interface ServerPorts {
 /** Named after the configuration keys in docs/reference/config.md. */
 export interface ServerSettings
   extends LogStoreOptions,
-    NativeDoorSettings,
+    NativeListenerSettings,
     ReplicationOptions,
     Pick<
       BrokerOptions,

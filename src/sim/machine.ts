@@ -82,7 +82,7 @@ export class Machine {
   /** Functions that cancel pending disk faults. */
   private planned: (() => void)[] = []
   /** Operations left until the planned crash. */
-  private fuse: { operations: number; readonly run: () => void } | undefined
+  private plannedCrash: { operations: number; readonly run: () => void } | undefined
 
   constructor(world: World, options: MachineOptions, watcher: Watcher) {
     this.world = world
@@ -90,7 +90,7 @@ export class Machine {
     this.options = options
     this.clock = options.clock ?? trueClock()
     this.watcher = watcher
-    this.timing = { latencyMs: CALM_LATENCY_MS, onOperation: () => this.burn() }
+    this.timing = { latencyMs: CALM_LATENCY_MS, onOperation: () => this.onDiskOperation() }
     this.disk = world.disk(this.timing)
   }
 
@@ -110,7 +110,12 @@ export class Machine {
     this.refused = false
     const { settings, onStart, startMsMax = START_MS_MAX } = this.options
     onStart?.()
-    const life = this.world.process(this.host, this.disk, (line) => this.tell(line), this.clock)
+    const life = this.world.process(
+      this.host,
+      this.disk,
+      (line) => this.onLogLine(line),
+      this.clock,
+    )
     this.process = life
     const faultsBefore = this.disk.failures
     const begun = this.world.clock.monotonic()
@@ -127,7 +132,7 @@ export class Machine {
       hooks: {
         onFatal: (error) => {
           if (this.process === life) this.options.onFatal?.(error)
-          this.died(life, `fatal error: ${error.message}`)
+          this.onExit(life, `fatal error: ${error.message}`)
         },
         onMetadata: ({ nodeId, shards }) => {
           this.nodeId = nodeId
@@ -156,7 +161,7 @@ export class Machine {
         if (this.disk.failures === faultsBefore) {
           this.watcher.violation(`${this.host} failed to start: ${code ?? ''} ${message}`)
         }
-        this.died(life, `the start failed: ${code ?? ''} ${message}`)
+        this.onExit(life, `the start failed: ${code ?? ''} ${message}`)
       },
     )
   }
@@ -220,11 +225,11 @@ export class Machine {
   }
 
   crashAfter(operations: number, run: () => void): void {
-    this.fuse = { operations, run }
+    this.plannedCrash = { operations, run }
   }
 
   /** Whether a bit was flipped, which makes corruption errors acceptable. */
-  get rotten(): boolean {
+  get isCorrupted(): boolean {
     return this.flipped
   }
 
@@ -234,7 +239,7 @@ export class Machine {
   }
 
   /** Flips a bit. `file` and `byte` are fractions (0 to 1) that select the position. */
-  rot(prefix: string, file: number, byte: number, bit: number): void {
+  flipBit(prefix: string, file: number, byte: number, bit: number): void {
     const paths = this.disk.paths().filter((path) => path.startsWith(prefix) && path !== 'lock')
     const path = paths[Math.floor(file * paths.length)]
     if (path === undefined) return
@@ -318,8 +323,8 @@ export class Machine {
   }
 
   /** Ends all faults, and resumes or starts the broker. */
-  calm(): void {
-    this.fuse = undefined
+  clearFaults(): void {
+    this.plannedCrash = undefined
     this.timing.latencyMs = CALM_LATENCY_MS
     this.disk.capacityBytes = Number.POSITIVE_INFINITY
     for (const takeBack of this.planned) takeBack()
@@ -336,14 +341,14 @@ export class Machine {
     this.watcher.say(`disk of ${this.host}: ${what}`)
   }
 
-  private tell({ level, message, fields }: LogLine): void {
+  private onLogLine({ level, message, fields }: LogLine): void {
     if (level === 'debug') return
     const { err, ...rest } = fields
     const why = err instanceof Error ? `: ${err.message}` : ''
     this.say(`${level}: ${message}${why} ${JSON.stringify(rest)}`)
   }
 
-  private died(life: SimProcess, why: string): void {
+  private onExit(life: SimProcess, why: string): void {
     if (this.process !== life) return
     // The callbacks of this turn still run, as in a process that is about to exit.
     this.world.clock.nextTurn(() => {
@@ -351,10 +356,10 @@ export class Machine {
     })
   }
 
-  private burn(): void {
-    const { fuse } = this
+  private onDiskOperation(): void {
+    const { plannedCrash: fuse } = this
     if (fuse === undefined || --fuse.operations > 0) return
-    this.fuse = undefined
+    this.plannedCrash = undefined
     fuse.run()
   }
 }

@@ -13,12 +13,12 @@
 import { EastGuardError } from '../base/errors.ts'
 import type { SegmentKey } from '../model/segment-key.ts'
 import type { Timer } from '../ports/clock.ts'
-import { DiskError, foundNoRoom } from '../ports/disk.ts'
+import { DiskError, isDiskFullError } from '../ports/disk.ts'
 import { CacheBudget } from './cache/budget.ts'
-import { Tail } from './cache/tail.ts'
-import { IndexShelf } from './index/index-file.ts'
+import { TailCache } from './cache/tail.ts'
+import { IndexCache } from './index/index-file.ts'
 import type { FlushRequests, SegmentContext } from './segment/context.ts'
-import { finishCut } from './segment/cut.ts'
+import { resumeTruncation } from './segment/cut.ts'
 import { OpenFiles } from './segment/file.ts'
 import { type OpenedFile, openSegmentFile } from './segment/open.ts'
 import { segmentBase } from './segment/paths.ts'
@@ -31,12 +31,12 @@ import type { SegmentListener } from './types.ts'
 const JOBS_MAX = 2
 /** Full blocks written to one segment before its sync. */
 const BLOCKS_PER_SYNC = 4
-const RETRY_MS_LEAST = 500
-const RETRY_MS_MOST = 30_000
+const RETRY_MS_MIN = 500
+const RETRY_MS_MAX = 30_000
 
 /** What a flush job writes: only full blocks, everything, or everything followed by a sync. */
-type Wanted = 'blocks' | 'all' | 'synced'
-const RANK: Readonly<Record<Wanted, number>> = { blocks: 0, all: 1, synced: 2 }
+type FlushLevel = 'blocks' | 'all' | 'synced'
+const RANK: Readonly<Record<FlushLevel, number>> = { blocks: 0, all: 1, synced: 2 }
 
 interface Waiter {
   readonly until: number
@@ -54,9 +54,9 @@ class Flusher implements SegmentEngine, FlushRequests {
   private readonly segments: Set<Segment> = new Set()
   /** Segments with entries that are not yet synced to their file. */
   private readonly dirty: Set<Segment> = new Set()
-  private readonly ready: Map<Segment, Wanted> = new Map()
+  private readonly ready: Map<Segment, FlushLevel> = new Map()
   private readonly running: Map<Segment, Promise<void>> = new Map()
-  private readonly putOff: Map<Segment, { until: number; ms: number }> = new Map()
+  private readonly backoffs: Map<Segment, { until: number; ms: number }> = new Map()
   private readonly waiters: Map<Segment, Waiter[]> = new Map()
   /** Segments whose flushing is paused while they are sealed and truncated. */
   private readonly held: Set<Segment> = new Set()
@@ -73,7 +73,7 @@ class Flusher implements SegmentEngine, FlushRequests {
       },
       budget: new CacheBudget(env.options.cacheBytes),
       openFiles: new OpenFiles(env.disk, env.options.openFilesMax),
-      shelf: new IndexShelf(),
+      shelf: new IndexCache(),
       ahead: new ReadAhead(),
       flusher: this,
       turn: () => new Promise((resolve) => env.clock.nextTurn(resolve)),
@@ -96,7 +96,7 @@ class Flusher implements SegmentEngine, FlushRequests {
     segment.repairable = how.repairable === true
     const base = segmentBase(how.topicName, key)
     const files = segment.useFiles(base)
-    const cutDamage = await damageOf(finishCut(this.env.disk, base, files.log))
+    const cutDamage = await damageOf(resumeTruncation(this.env.disk, base, files.log))
     const found = await openSegmentFile(segment.place, files.log, files.index, how).catch(
       (error: unknown) => this.unreadable(error),
     )
@@ -105,8 +105,8 @@ class Flusher implements SegmentEngine, FlushRequests {
       await segment.closeFiles()
       segment.files = undefined
     } else {
-      segment.writer.opened(found.fileBytes, found.entryEnd, how.walFirst !== undefined)
-      segment.tail = new Tail(this.context.budget, found.entryEnd)
+      segment.writer.onOpened(found.fileBytes, found.entryEnd, how.walFirst !== undefined)
+      segment.tail = new TailCache(this.context.budget, found.entryEnd)
     }
     segment.end = found.entryEnd
     segment.durableEnd = found.entryEnd
@@ -124,21 +124,21 @@ class Flusher implements SegmentEngine, FlushRequests {
     return { fileBytes: 0, entryEnd: 0, entryBytes: 0, damage: error.message, absent: true }
   }
 
-  dirtied(segment: Segment): void {
+  onDirty(segment: Segment): void {
     this.dirty.add(segment)
     this.schedule()
   }
 
-  advanced(segment: Segment): void {
+  onFlushable(segment: Segment): void {
     const { options } = this.env
-    if (segment.writer.flushableBytes >= options.blockBytes) this.want(segment, 'blocks')
+    if (segment.writer.flushableBytes >= options.blockBytes) this.requestFlush(segment, 'blocks')
     const { unflushedBytes } = this.context.budget
     if (unflushedBytes * 2 > options.unflushedBytesMax && this.running.size < JOBS_MAX) {
       this.flushLargest()
     }
   }
 
-  synced(segment: Segment): void {
+  onSynced(segment: Segment): void {
     // Segments are not tracked as dirty during recovery, when the new WAL does not exist yet.
     if (!this.dirty.has(segment)) return
     if (!segment.writer.dirty) this.dirty.delete(segment)
@@ -165,7 +165,7 @@ class Flusher implements SegmentEngine, FlushRequests {
     this.env.releaseBelow(Math.min(least, wal.nextLsn))
   }
 
-  async hold(segment: Segment): Promise<void> {
+  async pause(segment: Segment): Promise<void> {
     this.held.add(segment)
     this.ready.delete(segment)
     await this.running.get(segment)
@@ -174,13 +174,13 @@ class Flusher implements SegmentEngine, FlushRequests {
     if (this.failure !== undefined) throw this.failure
   }
 
-  letGo(segment: Segment): void {
+  resume(segment: Segment): void {
     this.held.delete(segment)
     if (segment.retired) return
-    if (segment.writer.dirty) this.want(segment, 'synced')
+    if (segment.writer.dirty) this.requestFlush(segment, 'synced')
     else {
       segment.writer.dirtySince = undefined
-      this.synced(segment)
+      this.onSynced(segment)
     }
   }
 
@@ -188,7 +188,7 @@ class Flusher implements SegmentEngine, FlushRequests {
     this.ready.delete(segment)
     await this.running.get(segment)
     this.ready.delete(segment)
-    this.putOff.delete(segment)
+    this.backoffs.delete(segment)
     this.held.delete(segment)
     this.segments.delete(segment)
     for (const waiter of this.waiters.get(segment) ?? []) waiter.resolve()
@@ -196,13 +196,13 @@ class Flusher implements SegmentEngine, FlushRequests {
     if (this.dirty.delete(segment) && !this.closed) this.release()
   }
 
-  walGrew(): void {
+  onWalRotated(): void {
     const { wal } = this.context
     if (wal.filesInUse <= this.env.options.walFilesMax) return
     const below = wal.oldestFileEndLsn
     const holding = [...this.dirty].filter((segment) => (segment.lsns.at(0) ?? below) < below)
     holding.sort((a, b) => (a.lsns.at(0) ?? 0) - (b.lsns.at(0) ?? 0))
-    for (const segment of holding) this.want(segment, 'synced')
+    for (const segment of holding) this.requestFlush(segment, 'synced')
     // No segment pins the oldest WAL file: its remaining records belong to deleted segments.
     if (holding.length === 0) this.release()
   }
@@ -221,9 +221,9 @@ class Flusher implements SegmentEngine, FlushRequests {
       waiting.push({ until, resolve, reject })
       this.waiters.set(segment, waiting)
       // A caller is waiting, so skip the disk-full back-off.
-      const late = this.putOff.get(segment)
+      const late = this.backoffs.get(segment)
       if (late !== undefined) late.until = 0
-      this.want(segment, 'synced')
+      this.requestFlush(segment, 'synced')
     })
   }
 
@@ -236,7 +236,7 @@ class Flusher implements SegmentEngine, FlushRequests {
     for (const segment of this.segments) await segment.closeFiles()
   }
 
-  private want(segment: Segment, wanted: Wanted): void {
+  private requestFlush(segment: Segment, wanted: FlushLevel): void {
     if (this.closed || this.failure !== undefined || segment.retired || this.held.has(segment))
       return
     const before = this.ready.get(segment)
@@ -248,27 +248,28 @@ class Flusher implements SegmentEngine, FlushRequests {
     const now = this.env.clock.monotonic()
     for (const [segment, wanted] of this.ready) {
       if (this.running.size >= JOBS_MAX || this.closed || this.failure !== undefined) return
-      if (this.running.has(segment) || now < (this.putOff.get(segment)?.until ?? 0)) continue
+      if (this.running.has(segment) || now < (this.backoffs.get(segment)?.until ?? 0)) continue
       this.ready.delete(segment)
       this.running.set(segment, this.run(segment, wanted))
     }
   }
 
   /** Never rejects. */
-  private async run(segment: Segment, wanted: Wanted): Promise<void> {
+  private async run(segment: Segment, wanted: FlushLevel): Promise<void> {
     try {
       await this.job(segment, wanted)
-      this.putOff.delete(segment)
+      this.backoffs.delete(segment)
     } catch (error) {
       this.jobFailed(segment, error)
     }
     this.running.delete(segment)
-    if (segment.writer.flushableBytes >= this.env.options.blockBytes) this.want(segment, 'blocks')
+    if (segment.writer.flushableBytes >= this.env.options.blockBytes)
+      this.requestFlush(segment, 'blocks')
     this.schedule()
     this.pump()
   }
 
-  private async job(segment: Segment, wanted: Wanted): Promise<void> {
+  private async job(segment: Segment, wanted: FlushLevel): Promise<void> {
     const { writer } = segment
     const { blockBytes } = this.env.options
     // Entries that arrive during this job wait for the next, so that no segment starves.
@@ -298,8 +299,8 @@ class Flusher implements SegmentEngine, FlushRequests {
       return
     }
     const fields = { topic: segment.key.topicId, segment: segment.key.segment, err: error }
-    if (foundNoRoom(error)) {
-      this.putOffFor(segment)
+    if (isDiskFullError(error)) {
+      this.backOff(segment)
       this.env.log.warn('no space for a segment file; its entries stay in the WAL', fields)
       const full = new EastGuardError('STORAGE_FULL', error.message, { cause: error })
       for (const waiter of this.waiters.get(segment) ?? []) waiter.reject(full)
@@ -320,24 +321,24 @@ class Flusher implements SegmentEngine, FlushRequests {
     this.env.failed(failure)
   }
 
-  private putOffFor(segment: Segment): void {
-    const before = this.putOff.get(segment)?.ms ?? 0
-    const ms = Math.min(RETRY_MS_MOST, Math.max(RETRY_MS_LEAST, 2 * before))
-    this.putOff.set(segment, { until: this.env.clock.monotonic() + ms, ms })
+  private backOff(segment: Segment): void {
+    const before = this.backoffs.get(segment)?.ms ?? 0
+    const ms = Math.min(RETRY_MS_MAX, Math.max(RETRY_MS_MIN, 2 * before))
+    this.backoffs.set(segment, { until: this.env.clock.monotonic() + ms, ms })
   }
 
   private flushLargest(): void {
     let largest: Segment | undefined
     for (const segment of this.dirty) {
-      if (this.running.has(segment) || this.putOff.has(segment)) continue
+      if (this.running.has(segment) || this.backoffs.has(segment)) continue
       if (segment.writer.flushableBytes > (largest?.writer.flushableBytes ?? 0)) largest = segment
     }
-    if (largest !== undefined) this.want(largest, 'all')
+    if (largest !== undefined) this.requestFlush(largest, 'all')
   }
 
   private get tickMs(): number {
     const ms = Math.max(5, Math.floor(this.env.options.flushAgeMs / 4))
-    return Math.min(ms, RETRY_MS_LEAST)
+    return Math.min(ms, RETRY_MS_MIN)
   }
 
   private schedule(): void {
@@ -349,9 +350,9 @@ class Flusher implements SegmentEngine, FlushRequests {
   private tick(): void {
     this.timer = undefined
     const now = this.env.clock.monotonic()
-    for (const segment of this.dirty) segment.lookIfStalled(now)
+    for (const segment of this.dirty) segment.checkStalled(now)
     this.flushOld()
-    this.walGrew()
+    this.onWalRotated()
     this.pump()
     this.schedule()
   }
@@ -373,7 +374,7 @@ class Flusher implements SegmentEngine, FlushRequests {
       const ticksLeft = Math.max(1, (flushAgeMs - ageOf(segment)) / tickMs)
       share = Math.max(share, Math.ceil((i + 1) / ticksLeft))
     }
-    for (const segment of aging.slice(0, share)) this.want(segment, 'synced')
+    for (const segment of aging.slice(0, share)) this.requestFlush(segment, 'synced')
   }
 }
 

@@ -39,8 +39,8 @@ import type { SegmentEngine } from './segment/types.ts'
 import { SegmentMap } from './segment-map.ts'
 import { listStaged } from './staged.ts'
 import { StagedFiles } from './staged-files.ts'
-import { States } from './states.ts'
-import { Tails } from './tails.ts'
+import { StagedStates } from './states.ts'
+import { StagedTails } from './tails.ts'
 import { Trash } from './trash.ts'
 import type {
   Catalog,
@@ -60,11 +60,11 @@ import type { LogIdentity } from './wal/types.ts'
 export const WAL_DIR = 'wal'
 const SPACE_POLL_MS = 1000
 /** The disk stops counting as full when free space reaches this multiple of the reserve. */
-const SPACE_AGAIN = 1.1
+const RESUME_RESERVE_FACTOR = 1.1
 const FULL_HINT =
   'free disk space, reduce topic retention, or drain this broker to move its data elsewhere'
 /** Non-fatal faults: space can be freed, and a concurrent deletion can remove files. */
-const PASSING: ReadonlySet<DiskFault> = new Set<DiskFault>(['full', 'not-found'])
+const TRANSIENT_FAULTS: ReadonlySet<DiskFault> = new Set<DiskFault>(['full', 'not-found'])
 
 export interface LogStoreEnv {
   readonly disk: Disk
@@ -95,16 +95,16 @@ class Store implements LogStore {
   private readonly env: StoreEnv
   private readonly engine: SegmentEngine
   private readonly stagedFiles: StagedFiles
-  private readonly states: States
-  private readonly tails: Tails
+  private readonly states: StagedStates
+  private readonly tails: StagedTails
   /** Serialises updates of the damage list. */
-  private forgetting: Promise<void> = Promise.resolve()
+  private damageListUpdate: Promise<void> = Promise.resolve()
   private readonly trash: Trash
   private readonly inventory: InventoryWriter
   private readonly quarantined: Quarantine
   private readonly segments = new SegmentMap()
   /** Segments whose files are being removed. */
-  private readonly leaving = new Map<string, Promise<unknown>>()
+  private readonly pendingRemovals = new Map<string, Promise<unknown>>()
   private readonly durableDirs: DurableDirs
   private wal: DataWal | undefined
   freeBytes = 0
@@ -118,8 +118,8 @@ class Store implements LogStore {
     this.env = env
     this.durableDirs = new DurableDirs(env.disk)
     this.stagedFiles = new StagedFiles(env.disk, env.catalog, this.durableDirs)
-    this.states = new States(this.stagedFiles)
-    this.tails = new Tails(this.stagedFiles)
+    this.states = new StagedStates(this.stagedFiles)
+    this.tails = new StagedTails(this.stagedFiles)
     this.trash = new Trash(env.disk)
     this.quarantined = new Quarantine(env)
     this.inventory = new InventoryWriter({
@@ -141,7 +141,7 @@ class Store implements LogStore {
       recordEnd: (kind, key, end) => this.recordEnd(kind, key, end),
       synced: () => this.openWal.sync(),
       failed: (error) => this.fail(error),
-      roomAgain: () => this.roomAgain(),
+      onCapacityAvailable: () => this.roomAgain(),
     })
   }
 
@@ -178,7 +178,7 @@ class Store implements LogStore {
       identity: this.env.identity,
       onSpace: () => this.roomAgain(),
       onRotated: () => {
-        if (this.wal !== undefined) this.engine.walGrew()
+        if (this.wal !== undefined) this.engine.onWalRotated()
       },
       onFailed: (error) => this.fail(error),
     })
@@ -220,10 +220,15 @@ class Store implements LogStore {
   }
 
   /** Clears the disk-full state, with hysteresis so that it does not flap around the reserve. */
-  private tellSpace(): void {
+  private updateFullState(): void {
     const { freeBytes } = this
     const { reserveBytes } = this.env.options
-    if (!this.isFull || this.wal?.blocked === true || freeBytes < reserveBytes * SPACE_AGAIN) return
+    if (
+      !this.isFull ||
+      this.wal?.blocked === true ||
+      freeBytes < reserveBytes * RESUME_RESERVE_FACTOR
+    )
+      return
     this.isFull = false
     this.env.log.info('the disk has space again: accepting writes', { freeBytes })
   }
@@ -231,7 +236,7 @@ class Store implements LogStore {
   private roomAgain(): void {
     if (!this.refusing || this.failed || this.closed) return
     this.refusing = false
-    this.env.listener.roomAgain()
+    this.env.listener.onCapacityAvailable()
   }
 
   private async pollSpace(): Promise<void> {
@@ -243,7 +248,7 @@ class Store implements LogStore {
     if (this.closed) return
     void this.inventory.checkpoint()
     void this.quarantined.refresh()
-    this.tellSpace()
+    this.updateFullState()
     this.roomAgain()
     this.timer = this.env.clock.after(SPACE_POLL_MS, () => void this.pollSpace())
   }
@@ -253,7 +258,7 @@ class Store implements LogStore {
   }
 
   create(key: SegmentKey, listener: SegmentListener): SegmentLog {
-    const segment = this.engine.create(key, listener, this.leaving.get(keyText(key)))
+    const segment = this.engine.create(key, listener, this.pendingRemovals.get(keyText(key)))
     this.segments.set(segment)
     this.inventory.track(segment)
     return segment
@@ -283,7 +288,7 @@ class Store implements LogStore {
     const segment = this.segments.get(key)
     if (segment === undefined || !discardsCommitted(segment, end)) return
     await this.engine.flush()
-    await this.changing(this.quarantined.add(segment, end))
+    await this.failOnDiskError(this.quarantined.add(segment, end))
   }
 
   private recordEnd(kind: number, key: SegmentKey, end: number): Promise<void> {
@@ -295,17 +300,17 @@ class Store implements LogStore {
   }
 
   stageState(key: SegmentKey, token: string, state: Uint8Array): Promise<void> {
-    return this.changing(this.states.stage(key, token, state))
+    return this.failOnDiskError(this.states.stage(key, token, state))
   }
 
-  async stagePackage(key: SegmentKey, token: string, staged: StagedPackage): Promise<void> {
+  async stageSnapshot(key: SegmentKey, token: string, staged: StagedPackage): Promise<void> {
     const { state, tail } = staged
     const writes = [this.states.stage(key, token, state)]
     if (tail !== undefined) writes.push(this.tails.stage(tail.of, token, tail.entries))
     // Wait for every write even after a failure, because the caller may then stage again.
     const ended = await Promise.allSettled(writes)
     const failed = ended.find((each) => each.status === 'rejected')
-    if (failed !== undefined) await this.changing(Promise.reject(failed.reason as Error))
+    if (failed !== undefined) await this.failOnDiskError(Promise.reject(failed.reason as Error))
   }
 
   loadTail(of: SegmentKey, token: string): Promise<readonly Entry[] | undefined> {
@@ -313,7 +318,7 @@ class Store implements LogStore {
   }
 
   dropTail(of: SegmentKey, token: string): Promise<void> {
-    return this.changing(this.tails.drop(of, token))
+    return this.failOnDiskError(this.tails.drop(of, token))
   }
 
   staged(): ReturnType<LogStore['staged']> {
@@ -325,34 +330,34 @@ class Store implements LogStore {
   }
 
   keepState(key: SegmentKey, token: string): Promise<void> {
-    return this.changing(this.states.keep(key, token))
+    return this.failOnDiskError(this.states.keep(key, token))
   }
 
   /** Fails the store on a non-transient disk error. As in the WAL, a sync is never retried. */
-  private async changing(work: Promise<void>): Promise<void> {
+  private async failOnDiskError(work: Promise<void>): Promise<void> {
     try {
       await work
     } catch (error) {
-      if (error instanceof DiskError && !PASSING.has(error.fault)) this.fail(error)
+      if (error instanceof DiskError && !TRANSIENT_FAULTS.has(error.fault)) this.fail(error)
       throw error
     }
   }
 
   dropSegments(keys: readonly SegmentKey[]): Promise<void> {
-    return this.changing(this.removing(keys, this.removeSegments(keys)))
+    return this.failOnDiskError(this.removing(keys, this.removeSegments(keys)))
   }
 
   replaceSegment(key: SegmentKey): Promise<void> {
-    return this.changing(this.removing([key], this.removeDamaged(key)))
+    return this.failOnDiskError(this.removing([key], this.removeDamaged(key)))
   }
 
   /** Tracks a removal, so that a segment recreated under the same key waits to create its file. */
   private removing(keys: readonly SegmentKey[], work: Promise<void>): Promise<void> {
     for (const text of keys.map(keyText)) {
-      const over = Promise.allSettled([this.leaving.get(text), work]).then(() => {
-        if (this.leaving.get(text) === over) this.leaving.delete(text)
+      const over = Promise.allSettled([this.pendingRemovals.get(text), work]).then(() => {
+        if (this.pendingRemovals.get(text) === over) this.pendingRemovals.delete(text)
       })
-      this.leaving.set(text, over)
+      this.pendingRemovals.set(text, over)
     }
     return work
   }
@@ -378,15 +383,17 @@ class Store implements LogStore {
 
   private async forgetDamage(key: SegmentKey): Promise<void> {
     const { disk } = this.env
-    this.forgetting = this.forgetting.catch(() => {}).then(() => forgetSegmentDamage(disk, key))
-    await this.forgetting
+    this.damageListUpdate = this.damageListUpdate
+      .catch(() => {})
+      .then(() => forgetSegmentDamage(disk, key))
+    await this.damageListUpdate
   }
 
-  async acquit(key: SegmentKey, end: number): Promise<boolean> {
+  async clearDamageIfIntact(key: SegmentKey, end: number): Promise<boolean> {
     const segment = this.segments.get(key)
-    if (segment === undefined || !(await isWholeTo(segment, end))) return false
-    await this.changing(this.forgetDamage(key))
-    segment.acquitted()
+    if (segment === undefined || !(await isIntactUpTo(segment, end))) return false
+    await this.failOnDiskError(this.forgetDamage(key))
+    segment.clearDamage()
     return true
   }
 
@@ -414,7 +421,9 @@ class Store implements LogStore {
   }
 
   dropTopic(topicId: TopicId, name?: string): Promise<void> {
-    return this.changing(this.removeTopic(topicId, this.env.catalog.directoryName(topicId, name)))
+    return this.failOnDiskError(
+      this.removeTopic(topicId, this.env.catalog.directoryName(topicId, name)),
+    )
   }
 
   private async removeTopic(topicId: TopicId, name: string | undefined): Promise<void> {
@@ -443,13 +452,13 @@ class Store implements LogStore {
     this.env.listener.failed(error)
   }
 
-  hurry(): void {
-    this.wal?.hurry()
+  stopWaitingForSpace(): void {
+    this.wal?.stopWaitingForSpace()
   }
 
   async close(): Promise<void> {
     this.closed = true
-    this.hurry()
+    this.stopWaitingForSpace()
     this.timer?.cancel()
     try {
       if (!this.failed) {
@@ -473,7 +482,7 @@ class Store implements LogStore {
 }
 
 /** Whether all entries below `end` are present and valid. */
-async function isWholeTo(segment: SegmentLog, end: number): Promise<boolean> {
+async function isIntactUpTo(segment: SegmentLog, end: number): Promise<boolean> {
   if (segment.durableEnd < end) return false
   try {
     for await (const entries of segment.salvage(0)) {

@@ -4,7 +4,7 @@
 
 import { EastGuardError } from '../base/errors.ts'
 import { PrioritySemaphore } from '../base/priority-semaphore.ts'
-import { type Disk, DiskError, type DiskFile, foundNoRoom } from '../ports/disk.ts'
+import { type Disk, DiskError, type DiskFile, isDiskFullError } from '../ports/disk.ts'
 import type { Log } from '../ports/log.ts'
 import type { Metrics } from '../ports/metrics.ts'
 import { listOrNothing } from './recovery/on-disk.ts'
@@ -60,7 +60,7 @@ export class Quarantine {
         await this.save(segment, end)
       } catch (cause) {
         await this.env.disk.remove(TEMPORARY).catch(() => undefined)
-        if (!foundNoRoom(cause)) throw cause
+        if (!isDiskFullError(cause)) throw cause
         const message = 'there is no disk space to quarantine a segment, so it is not truncated yet'
         throw new EastGuardError('STORAGE_FULL', message, { cause })
       }

@@ -12,11 +12,11 @@
 // flusher writes the file through segment/writer.ts.
 
 import { assert } from '../base/assert.ts'
+import { Deque } from '../base/deque.ts'
 import { EastGuardError } from '../base/errors.ts'
-import { Fifo } from '../base/fifo.ts'
 import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../model/entry.ts'
 import { placeOfKey, type SegmentKey } from '../model/segment-key.ts'
-import { Tail } from './cache/tail.ts'
+import { TailCache } from './cache/tail.ts'
 import { IndexSlot } from './index/index-file.ts'
 import { discardsCommitted } from './quarantine.ts'
 import type { SegmentContext } from './segment/context.ts'
@@ -27,7 +27,7 @@ import { placeSeed } from './segment/format.ts'
 import { SCAN_ENTRIES, SegmentReads } from './segment/reads.ts'
 import type { StoredSegment } from './segment/types.ts'
 import { FileVerifier } from './segment/verifier.ts'
-import { type BegunCut, cutSegment, SegmentWriter } from './segment/writer.ts'
+import { type PendingTruncation, SegmentWriter, truncateSegment } from './segment/writer.ts'
 import type { SegmentListener } from './types.ts'
 import { KIND_FENCE, KIND_SEAL } from './wal/types.ts'
 
@@ -62,12 +62,12 @@ export class Segment implements StoredSegment {
   /** The running truncation. After a failure it stays rejected until the retry. */
   cutting: Promise<void> | undefined
   /** A truncation that has started but not completed. */
-  begunCut: BegunCut | undefined
+  begunCut: PendingTruncation | undefined
   cuts = 0
-  tail: Tail
+  tail: TailCache
   files: SegmentFiles | undefined
   /** LSNs of the entries from syncedEnd on. */
-  readonly lsns: Fifo<number> = new Fifo()
+  readonly lsns: Deque<number> = new Deque()
   private readonly listener: SegmentListener | undefined
   readonly reads: SegmentReads
   /** Whether the segment was found at start-up. No leader appends to such a segment. */
@@ -77,7 +77,7 @@ export class Segment implements StoredSegment {
   /** See SegmentEngine.create. */
   pathFree: Promise<unknown> | undefined
   /** The greatest high watermark in envelopes that were recovered. */
-  private heardHighWatermark = 0
+  private recoveredHighWatermark = 0
   /** The oldest uncommitted entry at the last stall check, unchanged since `openSinceMs`. */
   private oldestOpen: number | undefined
   private openSinceMs = 0
@@ -98,7 +98,7 @@ export class Segment implements StoredSegment {
     this.place = placeOfKey(key)
     this.listener = listener
     this.recovered = recovered
-    this.tail = new Tail(context.budget, 0)
+    this.tail = new TailCache(context.budget, 0)
     this.writer = new SegmentWriter(this)
     this.reads = new SegmentReads(this, context.ahead)
   }
@@ -108,7 +108,7 @@ export class Segment implements StoredSegment {
   }
 
   get knownHighWatermark(): number {
-    return Math.max(this.highWatermark, this.heardHighWatermark)
+    return Math.max(this.highWatermark, this.recoveredHighWatermark)
   }
 
   /** Whether uncommitted entries may wait indefinitely to be committed or truncated. */
@@ -129,7 +129,7 @@ export class Segment implements StoredSegment {
   private queue(entry: Entry): void {
     assert(!this.retired, 'cannot append to a deleted segment')
     assert(entry.entryNumber === this.end, 'entry numbers must be contiguous')
-    this.writer.appended()
+    this.writer.onAppended()
     this.accept(entry)
     this.lsns.push(this.context.wal.append(this, entry))
   }
@@ -158,7 +158,7 @@ export class Segment implements StoredSegment {
   }
 
   /** Detects a stalled high watermark. Called periodically while the segment is dirty. */
-  lookIfStalled(nowMs: number): void {
+  checkStalled(nowMs: number): void {
     const { highWatermark, durableEnd } = this
     if (this.unresolved || highWatermark === durableEnd) this.oldestOpen = undefined
     else if (this.oldestOpen !== highWatermark) {
@@ -172,7 +172,7 @@ export class Segment implements StoredSegment {
 
   private mayFlush(end: number): void {
     this.writer.flushable(end)
-    this.context.flusher.advanced(this)
+    this.context.flusher.onFlushable(this)
   }
 
   fence(): Promise<number> {
@@ -203,7 +203,7 @@ export class Segment implements StoredSegment {
     const { flusher } = this.context
     try {
       // A running flush may be writing entries that the seal truncates.
-      if (this.unresolved) await flusher.hold(this)
+      if (this.unresolved) await flusher.pause(this)
       if (discardsCommitted(this, end)) await this.context.env.quarantine(this, end)
       await this.sealHeld(end)
     } catch (error) {
@@ -212,7 +212,7 @@ export class Segment implements StoredSegment {
       this.sealFailed(error)
       throw error
     } finally {
-      flusher.letGo(this)
+      flusher.resume(this)
     }
   }
 
@@ -230,7 +230,7 @@ export class Segment implements StoredSegment {
     if (!this.sealRecorded) await this.context.env.recordEnd(KIND_SEAL, this.key, end)
     this.sealRecorded = true
     if (this.retired) return
-    if (end < this.writer.writtenEnd) await cutSegment(this, end)
+    if (end < this.writer.writtenEnd) await truncateSegment(this, end)
     this.durableEnd = Math.max(this.durableEnd, kept)
     this.advance(kept)
   }
@@ -307,7 +307,7 @@ export class Segment implements StoredSegment {
   }
 
   /** Clears the damage mark once the loss is known to be beyond the segment's end. */
-  acquitted(): void {
+  clearDamage(): void {
     this.verifier.fault = undefined
     this.damage = undefined
   }
@@ -328,7 +328,7 @@ export class Segment implements StoredSegment {
   }
 
   recover(entry: Entry): boolean {
-    this.heardHighWatermark = Math.max(this.heardHighWatermark, entry.highWatermark)
+    this.recoveredHighWatermark = Math.max(this.recoveredHighWatermark, entry.highWatermark)
     if (entry.entryNumber < this.end) return false
     if (entry.entryNumber > this.end) {
       if (this.repairable) return false
@@ -358,13 +358,13 @@ export class Segment implements StoredSegment {
   }
 
   restoreHighWatermark(highWatermark: number): void {
-    this.heardHighWatermark = Math.max(this.heardHighWatermark, highWatermark)
+    this.recoveredHighWatermark = Math.max(this.recoveredHighWatermark, highWatermark)
   }
 
   async recoverHighWatermark(): Promise<void> {
-    if (this.end === 0 || this.heardHighWatermark > 0 || this.damage !== undefined) return
+    if (this.end === 0 || this.recoveredHighWatermark > 0 || this.damage !== undefined) return
     const last = (await this.reads.blockOf(this.end - 1)).at(-1)
-    this.heardHighWatermark = last?.highWatermark ?? 0
+    this.recoveredHighWatermark = last?.highWatermark ?? 0
   }
 
   async cut(end: number): Promise<void> {
@@ -372,7 +372,7 @@ export class Segment implements StoredSegment {
     this.sealed = true
     this.endEntry = end
     this.forgetFrom(Math.max(end, this.writer.writtenEnd))
-    if (end < this.writer.writtenEnd) await cutSegment(this, end)
+    if (end < this.writer.writtenEnd) await truncateSegment(this, end)
   }
 
   markDamaged(what: string): void {

@@ -23,7 +23,7 @@ export class StagedFiles {
   private readonly durableDirs: DurableDirs
   /** Writes in flight, by topic. */
   private readonly writing = new Map<TopicId, Set<Promise<void>>>()
-  private readonly lanes = new PrioritySemaphore(JOBS_MAX)
+  private readonly semaphore = new PrioritySemaphore(JOBS_MAX)
 
   constructor(disk: Disk, catalog: Catalog, durableDirs: DurableDirs) {
     this.disk = disk
@@ -52,7 +52,7 @@ export class StagedFiles {
 
   /** Durable when it resolves. */
   async write({ topicId }: SegmentKey, path: string, content: Uint8Array): Promise<void> {
-    const written = this.lanes.run(() => this.writeIn(topicId, path, content))
+    const written = this.semaphore.run(() => this.writeIn(topicId, path, content))
     const running = this.writing.get(topicId) ?? new Set()
     this.writing.set(topicId, running.add(written))
     try {
@@ -73,8 +73,8 @@ export class StagedFiles {
   }
 
   /** Runs a removal at low priority, after any queued writes. */
-  async clearing(remove: () => Promise<void>): Promise<void> {
-    await this.lanes.run(remove, 'calm')
+  async runRemoval(remove: () => Promise<void>): Promise<void> {
+    await this.semaphore.run(remove, 'calm')
   }
 
   /** Waits for a deleted topic's writes in flight. No new ones can start. */

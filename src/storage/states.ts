@@ -13,7 +13,7 @@ export function statePath(topicName: string, key: SegmentKey, token: string): st
   return stagedPath(topicName, key, token, STATE_EXTENSION)
 }
 
-export class States {
+export class StagedStates {
   private readonly files: StagedFiles
 
   constructor(files: StagedFiles) {
@@ -34,7 +34,7 @@ export class States {
    * range needs only the state at the start of its open segment.
    */
   async keep(key: SegmentKey, token: string): Promise<void> {
-    await this.files.clearing(() => this.removeOthers(key, token))
+    await this.files.runRemoval(() => this.removeOthers(key, token))
   }
 
   private async removeOthers(key: SegmentKey, token: string): Promise<void> {

@@ -15,7 +15,7 @@ import type { StagedFiles } from './staged-files.ts'
 
 export const TAIL_EXTENSION = '.tail'
 
-export class Tails {
+export class StagedTails {
   private readonly files: StagedFiles
 
   constructor(files: StagedFiles) {
@@ -48,7 +48,7 @@ export class Tails {
   }
 
   async drop(of: SegmentKey, token: string): Promise<void> {
-    await this.files.clearing(async () => {
+    await this.files.runRemoval(async () => {
       const path = this.files.path(of, token, TAIL_EXTENSION)
       await this.files.disk.remove(path)
       await this.files.disk.syncDir(directoryOf(path))

@@ -131,7 +131,7 @@ export interface SegmentLog {
 export type Room = 'ok' | 'wait' | 'full'
 
 export interface LogStoreListener {
-  roomAgain(): void
+  onCapacityAvailable(): void
   /** Reports the progress of a recovery step. */
   readonly recovering?: (step: string, done: number, of: number) => void
   /** The disk failed. Nothing more is acknowledged; the process must stop. Called once. */
@@ -161,7 +161,7 @@ export interface LogStore {
   /** Stores the range state at the start of a segment, under the token of one roll attempt. */
   stageState(key: SegmentKey, token: string, state: Uint8Array): Promise<void>
   /** Durably stores the range state together with the previous segment's tail. */
-  stagePackage(key: SegmentKey, token: string, staged: StagedPackage): Promise<void>
+  stageSnapshot(key: SegmentKey, token: string, staged: StagedPackage): Promise<void>
   loadState(key: SegmentKey, token: string): Promise<Uint8Array | undefined>
   /** Keeps the state under `token` and drops the others up to this segment. Tails are kept. */
   keepState(key: SegmentKey, token: string): Promise<void>
@@ -193,7 +193,7 @@ export interface LogStore {
    * Clears a segment's damage mark if all entries below its final `end` are present and valid.
    * Returns false otherwise.
    */
-  acquit(key: SegmentKey, end: number): Promise<boolean>
+  clearDamageIfIntact(key: SegmentKey, end: number): Promise<boolean>
   /**
    * Removes a deleted topic's files and queued entries. Without `name`, it has to search all topic
    * directories.
@@ -201,7 +201,7 @@ export interface LogStore {
   dropTopic(topicId: TopicId, name?: string): Promise<void>
 
   /** For shutdown: current and future waits for WAL space reject with STORAGE_FULL. */
-  hurry(): void
+  stopWaitingForSpace(): void
   /** Commits and flushes all, then closes. Appends after this are refused by assertion. */
   close(): Promise<void>
 }

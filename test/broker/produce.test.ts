@@ -295,7 +295,7 @@ test('a full disk refuses writes and serves reads; too little room makes produce
   running.clock.advance(60)
   assert.equal((await late)[0]?.error, 'TIMEOUT')
   running.store.roomNow = 'ok'
-  running.broker.roomAgain()
+  running.broker.onCapacityAvailable()
   await Promise.all(waiting)
   assert.deepEqual(order, [1, 2, 3])
   client.close()

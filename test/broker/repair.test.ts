@@ -9,7 +9,7 @@ import type { TopicId } from '../../src/model/ids.ts'
 import { type Disk, DiskError } from '../../src/ports/disk.ts'
 import { repairDataDir } from '../../src/server/offline-repair.ts'
 import { type DiskImage, type SimDisk, simDisk } from '../../src/sim/ports/disk.ts'
-import type { DirSurvey } from '../../src/storage/repair/survey.ts'
+import type { DataDirScan } from '../../src/storage/repair/scan-data-dir.ts'
 import { keptLog, manualClock, seededRandom, settle } from '../storage/support/ports.ts'
 import { untilCrash } from '../storage/support/until-crash.ts'
 import { SOAK, seedCount } from '../support/seed-count.ts'
@@ -36,8 +36,8 @@ interface Written {
   readonly truth: readonly Truth[]
 }
 
-async function repair(disk: Disk, accept: boolean): Promise<DirSurvey> {
-  let found: DirSurvey | undefined
+async function repair(disk: Disk, accept: boolean): Promise<DataDirScan> {
+  let found: DataDirScan | undefined
   await repairDataDir({
     ports: { disk, clock: manualClock(), random: seededRandom(77), log: keptLog() },
     settings: { ...SMALL, displayName: 'test', journalFileBytes: 16 * 1024 },
@@ -96,7 +96,7 @@ async function readOver(
 }
 
 /** What the report says is lost of a partition. */
-function toldOf(survey: DirSurvey, topicId: TopicId, partition: number): Set<number> {
+function toldOf(survey: DataDirScan, topicId: TopicId, partition: number): Set<number> {
   const told = new Set<number>()
   for (const { facts, offsets } of survey.losses) {
     if (facts?.key.topicId !== topicId) continue
@@ -108,7 +108,7 @@ function toldOf(survey: DirSurvey, topicId: TopicId, partition: number): Set<num
 }
 
 /** True when the report says that the end of the topic's open segment is not known. */
-function endUnknown(survey: DirSurvey, topicId: TopicId): boolean {
+function endUnknown(survey: DataDirScan, topicId: TopicId): boolean {
   const unknown = survey.losses.filter(
     ({ entries, file }) => entries === undefined && !file.endsWith('.state'),
   )
@@ -116,7 +116,7 @@ function endUnknown(survey: DirSurvey, topicId: TopicId): boolean {
 }
 
 /** The repaired directory serves exactly what was not said to be lost, and takes more behind it. */
-async function check(written: Written, survey: DirSurvey, disk: Disk, at: string): Promise<void> {
+async function check(written: Written, survey: DataDirScan, disk: Disk, at: string): Promise<void> {
   const running = await openStored(disk, 9)
   for (const { topicId, name, batches, ends } of written.truth) {
     for (const [p, expected] of batches.entries()) {
@@ -148,7 +148,7 @@ async function judge(written: Written, path: string, byte: number): Promise<stri
   const sim = simDisk({ image: written.image })
   sim.flipBit(path, byte, byte % 8)
   const before = contentOf(sim)
-  let survey: DirSurvey
+  let survey: DataDirScan
   try {
     survey = await repair(sim.mount(), false)
   } catch (error) {

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { dropsOf, retain } from '../../src/broker/maintenance/retention.ts'
+import { applyRetention, dropsOf } from '../../src/broker/maintenance/retention.ts'
 import { apply, emptyState } from '../../src/core/metadata/machine.ts'
 import type { MetadataState, Topic } from '../../src/core/metadata/types.ts'
 import { nodeId, topicId } from '../../src/model/ids.ts'
@@ -85,7 +85,7 @@ test('settled segments count though the broker that leads has no copy of them', 
     assert.ok(answer.kind === 'whole')
     await rig.metadata.propose({ ...key, ...answer, kind: 'SettleSegment' })
   }
-  await retain(rig.node(C).broker.parts, rig.topic, C, 0)
+  await applyRetention(rig.node(C).broker.parts, rig.topic, C, 0)
   assert.deepEqual(
     rig.segments().map(({ segment }) => segment),
     [2, 3, 4],

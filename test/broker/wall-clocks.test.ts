@@ -25,7 +25,7 @@ test('nothing looks older than it is, nor is stamped as such, whichever clock is
     const trueMs = clock.wall()
     const wrong = who % (others + 1)
     if (wrong === others) clock.shiftWall(off)
-    for (let i = 0; i < others; i++) clocks.hear(node(i), trueMs + (i === wrong ? off : 0))
+    for (let i = 0; i < others; i++) clocks.onPeerClock(node(i), trueMs + (i === wrong ? off : 0))
     clock.advance(MINUTE_MS)
     const now = trueMs + MINUTE_MS
     assert.ok(clocks.earliest(false) <= now)
@@ -40,7 +40,7 @@ test('nothing looks older than it is, nor is stamped as such, whichever clock is
 test('a broker that hears none of the others calls nothing old', () => {
   const { clock, clocks } = rig()
   assert.equal(clocks.earliest(false), Number.NEGATIVE_INFINITY)
-  clocks.hear(node(1), clock.wall())
+  clocks.onPeerClock(node(1), clock.wall())
   assert.equal(clocks.earliest(false), clock.wall())
   clock.advance(11 * MINUTE_MS)
   assert.equal(clocks.earliest(false), Number.NEGATIVE_INFINITY)
@@ -68,9 +68,9 @@ test('a broker without others goes by a clock that was set only after a day', ()
 test('only the broker whose clock is wrong says so, once in an hour', () => {
   const told = (offMs: number, ...others: readonly number[]): readonly unknown[] => {
     const { clock, log, clocks } = rig()
-    for (const [i, other] of others.entries()) clocks.hear(node(i), clock.wall() + other)
+    for (const [i, other] of others.entries()) clocks.onPeerClock(node(i), clock.wall() + other)
     clock.shiftWall(offMs)
-    for (let i = 0; i < 5; i++) clocks.tellIfOff()
+    for (let i = 0; i < 5; i++) clocks.logSkew()
     return log.lines.map(({ fields }) => fields['aheadSeconds'])
   }
   assert.deepEqual(told(DAY_MS, 0, 0), [86_400])

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import {
-  inPast,
+  isInBootHistory,
   newestStart,
   STARTS_MAX,
   type Start,
@@ -37,7 +37,7 @@ describe('a start that was met', () => {
   ]
   for (const [met, told, past, what] of cases) {
     it(`${past ? 'is in the past' : 'is not in the past'} when it ${what}`, () => {
-      assert.equal(inPast(newestStart(starts(met)), starts(told)), past)
+      assert.equal(isInBootHistory(newestStart(starts(met)), starts(told)), past)
     })
   }
 })
@@ -67,9 +67,9 @@ describe('the starts of a directory and of its copies', () => {
         const copy = startAgain(common, ofCopy)
         // Of those after the copy was made each may be the last that somebody has met, and none is in the copy's past.
         for (const met of original.filter(({ bootCount }) => bootCount > before)) {
-          assert.ok(!inPast(met, told(copy)))
+          assert.ok(!isInBootHistory(met, told(copy)))
         }
-        for (const met of common) assert.ok(inPast(met, told(copy)))
+        for (const met of common) assert.ok(isInBootHistory(met, told(copy)))
       },
     )
     fc.assert(holds)
@@ -79,7 +79,7 @@ describe('the starts of a directory and of its copies', () => {
     const holds = fc.property(fc.integer({ min: 1, max: 80 }), fc.nat(80), (before, since) => {
       const then = startAgain([], before)
       const now = startAgain(then, since)
-      for (const met of then) assert.ok(inPast(met, told(now)))
+      for (const met of then) assert.ok(isInBootHistory(met, told(now)))
     })
     fc.assert(holds)
   })

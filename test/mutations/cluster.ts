@@ -12,7 +12,7 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
   {
     name: 'answer a proposal when it is accepted, with the result it should have',
     file: 'src/broker/metadata/shards/shards.js',
-    find: 'this.leaders.note(shard, message.leader);\n                return this.proposals.answered(message);',
+    find: 'this.leaders.note(shard, message.leader);\n                return this.proposals.onResponse(message);',
     replace:
       'this.leaders.note(shard, message.leader);\n' +
       'if (message.refusal === undefined) {\n' +
@@ -105,6 +105,6 @@ export const SHARDS_MUTATIONS: readonly Mutation[] = [
     name: 'send before the journal is synced',
     file: 'src/broker/metadata/shards/raft-scheduler.js',
     find: 'replica.busy = true;',
-    replace: 'this.say(replica, effects.messagesAfterSync);\n            replica.busy = true;',
+    replace: 'this.sendAll(replica, effects.messagesAfterSync);\n            replica.busy = true;',
   },
 ]

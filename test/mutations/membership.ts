@@ -10,20 +10,20 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     replace: '',
     also: {
       file: 'src/broker/metadata/shards/shard-rebalancer.js',
-      find: "this.knows !== 'yes' || this.mayStillCome(now)",
+      find: "this.registryLoaded !== 'yes' || this.isAwaitingBrokers(now)",
       replace: 'false',
     },
   },
   {
     name: 'take those for gone who have not come yet',
     file: 'src/broker/metadata/shards/shard-rebalancer.js',
-    find: "this.knows !== 'yes' || this.mayStillCome(now)",
-    replace: "this.knows !== 'yes'",
+    find: "this.registryLoaded !== 'yes' || this.isAwaitingBrokers(now)",
+    replace: "this.registryLoaded !== 'yes'",
   },
   {
     name: 'make a learner that lags a voter',
     file: 'src/core/raft/leading.js',
-    find: 'if (!this.caughtUp(node))\n            return false;',
+    find: 'if (!this.hasCaughtUp(node))\n            return false;',
     replace: '',
   },
   {

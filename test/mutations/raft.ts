@@ -18,9 +18,9 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'vote right after a restart',
     file: 'src/core/raft/raft.js',
-    find: 'this.heardAt = now;\n        this.waitForLeader();\n        // Nobody',
+    find: 'this.heardAt = now;\n        this.resetElectionTimer();\n        // Nobody',
     replace:
-      'this.heardAt = Number.NEGATIVE_INFINITY;\n        this.waitForLeader();\n        // Nobody',
+      'this.heardAt = Number.NEGATIVE_INFINITY;\n        this.resetElectionTimer();\n        // Nobody',
   },
   {
     name: "commit by counting an older term's entries",
@@ -85,7 +85,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'promote a learner that lags',
     file: 'src/core/raft/leading.js',
-    find: 'if (!this.caughtUp(node))\n            return false;',
+    find: 'if (!this.hasCaughtUp(node))\n            return false;',
     replace: '',
   },
   {
@@ -97,13 +97,13 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'skip stickiness',
     file: 'src/core/raft/raft.js',
-    find: 'return this.now - this.heardAt < this.options.electionTimeoutMs && !this.isLone();',
+    find: 'return this.now - this.heardAt < this.options.electionTimeoutMs && !this.isSoleVoter();',
     replace: 'return false;',
   },
   {
     name: 'skip pre-vote with stickiness off',
     file: 'src/core/raft/raft.js',
-    find: 'return this.now - this.heardAt < this.options.electionTimeoutMs && !this.isLone();',
+    find: 'return this.now - this.heardAt < this.options.electionTimeoutMs && !this.isSoleVoter();',
     replace: 'return false;',
     also: {
       file: 'src/core/raft/raft.js',
@@ -114,7 +114,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'keep leading without a quorum',
     file: 'src/core/raft/leading.js',
-    find: 'if (now - this.quorumRoundBegan() >= electionTimeoutMs && !this.alone()) {',
+    find: 'if (now - this.quorumRoundBegan() >= electionTimeoutMs && !this.isSoleVoter()) {',
     replace: 'if (false) {',
   },
   {
@@ -127,7 +127,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
     name: 'let a lone voter answer a read before an entry of its own term',
     file: 'src/core/raft/leading.js',
     find: 'if (this.termBegun && this.holdsLease(this.host.now)) {',
-    replace: 'if ((this.termBegun || this.alone()) && this.holdsLease(this.host.now)) {',
+    replace: 'if ((this.termBegun || this.isSoleVoter()) && this.holdsLease(this.host.now)) {',
   },
   {
     name: 'vote not when it is asked but when it is a voter',

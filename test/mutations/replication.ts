@@ -16,7 +16,7 @@ function onThreeBrokers(test: string): Judge {
 }
 
 function dialogue(test: string): Judge {
-  return { file: 'test/core/segment/care-transcripts.test.js', test }
+  return { file: 'test/core/segment/reconciler-transcripts.test.js', test }
 }
 
 export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
@@ -34,7 +34,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     name: 'a follower that answers out of range',
     judge: onThreeBrokers('a follower answers out of range for nothing'),
     file: 'src/broker/read/cursor.js',
-    find: 'if (this.offset <= end || !this.knowsTheEnd || this.mayBeSealed)',
+    find: 'if (this.offset <= end || !this.hasAuthoritativeEnd || this.mayBeSealed)',
     replace: 'if (this.offset <= end)',
   },
   ofSegments('accept without a lease'),
@@ -131,7 +131,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     name: 'tell the age of records by the own wall clock',
     judge: REPLICATION,
     file: 'src/broker/common/wall-clocks.js',
-    find: 'return middle([...others, this.ports.clock.wall()])[0];',
+    find: 'return medians([...others, this.ports.clock.wall()])[0];',
     replace: 'return this.ports.clock.wall();',
   },
   // Restarts.
@@ -171,7 +171,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     name: 'tell followers the high watermark late',
     judge: { file: 'test/broker/replication/tail-latency.test.js', test: 'tail latency' },
     file: 'src/broker/replication/channels.js',
-    find: 'this.clock.after(NEWS_MS,',
+    find: 'this.clock.after(WATERMARK_DELAY_MS,',
     replace: 'this.clock.after(15,',
   },
 ]

@@ -21,7 +21,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     name: 'resume after a time-out with an end outstanding',
     file: 'src/core/segment/leader.js',
     find: 'this.wantsCancel = nowMs - this.frozenSinceMs >= timing.frozenTimeoutMs;',
-    replace: 'if (nowMs - this.frozenSinceMs >= timing.frozenTimeoutMs) this.goOn();',
+    replace: 'if (nowMs - this.frozenSinceMs >= timing.frozenTimeoutMs) this.unfreeze();',
   },
   {
     name: 'go on under the attempt that was given',
@@ -155,7 +155,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   {
     name: "drop the old replica before the new one's proof",
     file: 'src/core/segment/sealed-segment-reconciler.js',
-    find: 'const proven = staying.filter((node) => candidates.alive(node) && this.proven(node, nowMs));',
+    find: 'const proven = staying.filter((node) => candidates.alive(node) && this.isProven(node, nowMs));',
     replace: 'const proven = staying;',
   },
   // Restarts.

@@ -20,7 +20,7 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
     name: 'believe whatever was said last of one life',
     file: 'src/core/swim/membership.js',
     find: 'if (order < 0)\n            return;',
-    replace: 'if (order < 0 && compareLives(member, known.member) !== 0)\n            return;',
+    replace: 'if (order < 0 && compareBoots(member, known.member) !== 0)\n            return;',
   },
   {
     name: 'never probe the dead again',
@@ -85,8 +85,8 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
   {
     name: 'leave without a word',
     file: 'src/core/swim/swim.js',
-    find: 'if (this.farewell !== undefined)\n            return this.farewell.say();',
-    replace: 'if (this.farewell !== undefined)\n            return;',
+    find: 'if (this.gracefulLeave !== undefined)\n            return this.gracefulLeave.announce();',
+    replace: 'if (this.gracefulLeave !== undefined)\n            return;',
     also: {
       file: 'src/core/swim/graceful-leave.js',
       find: 'this.unaware().length === 0',

@@ -16,7 +16,7 @@ const SALT = utf8('salt')
 for (const [name, secrets] of SIDES) {
   const key = secrets.derive(SECRET, SALT, 'use')
   const seal = (number: number, ...parts: readonly Uint8Array[]): Uint8Array =>
-    concatBytes(secrets.seal(key, number, parts))
+    concatBytes(secrets.encrypt(key, number, parts))
 
   test(`${name} secrets: what was sealed opens, however it was cut, and is 16 bytes longer`, () => {
     const parts = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 5 })
@@ -27,7 +27,7 @@ for (const [name, secrets] of SIDES) {
         const sealed = seal(number, ...pieces)
         assert.equal(sealed.length, plain.length + 16)
         assert.deepEqual(sealed, seal(number, plain))
-        const opened = secrets.open(key, number, sealed)
+        const opened = secrets.decrypt(key, number, sealed)
         assert.ok(opened !== undefined && Buffer.from(opened).equals(plain))
       }),
     )
@@ -38,16 +38,16 @@ for (const [name, secrets] of SIDES) {
     for (let bit = 0; bit < 8 * sealed.length; bit++) {
       const changed = sealed.slice()
       changed[bit >> 3] = (changed[bit >> 3] as number) ^ (1 << (bit & 7))
-      assert.equal(secrets.open(key, 7, changed), undefined, `bit ${bit}`)
+      assert.equal(secrets.decrypt(key, 7, changed), undefined, `bit ${bit}`)
     }
     for (let length = 0; length < sealed.length; length++) {
-      assert.equal(secrets.open(key, 7, sealed.subarray(0, length)), undefined)
-      assert.equal(secrets.open(key, 7, sealed.subarray(sealed.length - length)), undefined)
+      assert.equal(secrets.decrypt(key, 7, sealed.subarray(0, length)), undefined)
+      assert.equal(secrets.decrypt(key, 7, sealed.subarray(sealed.length - length)), undefined)
     }
     for (const number of [0, 6, 8, 7 + 2 ** 32]) {
-      assert.equal(secrets.open(key, number, sealed), undefined)
+      assert.equal(secrets.decrypt(key, number, sealed), undefined)
     }
-    assert.equal(secrets.open(secrets.derive(SECRET, SALT, 'other use'), 7, sealed), undefined)
+    assert.equal(secrets.decrypt(secrets.derive(SECRET, SALT, 'other use'), 7, sealed), undefined)
   })
 
   test(`${name} secrets: a key follows from its secret, salt and label, and from nothing else`, () => {
@@ -71,11 +71,11 @@ test('real secrets: keys and ciphers are those of the standards', () => {
   assert.equal(toHex(derived), '8da4e775a563c18f715f802a063c5a31b8a11f5c5ee1879ec3454e5f3c738d2d')
   const zeros = new Uint8Array(32)
   assert.equal(
-    toHex(concatBytes(nodeSecrets.seal(zeros, 0, []))),
+    toHex(concatBytes(nodeSecrets.encrypt(zeros, 0, []))),
     '530f8afbc74536b9a963b4f1c4cb738b',
   )
   assert.equal(
-    toHex(concatBytes(nodeSecrets.seal(zeros, 0, [new Uint8Array(16)]))),
+    toHex(concatBytes(nodeSecrets.encrypt(zeros, 0, [new Uint8Array(16)]))),
     'cea7403d4d606b6e074ec5d3baf39d18d0d1c8a799996bf0265b98b5d48ab919',
   )
 })

@@ -4,7 +4,7 @@ import { ShardStateMachine } from '../../src/broker/metadata/shards/shard-state-
 import type { ShardView } from '../../src/broker/metadata/shards/types.ts'
 import { type NodeId, nodeId } from '../../src/model/ids.ts'
 import type { Entry } from '../../src/model/raft.ts'
-import { Copies, type Looked } from '../../src/sim/cluster/copies.ts'
+import { type CheckedMachine, MetadataChecker } from '../../src/sim/cluster/metadata-checker.ts'
 
 const NODES = ['a', 'b'].map((digit) => nodeId(digit.repeat(32)))
 
@@ -44,7 +44,7 @@ interface Rig {
 function rig(): Rig {
   const parts: [Part, Part] = [started(), started()]
   const violations: string[] = []
-  const machines: Looked[] = NODES.map((node, i) => ({
+  const machines: CheckedMachine[] = NODES.map((node, i) => ({
     host: `b${i + 1}`,
     nodeId: node,
     get shards() {
@@ -52,9 +52,9 @@ function rig(): Rig {
     },
   }))
   const watcher = { say: () => {}, violation: (what: string) => void violations.push(what) }
-  const copies = new Copies(machines, watcher)
+  const copies = new MetadataChecker(machines, watcher)
   const look = (): readonly string[] => {
-    copies.look()
+    copies.check()
     return violations.splice(0)
   }
   return { parts, look }

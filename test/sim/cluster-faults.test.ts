@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { DatagramSocket } from '../../src/ports/datagrams.ts'
-import { Faults } from '../../src/sim/cluster/faults.ts'
+import { FaultInjector } from '../../src/sim/cluster/faults.ts'
 import { Machines } from '../../src/sim/cluster/machines.ts'
 import { Membership } from '../../src/sim/cluster/membership.ts'
 import { clusterPlan } from '../../src/sim/cluster/plan.ts'
@@ -14,7 +14,7 @@ const HOSTS = ['b1', 'b2', 'b3'] as const
 
 interface Rig {
   readonly world: World
-  readonly faults: Faults
+  readonly faults: FaultInjector
   readonly machines: readonly Machine[]
   readonly lost: readonly number[]
   readonly violations: readonly string[]
@@ -30,7 +30,7 @@ async function rig(): Promise<Rig> {
   const watcher = { say: () => {}, violation: (what: string) => void violations.push(what) }
   const { all } = new Machines(world, { ...clusterPlan(1), brokers }, watcher)
   const lost: number[] = []
-  const faults = new Faults({
+  const faults = new FaultInjector({
     world,
     machines: all,
     membership: new Membership(world, all, 1, watcher),
@@ -116,7 +116,7 @@ test('a cut that ends leaves those alone that have not ended; calm ends all but 
   assert.equal(await reached(), ALL)
   faults.take({ kind: 'partition', side: ['b1', 'b2'], way: 'both', forMs: 10_000 })
   assert.equal(await reached(), 'b1b2 b2b1')
-  faults.calm()
+  faults.clearFaults()
   assert.equal(await reached(), ALL)
   faults.cutForEver('b2', 'b3')
   assert.equal(await reached(), 'b1b2 b1b3 b2b1 b3b1')

@@ -11,7 +11,7 @@ import { startServer } from '../../src/server/server.ts'
 import type { RunningBroker, ServerSettings } from '../../src/server/types.ts'
 import type { SimDisk } from '../../src/sim/ports/disk.ts'
 import type { SimProcess } from '../../src/sim/process.ts'
-import { DOOR_SETTINGS } from '../../src/sim/storage/machine.ts'
+import { LISTENER_SETTINGS } from '../../src/sim/storage/machine.ts'
 import { simWorld, type World } from '../../src/sim/world.ts'
 
 const HOST = 'broker'
@@ -49,7 +49,7 @@ const SETTINGS: ServerSettings = {
     leaseTtlMs: 60_000,
     leaseGraceMs: 66_000,
   },
-  ...DOOR_SETTINGS,
+  ...LISTENER_SETTINGS,
 }
 
 export class Living {

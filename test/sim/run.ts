@@ -1,7 +1,7 @@
 // Runs in this process. What simulated brokers or their clients throw without anyone to catch it would end a real process,
 // so it is a violation.
 
-import type { Loop } from '../../src/sim/stage.ts'
+import type { Loop } from '../../src/sim/simulation.ts'
 import type { StoragePlan } from '../../src/sim/storage/plan.ts'
 import { type Outcome, runStorage } from '../../src/sim/storage/scenario.ts'
 import { repeat } from '../ports/support.ts'

@@ -38,7 +38,7 @@ function open(disk: SimDisk, questions: number): Promise<LogStore> {
       walFilesMax: 3,
       reserveBytes: 0,
     },
-    listener: { roomAgain: () => {}, failed: (error) => assert.fail(error) },
+    listener: { onCapacityAvailable: () => {}, failed: (error) => assert.fail(error) },
   })
 }
 

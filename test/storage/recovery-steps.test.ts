@@ -35,7 +35,7 @@ function open(disk: SimDisk, told: string[]): Promise<LogStore> {
       reserveBytes: 0,
     },
     listener: {
-      roomAgain: () => {},
+      onCapacityAvailable: () => {},
       recovering: (step, done, of) => told.push(`${step}, ${done} of ${of}`),
       failed: (error) => assert.fail(error),
     },

@@ -48,7 +48,7 @@ test('recovery of a long log lends the thread to others every megabyte or so, in
       reserveBytes: 0,
     },
     listener: {
-      roomAgain: () => {},
+      onCapacityAvailable: () => {},
       failed: (error) => {
         throw error
       },

@@ -47,7 +47,7 @@ function open(disk: SimDisk, known: Known, clock: Clock = manualClock()): Promis
       walFilesMax: 3,
       reserveBytes: 0,
     },
-    listener: { roomAgain: () => {}, failed: (error) => assert.fail(error) },
+    listener: { onCapacityAvailable: () => {}, failed: (error) => assert.fail(error) },
   })
 }
 
@@ -73,7 +73,7 @@ async function written(count: number, fenced: boolean): Promise<SimDisk> {
   for (const entry of entries().slice(0, count)) log.append(entry)
   store.commit()
   if (fenced) await log.fence()
-  await store.stagePackage(NEXT, TOKEN, {
+  await store.stageSnapshot(NEXT, TOKEN, {
     state: new Uint8Array(10),
     tail: { of: KEY, entries: entries().slice(-3) },
   })
@@ -271,9 +271,9 @@ test('what is there of a marked segment can be had, and the mark goes when it en
   assert.ok(log?.damage !== undefined)
   await assert.rejects(scanAll(log), { code: 'DAMAGED' })
   assert.deepEqual(plain(await salvaged(log)), plain(entries().slice(0, 30)))
-  assert.equal(await store.acquit(KEY, 31), false)
+  assert.equal(await store.clearDamageIfIntact(KEY, 31), false)
   assert.ok(log.damage !== undefined)
-  assert.equal(await store.acquit(KEY, 30), true)
+  assert.equal(await store.clearDamageIfIntact(KEY, 30), true)
   await log.seal(30)
   assert.deepEqual(plain(await scanAll(log)), plain(entries().slice(0, 30)))
   disk.crash(CUT)
@@ -293,9 +293,9 @@ test('a mark stays where something below the end is bad', async () => {
   const store = await open(disk, { elsewhere: true })
   const log = store.find(KEY)
   await assert.rejects(salvaged(log), { code: 'DAMAGED' })
-  assert.equal(await store.acquit(KEY, 30), false)
+  assert.equal(await store.clearDamageIfIntact(KEY, 30), false)
   assert.ok(log?.damage !== undefined)
-  assert.equal(await store.acquit(KEY, 1), true)
+  assert.equal(await store.clearDamageIfIntact(KEY, 1), true)
   await store.close()
 })
 

@@ -103,7 +103,7 @@ class Replica {
         walFilesMax: 2,
         reserveBytes: 0,
       },
-      listener: { roomAgain: () => {}, failed: (error) => assert.fail(error) },
+      listener: { onCapacityAvailable: () => {}, failed: (error) => assert.fail(error) },
     })
   }
 
@@ -277,7 +277,7 @@ class Replica {
     const state = `${next.key.segment}.${token}`
     const tail = `${truth.key.segment}.${token}`
     const entries = tailOf(truth)
-    await store.stagePackage(next.key, token, {
+    await store.stageSnapshot(next.key, token, {
       state: stateOf(next),
       tail: { of: truth.key, entries },
     })

@@ -8,7 +8,7 @@ import type { Disk } from '../../src/ports/disk.ts'
 import { simDisk } from '../../src/sim/ports/disk.ts'
 import { DurableDirs } from '../../src/storage/durable-dirs.ts'
 import { StagedFiles } from '../../src/storage/staged-files.ts'
-import { States } from '../../src/storage/states.ts'
+import { StagedStates } from '../../src/storage/states.ts'
 
 const RANGES = 100
 /** Of the pool that does what is asked of the disk. */
@@ -43,7 +43,7 @@ test('states of many ranges are written and removed a few at a time, and all are
   const busy = { now: 0, most: 0 }
   const disk = counting(simDisk().mount(), busy)
   const catalog = { topicName: () => 't', segments: () => [] }
-  const states = new States(new StagedFiles(disk, catalog, new DurableDirs(disk)))
+  const states = new StagedStates(new StagedFiles(disk, catalog, new DurableDirs(disk)))
   const keys = Array.from({ length: RANGES }, (_, range): SegmentKey => {
     return { topicId: topicId('66'.repeat(16)), range, segment: 2 }
   })

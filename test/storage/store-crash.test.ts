@@ -78,7 +78,7 @@ class World {
         reserveBytes: 0,
       },
       listener: {
-        roomAgain: () => {},
+        onCapacityAvailable: () => {},
         failed: (error) => {
           this.failures.push(error)
           this.failed()

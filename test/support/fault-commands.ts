@@ -23,7 +23,7 @@ export type FaultCommand =
 export function applyFault(faults: Faults, command: FaultCommand): void {
   switch (command.kind) {
     case 'well':
-      return faults.failNoMore()
+      return faults.clearFailures()
     case 'slow-syncs':
       return faults.slowSyncs(command.ms)
     case 'full':

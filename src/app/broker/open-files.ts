@@ -7,7 +7,7 @@ import type { Log } from '../../ports/log.ts'
 
 /** Half of the limit, up to this many descriptors, is reserved for files, peers and HTTP. */
 const RESERVE_MAX = 4096
-const TOLD_EVERY_MS = 60_000
+const LOG_INTERVAL_MS = 60_000
 const HOW_TO_RAISE =
   "raise the limit of open files for the broker ('ulimit -n', LimitNOFILE= of a systemd unit)"
 
@@ -52,8 +52,8 @@ export function clientsMax(wanted: number, log: Log, limit: number | undefined):
 }
 
 /** Returns a rate-limited logger for file opens that are delayed by a lack of descriptors. */
-export function toldOfMissed(clock: Clock, log: Log): (path: string) => void {
-  const limiter = new LogRateLimiter(TOLD_EVERY_MS, 1)
+export function delayedOpenLogger(clock: Clock, log: Log): (path: string) => void {
+  const limiter = new LogRateLimiter(LOG_INTERVAL_MS, 1)
   return (path) => {
     if (limiter.next('', clock.monotonic()) === undefined) return
     log.warn(

@@ -18,7 +18,7 @@ import { replicationOptions } from '../../server/startup/replication.ts'
 import type { BrokerHooks, RunningBroker, ServerSettings } from '../../server/types.ts'
 import type { ResolvedConfig } from '../config/key.ts'
 import { CLUSTER_PORT_DEFAULT, defaultPolicy } from '../config/load.ts'
-import { clientsMax, openFilesMax, segmentFilesWithin, toldOfMissed } from './open-files.ts'
+import { clientsMax, delayedOpenLogger, openFilesMax, segmentFilesWithin } from './open-files.ts'
 
 export interface LocalServerOptions {
   readonly config: ResolvedConfig
@@ -49,7 +49,7 @@ const METADATA_TIMING = { electionTimeoutMs: 1000, heartbeatMs: 200, timeoutMs: 
 export function startLocalServer(options: LocalServerOptions): Promise<RunningBroker> {
   const { config, clusterKeys = [], log } = options
   const clock = systemClock({ keepAlive: false })
-  const disk = fileDisk(config.dataDir, toldOfMissed(clock, log))
+  const disk = fileDisk(config.dataDir, delayedOpenLogger(clock, log))
   const hosts = new HostCache(clock, log)
   const fileLimit = openFilesMax()
   return startServer({

@@ -7,7 +7,7 @@
 // The first pass assumes that every block is full. If that exceeds the limit (small blocks are
 // legal), a second pass walks the sequences to get the exact size.
 
-import { CompressionRefused, refuseGrowth } from './refusal.ts'
+import { CompressionRefused, outputLimitError } from './refusal.ts'
 
 const MAGIC = 0x184d2204
 const VERSION = 0x40
@@ -20,7 +20,7 @@ export function checkLz4(bytes: Uint8Array, maxBytes: number): void {
   const content = measure(bytes, frame, maxBytes, false)
   if (content <= maxBytes) return
   const exact = measure(bytes, frame, maxBytes, true)
-  if (exact > maxBytes) throw refuseGrowth(exact, maxBytes)
+  if (exact > maxBytes) throw outputLimitError(exact, maxBytes)
 }
 
 interface Frame {

@@ -6,7 +6,7 @@ export class CompressionRefused extends Error {
 /** The bytes may be valid, but cannot be decompressed within the given limit. */
 export class OutputLimitExceeded extends CompressionRefused {}
 
-export function refuseGrowth(length: number, maxBytes: number): CompressionRefused {
+export function outputLimitError(length: number, maxBytes: number): CompressionRefused {
   return new OutputLimitExceeded(
     `the data expands to at least ${length} bytes; the limit is ${maxBytes}`,
   )

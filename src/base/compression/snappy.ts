@@ -7,7 +7,7 @@
 // The length prefixes give the decompressed size before any memory is allocated.
 
 import { getU32, putU32 } from '../bytes.ts'
-import { CompressionRefused, refuseGrowth } from './refusal.ts'
+import { CompressionRefused, outputLimitError } from './refusal.ts'
 
 /** snappy-java's default block size. Its readers expect no larger blocks. */
 export const XERIAL_BLOCK_BYTES: number = 32 * 1024
@@ -35,7 +35,7 @@ export function snappyBlocks(bytes: Uint8Array, maxBytes: number): readonly Uint
   const blocks = isFrame(bytes) ? frameBlocks(bytes) : [bytes]
   let total = 0
   for (const block of blocks) total += rawLength(block)
-  if (total > maxBytes) throw refuseGrowth(total, maxBytes)
+  if (total > maxBytes) throw outputLimitError(total, maxBytes)
   return blocks
 }
 

@@ -8,7 +8,7 @@
 // real size, and so the number of further blocks that are certain to fit.
 
 import { concatBytes } from '../bytes.ts'
-import { CompressionRefused, OutputLimitExceeded, refuseGrowth } from './refusal.ts'
+import { CompressionRefused, OutputLimitExceeded, outputLimitError } from './refusal.ts'
 
 const MAGIC = 0xfd2fb528
 const SKIPPABLE = 0x184d2a50
@@ -58,7 +58,7 @@ function oneFrame(bytes: Uint8Array, at: number, maxBytes: number): ZstdFrame {
   const sizeAt = at + 5 + (singleSegment ? 0 : 1)
   const sizeBytes = sizeFlag === 0 && singleSegment ? 1 : (CONTENT_SIZE_BYTES[sizeFlag] as number)
   const declared = contentSize(bytes, sizeAt, sizeBytes)
-  if (declared > maxBytes) throw refuseGrowth(declared, maxBytes)
+  if (declared > maxBytes) throw outputLimitError(declared, maxBytes)
   const windowBytes = singleSegment ? declared : windowSize(byte(bytes, at + 5))
   if (windowBytes > Math.max(WINDOW_BYTES_MIN, 2 * maxBytes))
     throw new OutputLimitExceeded(`the zstd frame asks for a window of ${windowBytes} bytes`)
@@ -101,7 +101,7 @@ export function* openZstd(
   let room = maxBytes
   for (const frame of frames) {
     const content = yield* openFrame(bytes, frame, room)
-    if (content.length > room) throw refuseGrowth(maxBytes - room + content.length, maxBytes)
+    if (content.length > room) throw outputLimitError(maxBytes - room + content.length, maxBytes)
     room -= content.length
     if (frames.length === 1) return content
     // A short result is a view of the decoder's much larger buffer, which must not be retained.
@@ -127,7 +127,7 @@ function* openFrame(
     }
     if (next === blocks.length) return yield bytes.subarray(frame.at, frame.end)
     known = (yield prefix(bytes, frame, next)).length
-    if (known > room) throw refuseGrowth(known, room)
+    if (known > room) throw outputLimitError(known, room)
   }
   throw new OutputLimitExceeded(
     'the zstd frame has too many small blocks to decode within the limit',

@@ -8,7 +8,7 @@ import type { DiskSpace } from '../../ports/disk.ts'
 import type { BrokerOptions, PeerInfo } from '../common/options.ts'
 import type { RangeAlert } from '../coordinator/types.ts'
 import type { ReplicaIndex } from '../range/replica-index.ts'
-import { healthOf, type Living } from './health.ts'
+import { healthOf, type Liveness } from './health.ts'
 import { usablePlaces } from './placement.ts'
 
 type Described = DescribeClusterResponse['brokers'][number]
@@ -48,19 +48,19 @@ export function describeCluster(
     segments,
     shards: shards.length,
     shardsLed: shards.filter(({ leader }) => leader !== undefined).length,
-    ...healthOf(state, livingOf(options, state), troubles),
+    ...healthOf(state, livenessOf(options, state), troubles),
     brokers: describeBrokers(options, state, space, diskFull),
   }
 }
 
 /** Alerts for damaged local replicas, which the coordinator may not have reported yet. */
-export function brokenHere({ unfit }: Pick<ReplicaIndex, 'unfit'>): readonly RangeAlert[] {
+export function localDamageAlerts({ unfit }: Pick<ReplicaIndex, 'unfit'>): readonly RangeAlert[] {
   return Array.from(unfit).flatMap(({ key, status, fault }) => {
     return status === 'broken' ? [{ key, text: `damaged here: ${fault?.message ?? ''}` }] : []
   })
 }
 
-function livingOf(options: BrokerOptions, { nodes }: MetadataView): Living {
+function livenessOf(options: BrokerOptions, { nodes }: MetadataView): Liveness {
   const there = options.others().filter(({ state }) => state === 'alive' || state === 'suspect')
   const alive = new Set([options.nodeId, ...there.map(({ nodeId }) => nodeId)])
   return { alive: (node) => alive.has(node), usable: usablePlaces(options, nodes).length }

@@ -18,18 +18,18 @@ export interface Health {
   readonly issues: readonly RangeIssue[]
 }
 
-export interface Living {
+export interface Liveness {
   alive(node: NodeId): boolean
   /** The number of brokers eligible for new segments. */
   readonly usable: number
 }
 
 const ISSUES_MAX = 20
-const NOBODY = 'no broker that holds it is alive'
+const NO_LIVE_REPLICA = 'no broker that holds it is alive'
 
 export function healthOf(
   { topics }: MetadataView,
-  living: Living,
+  living: Liveness,
   troubles: readonly RangeAlert[],
 ): Health {
   const troubled = byRange(troubles)
@@ -68,7 +68,7 @@ function byRange(troubles: readonly RangeAlert[]): ReadonlyMap<string, readonly 
 function issueOf(
   topic: Topic,
   range: Range,
-  living: Living,
+  living: Liveness,
   troubles: readonly RangeAlert[] = [],
 ): RangeIssue | undefined {
   const at = { topic: topic.name, range: range.range }
@@ -88,7 +88,7 @@ function issueOf(
       ...at,
       segment: lost.segment,
       kind: 'unavailable',
-      why: `it cannot be read: ${NOBODY}`,
+      why: `it cannot be read: ${NO_LIVE_REPLICA}`,
     }
   }
   if (ofSealed !== undefined) {
@@ -108,11 +108,11 @@ function issueOf(
 function whyUnavailable(
   { policy }: Topic,
   { replicas }: Segment,
-  living: Living,
+  living: Liveness,
   trouble: RangeAlert | undefined,
 ): string | undefined {
   const there = replicas.filter((node) => living.alive(node)).length
-  if (there === 0) return NOBODY
+  if (there === 0) return NO_LIVE_REPLICA
   if (trouble?.stuck === true) return trouble.text
   if (there === replicas.length) return undefined
   if (living.usable < policy.minInsyncReplicas) {

@@ -4,7 +4,7 @@ import type { Topic } from '../../core/metadata/types.ts'
 import type { SegmentView, TopicView } from '../../model/metadata.ts'
 import type { LogStore } from '../../storage/types.ts'
 
-export function withHeld(topic: Topic, store: Pick<LogStore, 'find'>): TopicView {
+export function withLocalSizes(topic: Topic, store: Pick<LogStore, 'find'>): TopicView {
   const { topicId } = topic
   const held = (range: number, view: SegmentView): SegmentView => {
     const log = store.find({ topicId, range, segment: view.segment })

@@ -13,11 +13,11 @@ import type { Log } from '../../ports/log.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 
 /** A peer's clock reading expires after this time, since the peer may be gone permanently. */
-const HEARD_MS = 600_000
+const READING_TTL_MS = 600_000
 const DAY_MS = 86_400_000
 /** The minimum skew that is logged. Network delays and pauses can account for seconds. */
-const TOLD_FROM_MS = 60_000
-const TOLD_EVERY_MS = 3_600_000
+const SKEW_LOG_MIN_MS = 60_000
+const SKEW_LOG_INTERVAL_MS = 3_600_000
 
 interface Reading {
   readonly wallMs: number
@@ -32,10 +32,10 @@ export interface WallClocksPorts {
 
 export class WallClocks {
   private readonly ports: WallClocksPorts
-  private readonly heard = new Map<NodeId, Reading>()
+  private readonly peerReadings = new Map<NodeId, Reading>()
   /** Two local readings. The second is at least a day old, or dates from start-up. */
   private own: readonly [Reading, Reading]
-  private toldMs = Number.NEGATIVE_INFINITY
+  private loggedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(ports: WallClocksPorts) {
     this.ports = ports
@@ -44,7 +44,7 @@ export class WallClocks {
     ports.metrics.gauge(
       'eastguard_wall_clock_off_seconds',
       'Seconds by which the wall clock is ahead of the other brokers; negative if it is behind',
-      () => this.offMs() / 1000,
+      () => this.skewMs() / 1000,
     )
   }
 
@@ -53,8 +53,8 @@ export class WallClocks {
     return { wallMs: clock.wall(), atMs: clock.monotonic() }
   }
 
-  hear(node: NodeId, wallMs: number): void {
-    this.heard.set(node, { wallMs, atMs: this.ports.clock.monotonic() })
+  onPeerClock(node: NodeId, wallMs: number): void {
+    this.peerReadings.set(node, { wallMs, atMs: this.ports.clock.monotonic() })
   }
 
   /**
@@ -63,29 +63,29 @@ export class WallClocks {
    */
   earliest(alone: boolean): number {
     const others = this.others()
-    if (!alone && this.heard.size === 0) return Number.NEGATIVE_INFINITY
-    return middle([...others, this.ports.clock.wall()])[0]
+    if (!alone && this.peerReadings.size === 0) return Number.NEGATIVE_INFINITY
+    return medians([...others, this.ports.clock.wall()])[0]
   }
 
   /** The upper median, for creation timestamps. */
   latest(): number {
-    return middle([...this.others(), this.ports.clock.wall()])[1]
+    return medians([...this.others(), this.ports.clock.wall()])[1]
   }
 
   /** The estimated current time of each reference clock. Never empty. */
   private others(): readonly number[] {
     const now = this.read()
     if (now.atMs - this.own[0].atMs >= DAY_MS) this.own = [now, this.own[0]]
-    for (const [node, { atMs }] of this.heard) {
-      if (now.atMs - atMs >= HEARD_MS) this.heard.delete(node)
+    for (const [node, { atMs }] of this.peerReadings) {
+      if (now.atMs - atMs >= READING_TTL_MS) this.peerReadings.delete(node)
     }
-    const readings = this.heard.size > 0 ? [...this.heard.values()] : [this.own[1]]
+    const readings = this.peerReadings.size > 0 ? [...this.peerReadings.values()] : [this.own[1]]
     return readings.map(({ wallMs, atMs }) => Math.floor(wallMs + now.atMs - atMs))
   }
 
-  private offMs(): number {
+  private skewMs(): number {
     const wallMs = this.ports.clock.wall()
-    const [earlier, later] = middle(this.others()).map((other) => wallMs - other) as [
+    const [earlier, later] = medians(this.others()).map((other) => wallMs - other) as [
       number,
       number,
     ]
@@ -93,12 +93,12 @@ export class WallClocks {
   }
 
   /** Logs clock skew, at most once an hour. Call periodically. */
-  tellIfOff(): void {
-    const offMs = this.offMs()
+  logSkew(): void {
+    const offMs = this.skewMs()
     const { atMs } = this.read()
-    if (Math.abs(offMs) < TOLD_FROM_MS || atMs - this.toldMs < TOLD_EVERY_MS) return
-    this.toldMs = atMs
-    const clocksHeard = this.heard.size
+    if (Math.abs(offMs) < SKEW_LOG_MIN_MS || atMs - this.loggedAtMs < SKEW_LOG_INTERVAL_MS) return
+    this.loggedAtMs = atMs
+    const clocksHeard = this.peerReadings.size
     this.ports.log.error(textOf(clocksHeard), {
       aheadSeconds: Math.round(offMs / 1000),
       clocksHeard,
@@ -116,7 +116,7 @@ function textOf(clocksHeard: number): string {
 }
 
 /** The lower and upper median, which are equal for an odd count. */
-function middle(times: readonly number[]): readonly [number, number] {
+function medians(times: readonly number[]): readonly [number, number] {
   const sorted = times.toSorted((a, b) => a - b)
   const { length } = sorted
   return [sorted[(length - 1) >> 1] as number, sorted[length >> 1] as number]

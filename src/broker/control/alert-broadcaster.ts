@@ -9,13 +9,13 @@ import type { MessageBatcher } from './message-batcher.ts'
 
 const EVERY_MS = 1000
 /** Alerts expire after this long unless repeated. */
-const HOLDS_MS = 3 * EVERY_MS
+const TTL_MS = 3 * EVERY_MS
 /** Alerts per coordinator. More imply a broker outage, which is visible anyway. */
-const TOLD_MAX = 256
+const ALERTS_MAX = 256
 /** Longest accepted alert text, in characters. */
 const TEXT_MAX = 1024
 
-interface Heard {
+interface PeerAlerts {
   readonly troubles: readonly RangeAlert[]
   readonly atMs: number
 }
@@ -24,8 +24,8 @@ export class AlertBroadcaster {
   private readonly options: ControlOptions
   private readonly send: MessageBatcher['send']
   private readonly own: () => readonly RangeAlert[]
-  private readonly byNode = new Map<NodeId, Heard>()
-  private toldSome = false
+  private readonly byNode = new Map<NodeId, PeerAlerts>()
+  private hadAlerts = false
   private timer: Timer
 
   constructor(
@@ -46,9 +46,9 @@ export class AlertBroadcaster {
   }
 
   /** Stores a known peer's alerts. Without a cluster key, unknown sender ids are unbounded. */
-  heard(from: NodeId, told: readonly RangeAlert[]): void {
+  onAlerts(from: NodeId, told: readonly RangeAlert[]): void {
     if (!this.options.brokers().some(({ node }) => node === from)) return
-    const troubles = told.filter(({ text }) => text.length <= TEXT_MAX).slice(0, TOLD_MAX)
+    const troubles = told.filter(({ text }) => text.length <= TEXT_MAX).slice(0, ALERTS_MAX)
     this.byNode.set(from, { troubles, atMs: this.options.ports.clock.monotonic() })
   }
 
@@ -58,7 +58,7 @@ export class AlertBroadcaster {
 
   private forgetOld(): void {
     const now = this.options.ports.clock.monotonic()
-    for (const [node, { atMs }] of this.byNode) if (now - atMs >= HOLDS_MS) this.byNode.delete(node)
+    for (const [node, { atMs }] of this.byNode) if (now - atMs >= TTL_MS) this.byNode.delete(node)
   }
 
   private arm(): Timer {
@@ -66,16 +66,16 @@ export class AlertBroadcaster {
     return clock.after(msUntilAlignedTick(clock, EVERY_MS), () => {
       this.timer = this.arm()
       this.forgetOld()
-      this.tell()
+      this.broadcast()
     })
   }
 
-  private tell(): void {
+  private broadcast(): void {
     const troubles = this.own()
       .toSorted((a, b) => Number(b.stuck === true) - Number(a.stuck === true))
-      .slice(0, TOLD_MAX)
-    if (troubles.length === 0 && !this.toldSome) return
-    this.toldSome = troubles.length > 0
+      .slice(0, ALERTS_MAX)
+    if (troubles.length === 0 && !this.hadAlerts) return
+    this.hadAlerts = troubles.length > 0
     for (const { node, alive } of this.options.brokers()) {
       if (alive && node !== this.options.nodeId) this.send(node, { kind: 'troubles', troubles })
     }

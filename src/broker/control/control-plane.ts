@@ -14,7 +14,7 @@ import type { PeerMessage } from '../../wire/peer/types.ts'
 import { Coordinator } from '../coordinator/coordinator.ts'
 import type { ControlOptions, RangeAlert } from '../coordinator/types.ts'
 import type { NodeLoad } from '../metadata/segment-load.ts'
-import type { CoordinatorClient, Elsewhere, ReplicaHooks } from '../range/types.ts'
+import type { CoordinatorClient, CoordinatorRedirect, ReplicaHooks } from '../range/types.ts'
 import { AlertBroadcaster } from './alert-broadcaster.ts'
 import { CoordinatorRequestHandler } from './coordinator-request-handler.ts'
 import { LeaseRenewer } from './lease-renewer.ts'
@@ -29,38 +29,38 @@ export class ControlPlane implements CoordinatorClient {
   /** Callbacks through which local replicas reach their coordinators. */
   readonly hooks: ReplicaHooks
   private readonly options: ControlOptions
-  private readonly post: MessageBatcher
+  private readonly batcher: MessageBatcher
   private readonly leases: LeaseRenewer
-  private readonly errands: CoordinatorRequestHandler
+  private readonly requestHandler: CoordinatorRequestHandler
   private readonly coordinator: Coordinator
-  private readonly bulletin: AlertBroadcaster
+  private readonly alertBroadcaster: AlertBroadcaster
   private stopped = false
 
   constructor(options: ControlOptions) {
     const { ports, nodeId } = options
     this.options = options
-    this.post = new MessageBatcher({
+    this.batcher = new MessageBatcher({
       clock: ports.clock,
       nodeId,
       send: (to, messages) => options.send(to, messages),
       receive: (from, messages) => this.receive(from, messages),
     })
-    const send: MessageBatcher['send'] = (to, message) => this.post.send(to, message)
+    const send: MessageBatcher['send'] = (to, message) => this.batcher.send(to, message)
     this.leases = new LeaseRenewer(options, send)
-    this.errands = new CoordinatorRequestHandler(options, send)
+    this.requestHandler = new CoordinatorRequestHandler(options, send)
     this.coordinator = new Coordinator(options, send)
-    this.bulletin = new AlertBroadcaster(options, send, () => this.coordinator.troubles())
-    this.hooks = { ...this.errands.hooks, waits: () => this.leases.waits() }
+    this.alertBroadcaster = new AlertBroadcaster(options, send, () => this.coordinator.alerts())
+    this.hooks = { ...this.requestHandler.hooks, waits: () => this.leases.onProducerBlocked() }
   }
 
   /** Whether this broker holds a valid lease to accept writes for the segment. */
   leased(key: SegmentKey): boolean {
-    return this.leases.leased(key)
+    return this.leases.hasLease(key)
   }
 
   /** Active alerts from all coordinators. */
   troubles(): readonly RangeAlert[] {
-    return this.bulletin.all()
+    return this.alertBroadcaster.all()
   }
 
   /** Whether the broker reported a full disk. Only coordinators receive these reports. */
@@ -74,7 +74,7 @@ export class ControlPlane implements CoordinatorClient {
     return this.coordinator.isStopping(node)
   }
 
-  forceEnd(key: SegmentKey, end: number | undefined): Forceable | Elsewhere {
+  forceEnd(key: SegmentKey, end: number | undefined): Forceable | CoordinatorRedirect {
     const { shards, nodeId } = this.options
     const known = this.coordinator.forceEnd(key, end)
     if (known !== undefined) return known
@@ -86,22 +86,22 @@ export class ControlPlane implements CoordinatorClient {
   receive(from: NodeId, messages: readonly PeerMessage[]): void {
     for (const message of messages) {
       if (this.stopped) return
-      if (!('shard' in message)) this.one(from, message)
+      if (!('shard' in message)) this.dispatch(from, message)
     }
   }
 
-  private one(from: NodeId, message: Exclude<PeerMessage, { readonly shard: number }>): void {
+  private dispatch(from: NodeId, message: Exclude<PeerMessage, { readonly shard: number }>): void {
     switch (message.kind) {
       case 'lease-answer':
-        return this.leases.answered(message)
+        return this.leases.onResponse(message)
       case 'troubles':
-        return this.bulletin.heard(from, message.troubles)
+        return this.alertBroadcaster.onAlerts(from, message.troubles)
       case 'ask-end':
       case 'end-refused':
       case 'fence':
       case 'stage-order':
       case 'inspect':
-        return this.errands.receive(from, message)
+        return this.requestHandler.receive(from, message)
       case 'lease-request':
       case 'give-end':
       case 'fence-answer':
@@ -121,7 +121,8 @@ export class ControlPlane implements CoordinatorClient {
     while (!this.stopped && left > 0 && this.hasOthers()) {
       const now = clock.monotonic()
       if (now - began >= withinMs) return
-      if (now - movedMs >= DRAIN_STALL_MS && this.countOpen(this.countTakers()) === 0) return
+      if (now - movedMs >= DRAIN_STALL_MS && this.countOpen(this.countEligibleBrokers()) === 0)
+        return
       await new Promise<void>((resolve) => {
         clock.after(DRAIN_POLL_MS, resolve)
       })
@@ -142,7 +143,7 @@ export class ControlPlane implements CoordinatorClient {
     return count
   }
 
-  private countTakers(): number {
+  private countEligibleBrokers(): number {
     const { nodes } = this.options.metadata.state
     const able = (node: NodeId): boolean =>
       nodes.get(node)?.role === 'member' && !(this.isStopping(node) || this.diskFull(node))
@@ -162,7 +163,7 @@ export class ControlPlane implements CoordinatorClient {
     this.stopped = true
     this.leases.stop()
     this.coordinator.stop()
-    this.bulletin.stop()
-    this.post.stop()
+    this.alertBroadcaster.stop()
+    this.batcher.stop()
   }
 }

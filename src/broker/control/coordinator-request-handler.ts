@@ -15,7 +15,7 @@ import type { ControlOptions } from '../coordinator/types.ts'
 import type { ReplicaHooks, Replicas } from '../range/types.ts'
 
 /** Messages from a coordinator to a replica. */
-export type Errand = Extract<
+export type CoordinatorRequest = Extract<
   SegmentMessage,
   { readonly kind: 'ask-end' | 'end-refused' | 'fence' | 'stage-order' | 'inspect' }
 >
@@ -27,7 +27,7 @@ export class CoordinatorRequestHandler {
   private readonly log: Log
   private readonly send: (to: NodeId, message: SegmentMessage) => void
   /** Fences and inspections in progress, so that a retry does not start a duplicate. */
-  private readonly underWay = new Set<string>()
+  private readonly inFlight = new Set<string>()
 
   constructor(options: ControlOptions, send: (to: NodeId, message: SegmentMessage) => void) {
     const { shards, boot } = options
@@ -46,7 +46,7 @@ export class CoordinatorRequestHandler {
     }
   }
 
-  receive(from: NodeId, message: Errand): void {
+  receive(from: NodeId, message: CoordinatorRequest): void {
     const { replicas, boot } = this
     const { key } = message
     switch (message.kind) {
@@ -62,7 +62,7 @@ export class CoordinatorRequestHandler {
           return { kind: 'fence-answer', key, answer }
         })
       case 'inspect':
-        if (this.underWay.has(nameOf(from, message))) {
+        if (this.inFlight.has(nameOf(from, message))) {
           const answer = { kind: 'reading', digested: replicas.digested() } as const
           return this.send(from, { kind: 'inspect-answer', key, boot, answer })
         }
@@ -73,17 +73,21 @@ export class CoordinatorRequestHandler {
     }
   }
 
-  private answer(from: NodeId, asked: Errand, find: () => Promise<SegmentMessage>): void {
+  private answer(
+    from: NodeId,
+    asked: CoordinatorRequest,
+    find: () => Promise<SegmentMessage>,
+  ): void {
     const name = nameOf(from, asked)
-    if (this.underWay.has(name)) return
-    this.underWay.add(name)
+    if (this.inFlight.has(name)) return
+    this.inFlight.add(name)
     find().then(
       (answer) => {
-        this.underWay.delete(name)
+        this.inFlight.delete(name)
         this.send(from, answer)
       },
       (error: unknown) => {
-        this.underWay.delete(name)
+        this.inFlight.delete(name)
         // No error response is needed: a disk failure stops the broker, which peers detect.
         if (!(error instanceof EastGuardError || error instanceof DiskError)) throw error
         const { topicId, range, segment } = asked.key
@@ -94,6 +98,6 @@ export class CoordinatorRequestHandler {
   }
 }
 
-function nameOf(from: NodeId, { kind, key }: Errand): string {
+function nameOf(from: NodeId, { kind, key }: CoordinatorRequest): string {
   return `${kind} ${keyText(key)} ${from}`
 }

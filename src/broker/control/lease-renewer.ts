@@ -18,16 +18,16 @@ import type { ControlOptions } from '../coordinator/types.ts'
 /** Failed replicas reported per request. The rest follow as these are resolved. */
 const UNFIT_MAX = 256
 /** Failed replicas scanned per round. */
-const UNFIT_LOOKED_AT_MAX = 4096
+const UNFIT_SCAN_MAX = 4096
 /** Upper bound of the random first sequence number. */
-const NUMBERS = 2 ** 40
+const FIRST_SEQ_MAX = 2 ** 40
 
 /** Urgent rounds may run this many times more often than regular ones. */
-const SOONER = 4
+const URGENT_SPEEDUP = 4
 
 const EVERYTHING = (): boolean => true
 
-interface Asked {
+interface RequestDraft {
   readonly shards: ShardAt[]
   readonly unfit: UnfitSegment[]
 }
@@ -35,7 +35,7 @@ interface Asked {
 export class LeaseRenewer {
   private readonly options: ControlOptions
   private readonly send: (to: NodeId, message: SegmentMessage) => void
-  private readonly book: LeaseTable
+  private readonly table: LeaseTable
   private readonly shardsOf = new WeakMap<SegmentKey, number>()
   private seq: number
   private timer: Timer | undefined
@@ -51,9 +51,9 @@ export class LeaseRenewer {
   constructor(options: ControlOptions, send: (to: NodeId, message: SegmentMessage) => void) {
     this.options = options
     this.send = send
-    this.book = new LeaseTable(options.timing.leaseTtlMs)
-    this.seq = Math.floor(options.ports.random.float() * NUMBERS)
-    this.unlisten = options.metadata.onChange((_, shard) => this.changed(shard))
+    this.table = new LeaseTable(options.timing.leaseTtlMs)
+    this.seq = Math.floor(options.ports.random.float() * FIRST_SEQ_MAX)
+    this.unlisten = options.metadata.onChange((_, shard) => this.onShardChanged(shard))
     this.arm()
     options.ports.clock.nextTurn(() => {
       if (this.timer !== undefined) this.round()
@@ -85,24 +85,29 @@ export class LeaseRenewer {
   }
 
   /** Whether this broker holds a valid lease to accept writes for the segment. */
-  leased(key: SegmentKey): boolean {
+  hasLease(key: SegmentKey): boolean {
     const { shards, ports } = this.options
     const shard = this.shardOf(key)
-    return this.book.leased(shard, key, shards.copyOf(shard).appliedIndex, ports.clock.monotonic())
+    return this.table.hasLease(
+      shard,
+      key,
+      shards.copyOf(shard).appliedIndex,
+      ports.clock.monotonic(),
+    )
   }
 
   /** Starts a round early because a producer is blocked on a failed replica. */
-  waits(): void {
+  onProducerBlocked(): void {
     const { ports, leaseSyncMs } = this.options
     // Rate-limit early rounds; each one reports all blocked segments.
-    if (ports.clock.monotonic() - this.askedMs < leaseSyncMs / SOONER) return
+    if (ports.clock.monotonic() - this.askedMs < leaseSyncMs / URGENT_SPEEDUP) return
     this.urgent = true
     this.soon()
   }
 
   /** Requests a missing lease early, in case the change made this broker a leader. */
-  private changed(shard: number): void {
-    if (this.book.has(shard, this.options.ports.clock.monotonic())) return
+  private onShardChanged(shard: number): void {
+    if (this.table.has(shard, this.options.ports.clock.monotonic())) return
     this.fresh.add(shard)
     this.soon()
   }
@@ -114,7 +119,7 @@ export class LeaseRenewer {
       this.turnIsDue = false
       if (this.timer === undefined) return
       if (this.urgent) this.round()
-      else this.ask((shard) => this.fresh.has(shard))
+      else this.sendRequests((shard) => this.fresh.has(shard))
     })
   }
 
@@ -128,23 +133,23 @@ export class LeaseRenewer {
     this.round()
   }
 
-  answered({ seq, shards, withheld }: LeaseAnswer): void {
-    this.book.answered(seq, shards, withheld)
+  onResponse({ seq, shards, withheld }: LeaseAnswer): void {
+    this.table.onAnswer(seq, shards, withheld)
   }
 
   private round(): void {
     this.urgent = false
     this.askedMs = this.options.ports.clock.monotonic()
-    this.ask(EVERYTHING)
+    this.sendRequests(EVERYTHING)
   }
 
-  private ask(about: (shard: number) => boolean): void {
+  private sendRequests(about: (shard: number) => boolean): void {
     const { options } = this
     const { replicas, ports, boot } = options
     const diskFull = options.diskFull()
-    const asked = new Map<NodeId, Asked>()
+    const asked = new Map<NodeId, RequestDraft>()
     for (const at of replicas.ledShards()) {
-      if (about(at.shard)) this.askedOf(asked, at.shard)?.shards.push(at)
+      if (about(at.shard)) this.draftFor(asked, at.shard)?.shards.push(at)
     }
     this.fresh.clear()
     if (about === EVERYTHING) {
@@ -153,7 +158,7 @@ export class LeaseRenewer {
     }
     if (asked.size === 0) return
     const seq = ++this.seq
-    this.book.requested(seq, ports.clock.monotonic())
+    this.table.onRequestSent(seq, ports.clock.monotonic())
     const oldestSyncMs = Math.ceil(options.oldestSyncMs())
     const stopping = this.draining
     for (const [to, { shards, unfit }] of asked) {
@@ -170,7 +175,7 @@ export class LeaseRenewer {
     }
   }
 
-  private askedOf(asked: Map<NodeId, Asked>, shard: number): Asked | undefined {
+  private draftFor(asked: Map<NodeId, RequestDraft>, shard: number): RequestDraft | undefined {
     const to = this.options.shards.leaderOf(shard)?.node
     if (to === undefined) return undefined
     let one = asked.get(to)
@@ -181,18 +186,18 @@ export class LeaseRenewer {
     return one
   }
 
-  private addUnfit(asked: Map<NodeId, Asked>): void {
+  private addUnfit(asked: Map<NodeId, RequestDraft>): void {
     let looked = 0
     for (const unfit of this.options.replicas.unfit()) {
-      if (looked++ >= UNFIT_LOOKED_AT_MAX) return
-      const one = this.askedOf(asked, shardOfTopic(unfit.key.topicId, this.options.shards.count))
+      if (looked++ >= UNFIT_SCAN_MAX) return
+      const one = this.draftFor(asked, shardOfTopic(unfit.key.topicId, this.options.shards.count))
       if (one !== undefined && one.unfit.length < UNFIT_MAX) one.unfit.push(unfit)
     }
   }
 
   /** Adds a request for every coordinator. */
-  private addAll(asked: Map<NodeId, Asked>): void {
+  private addAll(asked: Map<NodeId, RequestDraft>): void {
     const { shards } = this.options
-    for (let shard = 0; shard < shards.count; shard++) this.askedOf(asked, shard)
+    for (let shard = 0; shard < shards.count; shard++) this.draftFor(asked, shard)
   }
 }

@@ -76,7 +76,7 @@ export class LocalReplicas implements Replicas {
   private noteFenced(copy: RangeReplica): void {
     if (copy.fencedHere) return
     copy.fencedHere = true
-    this.options.context.replicaIndex.note(copy, copy.role instanceof RangeLeader)
+    this.options.context.replicaIndex.update(copy, copy.role instanceof RangeLeader)
   }
 
   giveEndAsked(key: SegmentKey, attempt: number, why: EndReason): void {
@@ -87,7 +87,7 @@ export class LocalReplicas implements Replicas {
 
   endRefused(key: SegmentKey, code: ErrorCode, text: string): void {
     const role = this.copyOf(key)?.role
-    if (role instanceof RangeLeader) role.endRefused({ code, message: text })
+    if (role instanceof RangeLeader) role.onRollRejected({ code, message: text })
   }
 
   stage(order: Omit<StageOrder, 'kind'>): void {
@@ -96,27 +96,27 @@ export class LocalReplicas implements Replicas {
   }
 
   async inspect(key: SegmentKey): Promise<InspectAnswer> {
-    const found = this.look(key)
-    return 'kind' in found ? found : await this.digesting.run(() => this.prove(key))
+    const found = this.inspectWithoutReading(key)
+    return 'kind' in found ? found : await this.digesting.run(() => this.computeDigest(key))
   }
 
-  private async prove(key: SegmentKey): Promise<InspectAnswer> {
+  private async computeDigest(key: SegmentKey): Promise<InspectAnswer> {
     // Check again: the wait for the semaphore may have been long.
     if (this.options.stopped()) throw new EastGuardError('NOT_READY', 'the broker is shutting down')
-    const found = this.look(key)
+    const found = this.inspectWithoutReading(key)
     if ('kind' in found) return found
     try {
       const digest = await found.digest(() => this.blocksDigested++)
       return { kind: 'whole', digest, bytes: found.bytes }
     } catch (error) {
       if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
-      this.options.repairs.lookAt(key)
+      this.options.repairs.check(key)
       return { kind: 'damaged', why: error.message }
     }
   }
 
   /** Returns the response if it needs no disk read; otherwise the log to digest. */
-  private look(key: SegmentKey): InspectAnswer | SegmentLog {
+  private inspectWithoutReading(key: SegmentKey): InspectAnswer | SegmentLog {
     const { context, runtimes, repairs } = this.options
     const topic = runtimes.get(key.topicId)?.topic
     const range = topic === undefined ? undefined : rangeByNumber(topic, key.range)
@@ -126,7 +126,7 @@ export class LocalReplicas implements Replicas {
     const holds = segment?.replicas.includes(context.nodeId) === true
     if (end === undefined || !holds) throw notHeld(key)
     const log = context.store.find(key)
-    repairs.lookAt(key)
+    repairs.check(key)
     if (log === undefined) {
       return end === 0
         ? { kind: 'whole', digest: new EntryDigest(placeOfKey(key)).hex(), bytes: 0 }
@@ -173,7 +173,7 @@ async function fenceLive(copy: RangeReplica): Promise<void> {
   if (role instanceof RangeLeader) role.fence()
   follower?.fence()
   await copy.openLog().fence()
-  follower?.fenceDurable()
+  follower?.onFenceDurable()
 }
 
 function notHeld({ topicId, range, segment }: SegmentKey): EastGuardError {

@@ -5,7 +5,7 @@ import type { NodeId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { SegmentMessage } from '../../wire/peer/segments.ts'
 
-export interface PostOptions {
+export interface MessageBatcherOptions {
   readonly clock: Pick<Clock, 'nextTurn'>
   readonly nodeId: NodeId
   /** Sends to a peer, best effort. */
@@ -15,12 +15,12 @@ export interface PostOptions {
 }
 
 export class MessageBatcher {
-  private readonly options: PostOptions
+  private readonly options: MessageBatcherOptions
   private outgoing = new Map<NodeId, SegmentMessage[]>()
-  private waits = false
+  private scheduled = false
   private stopped = false
 
-  constructor(options: PostOptions) {
+  constructor(options: MessageBatcherOptions) {
     this.options = options
   }
 
@@ -28,13 +28,13 @@ export class MessageBatcher {
     const waiting = this.outgoing.get(to)
     if (waiting === undefined) this.outgoing.set(to, [message])
     else waiting.push(message)
-    if (this.waits) return
-    this.waits = true
+    if (this.scheduled) return
+    this.scheduled = true
     this.options.clock.nextTurn(() => this.deliver())
   }
 
   private deliver(): void {
-    this.waits = false
+    this.scheduled = false
     if (this.stopped) return
     const { outgoing, options } = this
     this.outgoing = new Map()

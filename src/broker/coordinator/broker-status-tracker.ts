@@ -12,7 +12,7 @@ const UNKNOWN_ALIVE_MS = 10_000
 /** A full-disk report expires after this long unless repeated. */
 const FULL_FRESH_MS = 5000
 
-export interface BrokersOptions {
+export interface BrokerStatusTrackerOptions {
   seen(): readonly SeenBroker[]
   /** Registered brokers, from shard 0. */
   nodes(): ReadonlyMap<NodeId, NodeRecord>
@@ -20,26 +20,26 @@ export interface BrokersOptions {
 }
 
 export class BrokerStatusTracker {
-  private readonly options: BrokersOptions
+  private readonly options: BrokerStatusTrackerOptions
   private readonly startedMs: number
   private known = new Map<NodeId, SeenBroker>()
   /** Roles of known brokers at the last refresh. */
   private roles = new Map<NodeId, NodeRecord['role'] | undefined>()
-  private patient = true
+  private inStartupGrace = true
   private readonly goneSince = new Map<NodeId, number>()
   /** The boot in which each broker announced its shutdown. */
   private readonly stopping = new Map<NodeId, number>()
   /** Brokers whose disk is full, and when they last said so. */
   private readonly full = new Map<NodeId, number>()
 
-  constructor(options: BrokersOptions) {
+  constructor(options: BrokerStatusTrackerOptions) {
     this.options = options
     this.startedMs = options.nowMs
-    this.look(options.nowMs)
+    this.refresh(options.nowMs)
   }
 
   /** Refreshes the status of all brokers. Returns whether anything changed. */
-  look(nowMs: number): boolean {
+  refresh(nowMs: number): boolean {
     const nodes = this.options.nodes()
     const seen = this.options.seen()
     const isKnown = (one: SeenBroker): boolean =>
@@ -50,8 +50,8 @@ export class BrokerStatusTracker {
       this.known = new Map(seen.map((one) => [one.node, one]))
       this.roles = new Map(seen.map(({ node }) => [node, nodes.get(node)?.role]))
     }
-    if (this.patient && nowMs - this.startedMs >= UNKNOWN_ALIVE_MS) {
-      this.patient = false
+    if (this.inStartupGrace && nowMs - this.startedMs >= UNKNOWN_ALIVE_MS) {
+      this.inStartupGrace = false
       differs = true
     }
     for (const [node, saidMs] of this.full) {
@@ -59,16 +59,16 @@ export class BrokerStatusTracker {
       this.full.delete(node)
       differs = true
     }
-    this.lookForGone(nowMs)
+    this.trackDowntime(nowMs)
     return differs
   }
 
-  private lookForGone(nowMs: number): void {
+  private trackDowntime(nowMs: number): void {
     for (const { node, alive } of this.known.values()) {
       if (alive) this.goneSince.delete(node)
       else if (!this.goneSince.has(node)) this.goneSince.set(node, nowMs)
     }
-    if (this.patient) return
+    if (this.inStartupGrace) return
     // Registered brokers not seen since start-up count as down from now.
     for (const node of this.options.nodes().keys()) {
       if (!this.known.has(node) && !this.goneSince.has(node)) this.goneSince.set(node, nowMs)
@@ -86,8 +86,8 @@ export class BrokerStatusTracker {
     return this.goneSince.get(node)
   }
 
-  alive(node: NodeId): boolean {
-    return this.known.get(node)?.alive ?? (this.patient && !this.isRemoved(node))
+  isAlive(node: NodeId): boolean {
+    return this.known.get(node)?.alive ?? (this.inStartupGrace && !this.isRemoved(node))
   }
 
   private isRemoved(node: NodeId): boolean {
@@ -95,13 +95,13 @@ export class BrokerStatusTracker {
   }
 
   /** Whether the broker is draining or removed, so that all its replicas must move. */
-  leaving(node: NodeId): boolean {
+  isLeaving(node: NodeId): boolean {
     const role = this.options.nodes().get(node)?.role
     return role === 'draining' || role === 'removed'
   }
 
   /** Records a shutdown announcement for one boot. Returns whether it is new. */
-  stops(node: NodeId, boot: number): boolean {
+  markStopping(node: NodeId, boot: number): boolean {
     if (this.stopping.get(node) === boot) return false
     this.stopping.set(node, boot)
     return true
@@ -114,7 +114,7 @@ export class BrokerStatusTracker {
   }
 
   /** Records a disk status report. Returns whether the status changed. */
-  saysFull(node: NodeId, full: boolean, nowMs: number): boolean {
+  setDiskFull(node: NodeId, full: boolean, nowMs: number): boolean {
     if (!full) return this.full.delete(node)
     const news = !this.full.has(node)
     this.full.set(node, nowMs)

@@ -14,8 +14,8 @@ export function candidatesFor(
   state: 'open' | 'sealed',
 ): Candidates {
   return {
-    alive: (node) => brokers.alive(node),
-    leaving: (node) => brokers.leaving(node) || (state === 'open' && brokers.isStopping(node)),
+    alive: (node) => brokers.isAlive(node),
+    leaving: (node) => brokers.isLeaving(node) || (state === 'open' && brokers.isStopping(node)),
     stopping: (node) => brokers.isStopping(node),
     diskFull: (node) => brokers.isFull(node),
     members: () => brokers.members(),

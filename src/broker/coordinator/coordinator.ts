@@ -26,14 +26,18 @@ import { LedShard } from './led-shard.ts'
 import { RangeReconcileQueue } from './range-reconcile-queue.ts'
 import { SealedReconcileQueue } from './sealed-reconcile-queue.ts'
 import type { ControlOptions, RangeAlert } from './types.ts'
-import { findUnhealthyRanges, findUnhealthySegments, type SurveyFacts } from './unhealthy-ranges.ts'
+import {
+  type ClusterStatus,
+  findUnhealthyRanges,
+  findUnhealthySegments,
+} from './unhealthy-ranges.ts'
 
 /** Range reconcilers run on every tick, all other checks on every second tick. */
 const TICKS_PER_LEASE_SYNC = 2
 /** A gap of this many ticks means that this process was paused. */
-const SLEPT_TICKS = 10
+const PAUSE_TICKS = 10
 /** Shards scanned for unhealthy ranges per tick. */
-const SURVEYS_MAX = 16
+const SCANS_MAX = 16
 /** A broker that leads more fenced segments than this is granted no leases. */
 const WITHHELD_MAX = 4096
 
@@ -51,12 +55,12 @@ export class Coordinator {
   private readonly options: ControlOptions
   private readonly send: (to: NodeId, message: SegmentMessage) => void
   private readonly brokers: BrokerStatusTracker
-  private readonly cares: RangeReconcileQueue
+  private readonly ranges: RangeReconcileQueue
   private readonly sealed: SealedReconcileQueue
   private readonly led = new Map<number, LedShard>()
-  private readonly desk: LeaseGrantor
+  private readonly grantor: LeaseGrantor
   /** Shards due for a scan. */
-  private readonly unsurveyed = new Set<LedShard>()
+  private readonly unscanned = new Set<LedShard>()
   /** Brokers that report a stalled disk. */
   private readonly stuck = new Set<NodeId>()
   private readonly unlisten: () => void
@@ -70,7 +74,7 @@ export class Coordinator {
     const { ports, metadata, timing } = options
     this.options = options
     this.send = send
-    this.desk = new LeaseGrantor(timing)
+    this.grantor = new LeaseGrantor(timing)
     this.tickedMs = this.now
     this.brokers = new BrokerStatusTracker({
       seen: () => options.brokers(),
@@ -79,12 +83,12 @@ export class Coordinator {
     })
     const effects = new EffectExecutor(options, send, {
       range: (one, outcome, of) => {
-        if (this.cares.of(one.key) !== one) return
-        this.cares.tell(one.key, (care, nowMs) => care.proposed(outcome, nowMs, of))
+        if (this.ranges.of(one.key) !== one) return
+        this.ranges.notify(one.key, (care, nowMs) => care.onProposalOutcome(outcome, nowMs, of))
       },
       sealed: (one, outcome) => {
-        if (!this.sealed.is(one)) return
-        this.sealed.tell(one.key, (care, nowMs) => care.proposed(outcome, nowMs))
+        if (!this.sealed.isRunning(one)) return
+        this.sealed.notify(one.key, (care, nowMs) => care.onProposalOutcome(outcome, nowMs))
       },
     })
     this.load = new SegmentLoad(metadata)
@@ -97,7 +101,7 @@ export class Coordinator {
       (state: 'open' | 'sealed') =>
       (range: string): Candidates =>
         candidatesFor(this.brokers, this.load, range, state)
-    this.cares = new RangeReconcileQueue({
+    this.ranges = new RangeReconcileQueue({
       ...among,
       candidatesOf: forAny('open'),
       random: ports.random,
@@ -108,13 +112,13 @@ export class Coordinator {
       candidatesOf: forAny('sealed'),
       perform: (one, effect) => effects.sealed(one, effect),
     })
-    this.unlisten = metadata.onChange((changed, shard) => this.changed(changed, shard))
+    this.unlisten = metadata.onChange((changed, shard) => this.onMetadataChanged(changed, shard))
     const { metrics } = ports
     metrics.gauge('eastguard_ranges_under_care', 'Ranges being reconciled', () => {
-      return this.cares.size
+      return this.ranges.size
     })
     metrics.gauge('eastguard_ranges_waiting', 'Ranges queued for reconciliation', () => {
-      return this.cares.waits
+      return this.ranges.waitingCount
     })
     metrics.gauge(
       'eastguard_sealed_segments_under_care',
@@ -127,11 +131,11 @@ export class Coordinator {
       'eastguard_sealed_segments_waiting',
       'Sealed segments queued for reconciliation',
       () => {
-        return this.sealed.waits
+        return this.sealed.waitingCount
       },
     )
     metrics.gauge('eastguard_ranges_in_trouble', 'Ranges with an unresolved fault', () => {
-      return this.troubles().length
+      return this.alerts().length
     })
     this.arm()
   }
@@ -141,8 +145,8 @@ export class Coordinator {
   }
 
   /** Unresolved faults in the shards that this broker leads. */
-  troubles(): readonly RangeAlert[] {
-    return [...this.cares.troubles(), ...this.sealed.troubles()]
+  alerts(): readonly RangeAlert[] {
+    return [...this.ranges.alerts(), ...this.sealed.alerts()]
   }
 
   /** Whether the broker has reported a full disk. */
@@ -158,14 +162,14 @@ export class Coordinator {
   /** Undefined: this broker does not coordinate the topic, or not yet. Throws END_NOT_FORCED. */
   forceEnd(key: SegmentKey, end: number | undefined): Forceable | undefined {
     if (this.ledOfTopic(key.topicId) === undefined) return undefined
-    return forceEnd(this.cares, key, end)
+    return forceEnd(this.ranges, key, end)
   }
 
   stop(): void {
     this.timer?.cancel()
     this.timer = undefined
     this.unlisten()
-    for (const led of Array.from(this.led.values())) this.lost(led)
+    for (const led of Array.from(this.led.values())) this.dropShard(led)
   }
 
   // Time.
@@ -183,41 +187,41 @@ export class Coordinator {
   }
 
   private tick(): void {
-    if (this.now - this.tickedMs >= SLEPT_TICKS * this.tickMs) this.woke()
+    if (this.now - this.tickedMs >= PAUSE_TICKS * this.tickMs) this.onResumed()
     this.tickedMs = this.now
-    if (this.ticks++ % 2 === 0) this.look()
-    this.cares.tick()
+    if (this.ticks++ % 2 === 0) this.check()
+    this.ranges.tick()
   }
 
-  private look(): void {
+  private check(): void {
     const { shards, timing } = this.options
     for (let shard = 0; shard < shards.count; shard++) this.ledOf(shard)
-    const changed = this.brokers.look(this.now)
-    if (this.lookForLost() || changed) this.brokersChanged()
+    const changed = this.brokers.refresh(this.now)
+    if (this.refreshLostBrokers() || changed) this.brokersChanged()
     for (const led of this.led.values()) {
-      if (led.lapse(this.now, timing)) this.unsurveyed.add(led)
+      if (led.expireLeases(this.now, timing)) this.unscanned.add(led)
     }
-    this.surveySome()
+    this.scanShards()
     this.sealed.tick()
   }
 
   /** Restarts lease timers after a process pause: missed requests are not leader failures. */
-  private woke(): void {
-    for (const led of this.led.values()) led.woke(this.now)
-    for (const { care, open } of this.cares.all()) {
+  private onResumed(): void {
+    for (const led of this.led.values()) led.onResumed(this.now)
+    for (const { reconciler: care, open } of this.ranges.all()) {
       const [leader] = open.replicas
-      if (leader !== undefined) care.confirmed(leader, this.now)
+      if (leader !== undefined) care.onLeaseConfirmed(leader, this.now)
     }
   }
 
   private brokersChanged(): void {
-    for (const led of this.led.values()) this.unsurveyed.add(led)
-    this.cares.brokersChanged()
+    for (const led of this.led.values()) this.unscanned.add(led)
+    this.ranges.brokersChanged()
     this.sealed.brokersChanged()
   }
 
   /** Updates the brokers down for longer than the repair delay. Returns whether they changed. */
-  private lookForLost(): boolean {
+  private refreshLostBrokers(): boolean {
     const { repairDelayMs } = this.options.timing
     const lost = this.brokers.goneFor(repairDelayMs, this.now)
     const changed = lost.size !== this.gone.size || [...lost].some((node) => !this.gone.has(node))
@@ -233,20 +237,26 @@ export class Coordinator {
     const term = shards.leads(shard)
     let led = this.led.get(shard)
     if (led?.term === term) return led
-    if (led !== undefined) this.lost(led)
+    if (led !== undefined) this.dropShard(led)
     if (term === undefined) return undefined
     const { topics } = shards.copyOf(shard).state
-    led = new LedShard({ shard, term, topics: topics.values(), desk: this.desk, nowMs: this.now })
+    led = new LedShard({
+      shard,
+      term,
+      topics: topics.values(),
+      grantor: this.grantor,
+      nowMs: this.now,
+    })
     this.led.set(shard, led)
-    this.unsurveyed.add(led)
+    this.unscanned.add(led)
     return led
   }
 
-  private lost(led: LedShard): void {
+  private dropShard(led: LedShard): void {
     this.led.delete(led.shard)
-    this.desk.leadsNoMore(led.shard)
-    this.unsurveyed.delete(led)
-    this.cares.drop(led)
+    this.grantor.onLeadershipLost(led.shard)
+    this.unscanned.delete(led)
+    this.ranges.drop(led)
     this.sealed.drop(led)
   }
 
@@ -254,50 +264,50 @@ export class Coordinator {
     return this.ledOf(shardOfTopic(topicId, this.options.shards.count))
   }
 
-  private changed(changed: readonly TopicId[], shard: number): void {
+  private onMetadataChanged(changed: readonly TopicId[], shard: number): void {
     const { topics } = this.options.metadata.state
     const led = this.ledOf(shard)
     if (led === undefined) return
     for (const topicId of changed) {
       const topic = topics.get(topicId)
-      led.changed(topicId, topic, this.now)
-      this.cares.changed(topicId)
-      this.sealed.changed(topicId)
-      if (topic !== undefined) this.survey(led, topic, this.factsOf(led))
+      led.onTopicChanged(topicId, topic, this.now)
+      this.ranges.onTopicChanged(topicId)
+      this.sealed.onTopicChanged(topicId)
+      if (topic !== undefined) this.scanTopic(led, topic, this.factsOf(led))
     }
   }
 
   // Scanning for unhealthy ranges.
 
-  private surveySome(): void {
-    let left = SURVEYS_MAX
-    for (const led of this.unsurveyed) {
+  private scanShards(): void {
+    let left = SCANS_MAX
+    for (const led of this.unscanned) {
       if (left-- === 0) return
-      this.unsurveyed.delete(led)
+      this.unscanned.delete(led)
       const { topics } = this.options.shards.copyOf(led.shard).state
       const facts = this.factsOf(led)
-      for (const topic of topics.values()) this.survey(led, topic, facts)
+      for (const topic of topics.values()) this.scanTopic(led, topic, facts)
     }
   }
 
-  private survey(led: LedShard, topic: Topic, facts: SurveyFacts): void {
+  private scanTopic(led: LedShard, topic: Topic, facts: ClusterStatus): void {
     const { topicId } = topic
     for (const { range, urgent } of findUnhealthyRanges(topic, facts)) {
-      this.cares.see(led, { topicId, range }, urgent)
+      this.ranges.enqueue(led, { topicId, range }, urgent)
     }
     for (const { range, segment } of findUnhealthySegments(topic, facts)) {
-      this.sealed.see(led, { topicId, range, segment })
+      this.sealed.enqueue(led, { topicId, range, segment })
     }
   }
 
-  private factsOf(led: LedShard): SurveyFacts {
+  private factsOf(led: LedShard): ClusterStatus {
     const { brokers } = this
     return {
-      alive: (node) => brokers.alive(node),
-      leaving: (node) => brokers.leaving(node),
+      alive: (node) => brokers.isAlive(node),
+      leaving: (node) => brokers.isLeaving(node),
       stopping: (node) => brokers.isStopping(node),
       full: (node) => brokers.isFull(node),
-      lapsed: (node) => led.lapsed(node),
+      lapsed: (node) => led.isLeaseExpired(node),
       lost: (node) => this.gone.has(node),
       healthy: brokers.healthy().length,
     }
@@ -312,25 +322,27 @@ export class Coordinator {
     if (led === undefined) return
     if (message.kind === 'inspect-answer') {
       const { boot, answer } = message
-      return this.sealed.tell(key, (care, nowMs) => care.inspected(from, answer, nowMs, boot))
+      return this.sealed.notify(key, (care, nowMs) =>
+        care.onInspectAnswer(from, answer, nowMs, boot),
+      )
     }
     if (this.openSegment(key) !== key.segment) return
     switch (message.kind) {
       case 'give-end': {
         const { boot, given } = message
-        this.cares.see(led, key, true, {
+        this.ranges.enqueue(led, key, true, {
           name: `give-end ${from}`,
-          tell: (care, nowMs) => care.gave(from, boot, given, nowMs),
+          deliver: (care, nowMs) => care.onLeaderEnd(from, boot, given, nowMs),
         })
         return
       }
       case 'fence-answer':
-        return this.cares.tell(key, (care, nowMs) => {
-          care.fenceAnswered(from, message.answer, nowMs)
+        return this.ranges.notify(key, (care, nowMs) => {
+          care.onFenceAnswer(from, message.answer, nowMs)
         })
       case 'stage-report':
-        return this.cares.tell(key, (care, nowMs) => {
-          care.staged(from, message.token, message.report, nowMs)
+        return this.ranges.notify(key, (care, nowMs) => {
+          care.onStageReport(from, message.token, message.report, nowMs)
         })
     }
   }
@@ -349,9 +361,9 @@ export class Coordinator {
     const { boot, seq, oldestSyncMs } = request
     const withheld = this.withheldFrom(from)
     const sure =
-      withheld.length > WITHHELD_MAX ? [] : request.shards.filter((one) => this.isSure(one))
+      withheld.length > WITHHELD_MAX ? [] : request.shards.filter((one) => this.canGrant(one))
     const asked = { from, boot, oldestSyncMs, shards: sure.map(({ shard }) => shard) }
-    const { shards: confirmed, stuck } = this.desk.request(asked, this.now)
+    const { shards: confirmed, stuck } = this.grantor.request(asked, this.now)
     if (!stuck) this.stuck.delete(from)
     else if (!this.stuck.has(from)) {
       this.stuck.add(from)
@@ -365,44 +377,44 @@ export class Coordinator {
       return { shard, index }
     })
     this.send(from, { kind: 'lease-answer', seq, shards: answer, withheld })
-    this.tellConfirmed(new Set(confirmed), from, boot)
-    this.unfit(from, request)
+    this.notifyConfirmed(new Set(confirmed), from, boot)
+    this.onStatusReport(from, request)
   }
 
   /** Whether this broker holds the shard's Raft lease and has caught up with its log. */
-  private isSure({ shard }: ShardAt): boolean {
+  private canGrant({ shard }: ShardAt): boolean {
     const { shards } = this.options
     return shard < shards.count && this.ledOf(shard) !== undefined && shards.holdsLease(shard)
   }
 
   private withheldFrom(leader: NodeId): readonly SegmentKey[] {
     const withheld: SegmentKey[] = []
-    for (const { care, key, open } of this.cares.all()) {
-      if (care.withholds && open.replicas[0] === leader) {
+    for (const { reconciler: care, key, open } of this.ranges.all()) {
+      if (care.isLeaseWithheld && open.replicas[0] === leader) {
         withheld.push({ ...key, segment: open.segment })
       }
     }
     return withheld
   }
 
-  private tellConfirmed(shards: ReadonlySet<number>, leader: NodeId, boot: number): void {
+  private notifyConfirmed(shards: ReadonlySet<number>, leader: NodeId, boot: number): void {
     if (shards.size === 0) return
-    for (const one of this.cares.all()) {
+    for (const one of this.ranges.all()) {
       if (one.open.replicas[0] !== leader || !shards.has(one.led.shard)) continue
-      one.care.confirmed(leader, this.now, boot)
+      one.reconciler.onLeaseConfirmed(leader, this.now, boot)
     }
   }
 
-  private unfit(from: NodeId, { boot, stopping, diskFull, unfit }: LeaseRequest): void {
+  private onStatusReport(from: NodeId, { boot, stopping, diskFull, unfit }: LeaseRequest): void {
     // A stopping broker is also replaced as a follower, or leaders would time out on its acks.
-    const stops = stopping && this.brokers.stops(from, boot)
-    if (this.brokers.saysFull(from, diskFull, this.now) || stops) this.brokersChanged()
+    const stops = stopping && this.brokers.markStopping(from, boot)
+    if (this.brokers.setDiskFull(from, diskFull, this.now) || stops) this.brokersChanged()
     for (const { key, why, waited } of unfit) {
       const led = this.ledOfTopic(key.topicId)
       if (led === undefined || this.openSegment(key) !== key.segment) continue
-      this.cares.see(led, key, waited, {
+      this.ranges.enqueue(led, key, waited, {
         name: `unfit ${from} ${keyText(key)}`,
-        tell: (care) => care.unfit(from, boot, why),
+        deliver: (care) => care.onReplicaUnfit(from, boot, why),
       })
     }
   }

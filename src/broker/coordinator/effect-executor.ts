@@ -21,12 +21,12 @@ import type { SegmentKey } from '../../model/segment-key.ts'
 import type { Counter, Metrics } from '../../ports/metrics.ts'
 import type { SegmentMessage } from '../../wire/peer/segments.ts'
 import type { LedShard } from './led-shard.ts'
-import type { UnderCare } from './range-reconcile-queue.ts'
-import type { SealedUnderCare } from './sealed-reconcile-queue.ts'
+import type { RangeTask } from './range-reconcile-queue.ts'
+import type { SealedTask } from './sealed-reconcile-queue.ts'
 import type { ControlOptions } from './types.ts'
 
 /** Errors that guarantee a proposal was not appended. After others the outcome is unknown. */
-const NOT_TAKEN: ReadonlySet<string> = new Set([
+const NOT_APPENDED: ReadonlySet<string> = new Set([
   'METADATA_UNAVAILABLE',
   'STORAGE_FULL',
   'TOO_MANY_REQUESTS',
@@ -35,34 +35,34 @@ const NOT_TAKEN: ReadonlySet<string> = new Set([
 const PLANNED: ReadonlySet<string> = new Set(['full', 'old', 'policy'])
 
 /** Minimum interval between identical log messages from different ranges. */
-const SHARED_TOLD_MS = 60_000
+const SHARED_LOG_INTERVAL_MS = 60_000
 const SHARED_MAX = 64
 
 type SegmentCommand = RollSegment | CancelEnd | SettleSegment | ReassignSegment
 
 /** The shard and topic that an effect came from. */
-interface Wanted {
+interface EffectSource {
   readonly led: LedShard
   readonly topicName: string
 }
 
-export interface Settled {
+export interface OutcomeListener {
   /** Reports a proposal's outcome. The reconciler may have been dropped by then. */
-  range(one: UnderCare, outcome: ProposalOutcome, of: RollEffect | CancelEffect): void
-  sealed(one: SealedUnderCare, outcome: ProposalOutcome): void
+  range(one: RangeTask, outcome: ProposalOutcome, of: RollEffect | CancelEffect): void
+  sealed(one: SealedTask, outcome: ProposalOutcome): void
 }
 
 export class EffectExecutor {
   private readonly options: ControlOptions
   private readonly send: (to: NodeId, message: SegmentMessage) => void
-  private readonly settled: Settled
+  private readonly settled: OutcomeListener
   private readonly counters: Counters
-  private readonly shared = new LogRateLimiter(SHARED_TOLD_MS, SHARED_MAX)
+  private readonly shared = new LogRateLimiter(SHARED_LOG_INTERVAL_MS, SHARED_MAX)
 
   constructor(
     options: ControlOptions,
     send: (to: NodeId, message: SegmentMessage) => void,
-    settled: Settled,
+    settled: OutcomeListener,
   ) {
     this.options = options
     this.send = send
@@ -70,7 +70,7 @@ export class EffectExecutor {
     this.counters = makeCounters(options.ports.metrics)
   }
 
-  range(one: UnderCare, effect: ReconcilerEffect): void {
+  range(one: RangeTask, effect: ReconcilerEffect): void {
     const key: SegmentKey = { ...one.key, segment: one.open.segment }
     switch (effect.kind) {
       case 'ask-end': {
@@ -93,22 +93,22 @@ export class EffectExecutor {
       }
       case 'roll':
         return this.propose(one, this.rollOf(key, effect), (outcome) => {
-          if (outcome === 'applied') this.rolled(one, key, effect)
+          if (outcome === 'applied') this.onRolled(one, key, effect)
           this.settled.range(one, outcome, effect)
         })
       case 'cancel': {
         const { attempt } = effect
         return this.propose(one, { kind: 'CancelEnd', ...key, attempt }, (outcome) => {
-          if (outcome === 'applied') this.cancelled(one, key)
+          if (outcome === 'applied') this.onCancelled(one, key)
           this.settled.range(one, outcome, effect)
         })
       }
       case 'log':
-        return this.tell(one, effect)
+        return this.log(one, effect)
     }
   }
 
-  sealed(one: SealedUnderCare, effect: SealedEffect): void {
+  sealed(one: SealedTask, effect: SealedEffect): void {
     const { key } = one
     const settled = (outcome: ProposalOutcome): void => this.settled.sealed(one, outcome)
     switch (effect.kind) {
@@ -127,7 +127,7 @@ export class EffectExecutor {
         return this.propose(one, command, settled)
       }
       case 'log':
-        return this.tell(one, effect)
+        return this.log(one, effect)
     }
   }
 
@@ -139,31 +139,31 @@ export class EffectExecutor {
   }
 
   private propose(
-    { led, topicName }: Wanted,
+    { led, topicName }: EffectSource,
     command: SegmentCommand,
     done: (outcome: ProposalOutcome) => void,
   ): void {
     // Restrict the proposal to this term: the next coordinator may choose a different end.
     this.options.metadata.propose(command, led.term).then(
       (result) => {
-        if (!result.ok) this.refused(topicName, command, result.message)
+        if (!result.ok) this.onRefused(topicName, command, result.message)
         done(result.ok ? 'applied' : 'refused')
       },
       (error: unknown) => {
         if (!(error instanceof EastGuardError)) throw error
-        this.refused(topicName, command, error.message)
-        done(NOT_TAKEN.has(error.code) ? 'refused' : 'unknown')
+        this.onRefused(topicName, command, error.message)
+        done(NOT_APPENDED.has(error.code) ? 'refused' : 'unknown')
       },
     )
   }
 
-  private cancelled({ topicName: topic }: Wanted, { range, segment }: SegmentKey): void {
+  private onCancelled({ topicName: topic }: EffectSource, { range, segment }: SegmentKey): void {
     this.counters.cancels.add(1)
     this.options.ports.log.info('cancelled a segment roll', { topic, range, segment })
   }
 
-  private rolled(
-    { topicName: topic }: Wanted,
+  private onRolled(
+    { topicName: topic }: EffectSource,
     { range, segment }: SegmentKey,
     { why, end, placement }: RollEffect,
   ): void {
@@ -181,14 +181,14 @@ export class EffectExecutor {
     })
   }
 
-  private refused(topic: string, { kind, range, segment }: SegmentCommand, why: string): void {
+  private onRefused(topic: string, { kind, range, segment }: SegmentCommand, why: string): void {
     this.counters.refusals.add(1)
     const text = 'a segment change proposed by the coordinator failed'
     this.options.ports.log.info(text, { topic, range, segment, change: kind, why })
   }
 
-  private tell(
-    { topicName: topic }: Wanted,
+  private log(
+    { topicName: topic }: EffectSource,
     { level, text, detail, shared = false }: LogEffect,
   ): void {
     const { clock, log } = this.options.ports

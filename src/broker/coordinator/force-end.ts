@@ -14,10 +14,10 @@ export function forceEnd(
 ): Forceable {
   const { segment } = key
   const one = cares.of(key)
-  const known = one?.open.segment === segment ? one.care.forceable : undefined
+  const known = one?.open.segment === segment ? one.reconciler.forceable : undefined
   if (known === undefined) {
     const what = `segment ${segment} of range ${key.range}`
-    const why = one?.care.trouble
+    const why = one?.reconciler.trouble
     const message =
       why === undefined
         ? `${what} is not known to be stuck; the coordinator may still be waiting for its replicas`
@@ -26,7 +26,7 @@ export function forceEnd(
   }
   if (end === undefined) return known
   let refused: string | undefined
-  cares.tell(key, (care) => {
+  cares.notify(key, (care) => {
     refused = care.force(end)
   })
   if (refused === undefined) return known

@@ -19,7 +19,7 @@ interface LedShardOptions {
   readonly term: number
   /** All topics of the shard. */
   readonly topics: Iterable<Topic>
-  readonly desk: LeaseGrantor
+  readonly grantor: LeaseGrantor
   /** Must not precede this broker's election. */
   readonly nowMs: number
 }
@@ -27,21 +27,21 @@ interface LedShardOptions {
 export class LedShard {
   readonly shard: number
   readonly term: number
-  private readonly desk: LeaseGrantor
+  private readonly grantor: LeaseGrantor
   private readonly leading = new Map<NodeId, Leading>()
   /** Leaders of open segments, by topic. */
   private readonly leaders = new Map<TopicId, readonly NodeId[]>()
 
-  constructor({ shard, term, topics, desk, nowMs }: LedShardOptions) {
+  constructor({ shard, term, topics, grantor: desk, nowMs }: LedShardOptions) {
     this.shard = shard
     this.term = term
-    this.desk = desk
-    desk.leads(shard, nowMs)
-    for (const topic of topics) this.changed(topic.topicId, topic, nowMs)
+    this.grantor = desk
+    desk.onElected(shard, nowMs)
+    for (const topic of topics) this.onTopicChanged(topic.topicId, topic, nowMs)
   }
 
   /** Updates the index. `topic` is undefined after a deletion. */
-  changed(topicId: TopicId, topic: Topic | undefined, nowMs: number): void {
+  onTopicChanged(topicId: TopicId, topic: Topic | undefined, nowMs: number): void {
     const before = this.leaders.get(topicId) ?? []
     const now = topic === undefined ? [] : leadersOf(topic)
     if (topic === undefined) this.leaders.delete(topicId)
@@ -65,20 +65,20 @@ export class LedShard {
   /** Start of the broker's current lease period. */
   confirmedMs(node: NodeId): number {
     const { sinceMs = 0 } = this.leading.get(node) ?? {}
-    return Math.max(sinceMs, this.desk.lastConfirmedMs(this.shard, node))
+    return Math.max(sinceMs, this.grantor.lastConfirmedMs(this.shard, node))
   }
 
   /** Restarts all lease periods after a process pause, during which renewals were missed. */
-  woke(nowMs: number): void {
-    this.desk.leads(this.shard, nowMs)
+  onResumed(nowMs: number): void {
+    this.grantor.onElected(this.shard, nowMs)
   }
 
-  lapsed(node: NodeId): boolean {
+  isLeaseExpired(node: NodeId): boolean {
     return this.leading.get(node)?.lapsed ?? false
   }
 
   /** Checks all leases. Returns whether any has expired since the last check. */
-  lapse(nowMs: number, { leaseGraceMs }: SegmentTiming): boolean {
+  expireLeases(nowMs: number, { leaseGraceMs }: SegmentTiming): boolean {
     let found = false
     for (const [node, leading] of this.leading) {
       const lapsed = nowMs - this.confirmedMs(node) >= leaseGraceMs

@@ -24,10 +24,10 @@ import type { LedShard } from './led-shard.ts'
 import type { RangeAlert } from './types.ts'
 
 /** Limits on concurrent rolls for admitting urgent and other work. Stuck rolls do not count. */
-const ENDS_MAX = 64
-const CALM_MAX = 16
+const ROLLS_MAX = 64
+const NON_URGENT_ROLLS_MAX = 16
 /** Reconcilers stepped per tick, in addition to those with a roll in progress. */
-const LOOKS_MAX = 64
+const CHECKS_MAX = 64
 /** How long an idle reconciler is kept, to preserve its history of the leader. */
 const LINGER_MS = 15_000
 const TOKEN_BYTES = 16
@@ -38,7 +38,7 @@ export type RangeKey = Pick<SegmentKey, 'topicId' | 'range'>
 export interface RangeEvent {
   /** Deduplication key: a later event replaces a queued one with the same name. */
   readonly name: string
-  tell(care: RangeReconciler, nowMs: number): void
+  deliver(care: RangeReconciler, nowMs: number): void
 }
 
 interface Waiting {
@@ -48,56 +48,56 @@ interface Waiting {
   readonly events: Map<string, RangeEvent>
 }
 
-export interface UnderCare {
+export interface RangeTask {
   readonly led: LedShard
   readonly key: RangeKey
   readonly topicName: string
-  readonly care: RangeReconciler
+  readonly reconciler: RangeReconciler
   readonly candidates: Candidates
   open: Segment
   /** When the reconciler became idle; undefined while it has work. */
   idleMs: number | undefined
 }
 
-export interface RangeCaresOptions {
+export interface RangeReconcileQueueOptions {
   readonly clock: Clock
   readonly random: Random
   readonly timing: SegmentTiming
   topic(topicId: TopicId): Topic | undefined
   /** Placement candidates for the range. */
   candidatesOf(range: string): Candidates
-  perform(one: UnderCare, effect: ReconcilerEffect): void
+  perform(one: RangeTask, effect: ReconcilerEffect): void
 }
 
 export class RangeReconcileQueue {
-  private readonly options: RangeCaresOptions
-  private readonly under = new Map<string, UnderCare>()
+  private readonly options: RangeReconcileQueueOptions
+  private readonly running = new Map<string, RangeTask>()
   private readonly waiting = new Map<string, Waiting>()
   /** Ranges with a roll in progress, which count against the concurrency limit. */
-  private readonly ending = new Set<UnderCare>()
-  private readonly pace: StagingLimiter
-  private stepping: UnderCare | undefined
+  private readonly ending = new Set<RangeTask>()
+  private readonly stagingLimiter: StagingLimiter
+  private stepping: RangeTask | undefined
 
-  constructor(options: RangeCaresOptions) {
+  constructor(options: RangeReconcileQueueOptions) {
     this.options = options
-    this.pace = new StagingLimiter(options.timing)
+    this.stagingLimiter = new StagingLimiter(options.timing)
   }
 
   get size(): number {
-    return this.under.size
+    return this.running.size
   }
 
-  get waits(): number {
+  get waitingCount(): number {
     return this.waiting.size
   }
 
   /** Queues a range for reconciliation, starting immediately if a slot is free. */
-  see(led: LedShard, key: RangeKey, urgent: boolean, event?: RangeEvent): void {
+  enqueue(led: LedShard, key: RangeKey, urgent: boolean, event?: RangeEvent): void {
     const text = textOf(key)
-    const one = this.under.get(text)
+    const one = this.running.get(text)
     if (one !== undefined) {
-      if (event !== undefined) event.tell(one.care, this.now)
-      else one.care.brokers(one.candidates)
+      if (event !== undefined) event.deliver(one.reconciler, this.now)
+      else one.reconciler.updateBrokers(one.candidates)
       this.step(one)
       return
     }
@@ -109,25 +109,25 @@ export class RangeReconcileQueue {
   }
 
   /** Delivers an event if the range has a reconciler; otherwise drops it. */
-  tell(key: RangeKey, tell: (care: RangeReconciler, nowMs: number) => void): void {
-    const one = this.under.get(textOf(key))
+  notify(key: RangeKey, tell: (care: RangeReconciler, nowMs: number) => void): void {
+    const one = this.running.get(textOf(key))
     if (one === undefined) return
-    tell(one.care, this.now)
+    tell(one.reconciler, this.now)
     this.step(one)
   }
 
   /** The range's running task, if any. */
-  of(key: RangeKey): UnderCare | undefined {
-    return this.under.get(textOf(key))
+  of(key: RangeKey): RangeTask | undefined {
+    return this.running.get(textOf(key))
   }
 
-  all(): Iterable<UnderCare> {
-    return this.under.values()
+  all(): Iterable<RangeTask> {
+    return this.running.values()
   }
 
   /** Updates the reconcilers of a changed or deleted topic. */
-  changed(topicId: TopicId): void {
-    for (const one of Array.from(this.under.values())) {
+  onTopicChanged(topicId: TopicId): void {
+    for (const one of Array.from(this.running.values())) {
       if (one.key.topicId !== topicId) continue
       const view = this.viewOf(one.key)
       if (view === undefined) {
@@ -135,50 +135,50 @@ export class RangeReconcileQueue {
         continue
       }
       one.open = view.segment
-      one.care.applied(view, this.now)
+      one.reconciler.onMetadataApplied(view, this.now)
       this.step(one)
     }
   }
 
   /** Drops all work for a shard whose leadership term has ended. */
   drop(led: LedShard): void {
-    for (const one of Array.from(this.under.values())) if (one.led === led) this.forget(one)
+    for (const one of Array.from(this.running.values())) if (one.led === led) this.forget(one)
     for (const [text, one] of this.waiting) if (one.led === led) this.waiting.delete(text)
   }
 
   /** Re-evaluates all reconcilers after a change in broker status. */
   brokersChanged(): void {
-    for (const one of Array.from(this.under.values())) {
-      one.care.brokers(one.candidates)
+    for (const one of Array.from(this.running.values())) {
+      one.reconciler.updateBrokers(one.candidates)
       this.step(one)
     }
   }
 
   tick(): void {
     let looks = 0
-    for (const one of Array.from(this.under.values())) {
+    for (const one of Array.from(this.running.values())) {
       if (one.idleMs !== undefined) {
         if (this.now - one.idleMs >= LINGER_MS) this.forget(one)
       } else if (this.ending.has(one)) this.step(one)
-      else if (looks++ < LOOKS_MAX) {
+      else if (looks++ < CHECKS_MAX) {
         // Move to the back of the map, for round robin.
         const text = textOf(one.key)
-        this.under.delete(text)
-        this.under.set(text, one)
+        this.running.delete(text)
+        this.running.set(text, one)
         this.step(one)
       }
     }
     this.fill()
   }
 
-  private forget(one: UnderCare): void {
-    this.under.delete(textOf(one.key))
+  private forget(one: RangeTask): void {
+    this.running.delete(textOf(one.key))
     this.ending.delete(one)
   }
 
-  troubles(): readonly RangeAlert[] {
+  alerts(): readonly RangeAlert[] {
     const troubles: RangeAlert[] = []
-    for (const { care, key, open } of this.under.values()) {
+    for (const { reconciler: care, key, open } of this.running.values()) {
       const text = care.trouble
       if (text === undefined) continue
       const stuck = care.forceable !== undefined
@@ -206,7 +206,7 @@ export class RangeReconcileQueue {
   private fill(): void {
     for (const urgent of [true, false]) {
       for (const [text, one] of this.waiting) {
-        if (!this.mayEnd(urgent)) break
+        if (!this.canRoll(urgent)) break
         if (one.urgent !== urgent) continue
         this.waiting.delete(text)
         this.begin(text, one)
@@ -215,8 +215,8 @@ export class RangeReconcileQueue {
   }
 
   /** Whether another roll may start. Stuck ranges do not hold a slot. */
-  private mayEnd(urgent: boolean): boolean {
-    return this.ending.size < (urgent ? ENDS_MAX : CALM_MAX)
+  private canRoll(urgent: boolean): boolean {
+    return this.ending.size < (urgent ? ROLLS_MAX : NON_URGENT_ROLLS_MAX)
   }
 
   private begin(text: string, { led, key, events }: Waiting): void {
@@ -233,43 +233,43 @@ export class RangeReconcileQueue {
       timing,
       confirmedMs: led.confirmedMs(leader),
       token: () => toHex(random.bytes(TOKEN_BYTES)),
-      mayAsk: (soon) => this.mayEnd(soon),
+      mayAsk: (soon) => this.canRoll(soon),
       mayStage: () => this.mayStage(),
-      stagingTook: (ms) => this.pace.took(ms),
+      stagingTook: (ms) => this.stagingLimiter.recordDuration(ms),
     })
-    const one: UnderCare = {
+    const one: RangeTask = {
       led,
       key,
       topicName: topic.name,
-      care,
+      reconciler: care,
       candidates,
       open: view.segment,
       idleMs: undefined,
     }
-    this.under.set(text, one)
-    care.brokers(candidates)
-    for (const event of events.values()) event.tell(care, nowMs)
+    this.running.set(text, one)
+    care.updateBrokers(candidates)
+    for (const event of events.values()) event.deliver(care, nowMs)
     this.step(one)
   }
 
   private mayStage(): boolean {
     let stages = 0
-    for (const { care } of this.ending) if (care.stages) stages++
-    return stages < this.pace.count
+    for (const { reconciler: care } of this.ending) if (care.isStaging) stages++
+    return stages < this.stagingLimiter.count
   }
 
-  private step(one: UnderCare): void {
+  private step(one: RangeTask): void {
     // An effect may synchronously cause another event; do not step re-entrantly.
     if (this.stepping === one) return
     const outer = this.stepping
     this.stepping = one
     try {
-      for (const effect of one.care.tick(this.now)) this.options.perform(one, effect)
+      for (const effect of one.reconciler.tick(this.now)) this.options.perform(one, effect)
     } finally {
       this.stepping = outer
     }
-    one.idleMs = one.care.idle ? (one.idleMs ?? this.now) : undefined
-    if (one.care.ends && this.of(one.key) === one) this.ending.add(one)
+    one.idleMs = one.reconciler.idle ? (one.idleMs ?? this.now) : undefined
+    if (one.reconciler.isRolling && this.of(one.key) === one) this.ending.add(one)
     else this.ending.delete(one)
   }
 }

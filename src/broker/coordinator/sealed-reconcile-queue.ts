@@ -17,106 +17,106 @@ import type { LedShard } from './led-shard.ts'
 import type { RangeAlert } from './types.ts'
 
 /** Limit on concurrent reconcilers, not counting blocked ones. */
-const UNDER_CARE_MAX = 32
+const RUNNING_MAX = 32
 /** A reconciler without progress for this long is requeued if others are waiting. */
-const PATIENCE_MS = 180_000
+const STALL_MS = 180_000
 
 interface Waiting {
   readonly led: LedShard
   readonly key: SegmentKey
 }
 
-export interface SealedUnderCare extends Waiting {
+export interface SealedTask extends Waiting {
   readonly topicName: string
   readonly care: SealedSegmentReconciler
   readonly candidates: Candidates
   readonly sinceMs: number
 }
 
-export interface SealedCaresOptions {
+export interface SealedReconcileQueueOptions {
   readonly clock: Clock
   readonly timing: SegmentTiming
   topic(topicId: TopicId): Topic | undefined
   /** Placement candidates for the range. */
   candidatesOf(range: string): Candidates
-  perform(one: SealedUnderCare, effect: SealedEffect): void
+  perform(one: SealedTask, effect: SealedEffect): void
 }
 
 export class SealedReconcileQueue {
-  private readonly options: SealedCaresOptions
-  private readonly under = new Map<string, SealedUnderCare>()
+  private readonly options: SealedReconcileQueueOptions
+  private readonly running = new Map<string, SealedTask>()
   private readonly waiting = new Map<string, Waiting>()
   /** Keys of running tasks by topic, to avoid a full scan on each change. */
   private readonly keysOf = new Map<TopicId, Set<string>>()
 
-  constructor(options: SealedCaresOptions) {
+  constructor(options: SealedReconcileQueueOptions) {
     this.options = options
   }
 
   get size(): number {
-    return this.under.size
+    return this.running.size
   }
 
-  get waits(): number {
+  get waitingCount(): number {
     return this.waiting.size
   }
 
-  see(led: LedShard, key: SegmentKey): void {
+  enqueue(led: LedShard, key: SegmentKey): void {
     const text = keyText(key)
-    if (!this.under.has(text)) this.waiting.set(text, { led, key })
+    if (!this.running.has(text)) this.waiting.set(text, { led, key })
   }
 
-  tell(key: SegmentKey, tell: (care: SealedSegmentReconciler, nowMs: number) => void): void {
-    const one = this.under.get(keyText(key))
+  notify(key: SegmentKey, tell: (care: SealedSegmentReconciler, nowMs: number) => void): void {
+    const one = this.running.get(keyText(key))
     if (one === undefined) return
     tell(one.care, this.now)
     this.step(one)
   }
 
-  is(one: SealedUnderCare): boolean {
-    return this.under.get(keyText(one.key)) === one
+  isRunning(one: SealedTask): boolean {
+    return this.running.get(keyText(one.key)) === one
   }
 
   /** Updates the reconcilers of a changed or deleted topic. */
-  changed(topicId: TopicId): void {
+  onTopicChanged(topicId: TopicId): void {
     for (const text of Array.from(this.keysOf.get(topicId) ?? [])) {
-      const one = this.under.get(text)
+      const one = this.running.get(text)
       if (one === undefined) continue
       const view = this.viewOf(one.key)
       if (view === undefined) {
         this.forget(one)
         continue
       }
-      one.care.applied(view)
+      one.care.onMetadataApplied(view)
       this.step(one)
     }
   }
 
   drop(led: LedShard): void {
-    for (const one of Array.from(this.under.values())) if (one.led === led) this.forget(one)
+    for (const one of Array.from(this.running.values())) if (one.led === led) this.forget(one)
     for (const [text, one] of this.waiting) if (one.led === led) this.waiting.delete(text)
   }
 
   brokersChanged(): void {
-    for (const one of Array.from(this.under.values())) {
-      one.care.brokers(one.candidates, this.now)
+    for (const one of Array.from(this.running.values())) {
+      one.care.updateBrokers(one.candidates, this.now)
       this.step(one)
     }
   }
 
   tick(): void {
-    for (const one of Array.from(this.under.values())) {
+    for (const one of Array.from(this.running.values())) {
       this.step(one)
       const stillMs = this.now - Math.max(one.sinceMs, one.care.progressMs)
-      if (this.waiting.size === 0 || stillMs < PATIENCE_MS) continue
+      if (this.waiting.size === 0 || stillMs < STALL_MS) continue
       this.forget(one)
-      this.see(one.led, one.key)
+      this.enqueue(one.led, one.key)
     }
     this.fill()
   }
 
-  troubles(): readonly RangeAlert[] {
-    return [...this.under.values()].flatMap(({ care, key }) => {
+  alerts(): readonly RangeAlert[] {
+    return [...this.running.values()].flatMap(({ care, key }) => {
       return care.trouble === undefined ? [] : [{ key, text: care.trouble }]
     })
   }
@@ -137,8 +137,8 @@ export class SealedReconcileQueue {
 
   private fill(): void {
     if (this.waiting.size === 0) return
-    let left = UNDER_CARE_MAX
-    for (const { care } of this.under.values()) if (care.trouble === undefined) left--
+    let left = RUNNING_MAX
+    for (const { care } of this.running.values()) if (care.trouble === undefined) left--
     for (const [text, one] of this.waiting) {
       if (left <= 0) return
       this.waiting.delete(text)
@@ -155,22 +155,22 @@ export class SealedReconcileQueue {
     const candidates = this.options.candidatesOf(`${key.topicId}/${key.range}`)
     const { name: topicName } = topic
     const one = { led, key, topicName, care, candidates, sinceMs: nowMs }
-    this.under.set(text, one)
+    this.running.set(text, one)
     const keys = this.keysOf.get(key.topicId) ?? new Set()
     this.keysOf.set(key.topicId, keys.add(text))
-    care.brokers(candidates, nowMs)
+    care.updateBrokers(candidates, nowMs)
     this.step(one)
     return true
   }
 
-  private step(one: SealedUnderCare): void {
+  private step(one: SealedTask): void {
     for (const effect of one.care.tick(this.now)) this.options.perform(one, effect)
     if (one.care.idle) this.forget(one)
   }
 
-  private forget({ key }: SealedUnderCare): void {
+  private forget({ key }: SealedTask): void {
     const text = keyText(key)
-    this.under.delete(text)
+    this.running.delete(text)
     const keys = this.keysOf.get(key.topicId)
     keys?.delete(text)
     if (keys?.size === 0) this.keysOf.delete(key.topicId)

@@ -4,7 +4,7 @@
 import type { Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 
-export interface SurveyFacts {
+export interface ClusterStatus {
   alive(node: NodeId): boolean
   /** The broker is draining or removed. */
   leaving(node: NodeId): boolean
@@ -26,7 +26,7 @@ export interface UnhealthyRange {
   readonly urgent: boolean
 }
 
-export function findUnhealthyRanges(topic: Topic, facts: SurveyFacts): readonly UnhealthyRange[] {
+export function findUnhealthyRanges(topic: Topic, facts: ClusterStatus): readonly UnhealthyRange[] {
   const unhealthy: UnhealthyRange[] = []
   const wanted = Math.min(topic.policy.replicationFactor, facts.healthy)
   for (const { range, segments } of topic.active) {
@@ -48,7 +48,7 @@ export function findUnhealthyRanges(topic: Topic, facts: SurveyFacts): readonly 
 /** Sealed segments that need digest verification or replica reassignment. */
 export function findUnhealthySegments(
   topic: Topic,
-  facts: SurveyFacts,
+  facts: ClusterStatus,
 ): readonly { readonly range: number; readonly segment: number }[] {
   const unhealthy: { range: number; segment: number }[] = []
   const wanted = Math.min(topic.policy.replicationFactor, facts.healthy)

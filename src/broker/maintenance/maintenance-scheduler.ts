@@ -7,7 +7,7 @@ import type { WallClocks } from '../common/wall-clocks.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
-import { retain } from './retention.ts'
+import { applyRetention } from './retention.ts'
 
 type SchedulerDeps = Pick<
   RangeContext,
@@ -16,7 +16,7 @@ type SchedulerDeps = Pick<
 
 type SchedulerOptions = Pick<BrokerOptions, 'retentionCheckMs' | 'others'>
 
-const HELD_CHECK_MS = 50
+const DEADLINE_CHECK_MS = 50
 const TOPICS_PER_TURN = 100
 
 export class MaintenanceScheduler {
@@ -24,7 +24,7 @@ export class MaintenanceScheduler {
   private readonly runtimes: TopicRuntimes
   private readonly wallClocks: WallClocks
   private readonly context: SchedulerDeps
-  private heldTimer: Timer | undefined
+  private deadlineTimer: Timer | undefined
   private passTimer: Timer | undefined
   private passing: Promise<void> = Promise.resolve()
   private stopped = false
@@ -42,18 +42,18 @@ export class MaintenanceScheduler {
   }
 
   start(): void {
-    this.context.blockedLeaders.onFirst = () => this.checkHeld()
+    this.context.blockedLeaders.onFirst = () => this.scheduleDeadlineCheck()
     this.schedulePass()
   }
 
   /** Checks deadlines periodically for as long as any produce request is queued. */
-  private checkHeld(): void {
+  private scheduleDeadlineCheck(): void {
     if (this.stopped) return
-    this.heldTimer ??= this.context.clock.after(HELD_CHECK_MS, () => {
+    this.deadlineTimer ??= this.context.clock.after(DEADLINE_CHECK_MS, () => {
       const now = this.context.clock.monotonic()
-      this.heldTimer = undefined
-      for (const leader of this.context.blockedLeaders.all()) leader.expireHeld(now)
-      if (this.context.blockedLeaders.size > 0) this.checkHeld()
+      this.deadlineTimer = undefined
+      for (const leader of this.context.blockedLeaders.all()) leader.expireQueued(now)
+      if (this.context.blockedLeaders.size > 0) this.scheduleDeadlineCheck()
     })
   }
 
@@ -67,12 +67,12 @@ export class MaintenanceScheduler {
 
   private async pass(): Promise<void> {
     const { wallClocks } = this
-    wallClocks.tellIfOff()
+    wallClocks.logSkew()
     const now = wallClocks.earliest(this.isAlone())
     let count = 0
     for (const runtime of Array.from(this.runtimes.all())) {
       if (this.stopped) return
-      await this.keepUp(runtime, now)
+      await this.maintainTopic(runtime, now)
       if (++count % TOPICS_PER_TURN === 0) await this.nextTurn()
     }
   }
@@ -89,12 +89,12 @@ export class MaintenanceScheduler {
     return this.options.others().every((peer) => metadata.state.nodes.has(peer.nodeId))
   }
 
-  private async keepUp(runtime: TopicRuntime, now: number): Promise<void> {
+  private async maintainTopic(runtime: TopicRuntime, now: number): Promise<void> {
     if (runtime.deleted) return
     for (const leader of runtime.allLeaders()) leader.rollWhenOld()
     try {
       await this.pinProducerExpiry(runtime)
-      const dropped = await retain(this.context, runtime.topic, this.context.nodeId, now)
+      const dropped = await applyRetention(this.context, runtime.topic, this.context.nodeId, now)
       if (dropped > 0) {
         this.context.log.info('segments past their retention were dropped', {
           topic: runtime.topic.name,
@@ -123,7 +123,7 @@ export class MaintenanceScheduler {
 
   async stop(): Promise<void> {
     this.stopped = true
-    this.heldTimer?.cancel()
+    this.deadlineTimer?.cancel()
     this.passTimer?.cancel()
     await this.passing
   }

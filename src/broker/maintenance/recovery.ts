@@ -17,7 +17,7 @@ export interface RecoveryDeps {
 }
 
 /** Removes the dropped segments and deleted topics that a crash left on disk. */
-export async function sweepStrays(
+export async function finishDeletions(
   parts: RecoveryDeps,
   includes: (topicId: TopicId) => boolean = () => true,
 ): Promise<void> {
@@ -76,9 +76,9 @@ async function settle(store: LogStore, key: SegmentKey, segment: Segment): Promi
   try {
     await log.seal(endEntry)
   } catch (error) {
-    if (!(error instanceof EastGuardError) || !KEEPS_NOTHING_ELSE.has(error.code)) throw error
+    if (!(error instanceof EastGuardError) || !NON_FATAL_SEAL_ERRORS.has(error.code)) throw error
   }
 }
 
 /** Seal errors that do not stop start-up. Readers see the damage; a full disk is retried later. */
-const KEEPS_NOTHING_ELSE: ReadonlySet<string> = new Set(['DAMAGED', 'STORAGE_FULL'])
+const NON_FATAL_SEAL_ERRORS: ReadonlySet<string> = new Set(['DAMAGED', 'STORAGE_FULL'])

@@ -79,7 +79,7 @@ function dropLarge(
 /**
  * Applies retention to the ranges that this broker leads. Returns the number of dropped segments.
  */
-export async function retain(
+export async function applyRetention(
   { store, metadata }: Pick<RangeContext, 'store' | 'metadata'>,
   topic: Topic,
   nodeId: NodeId,

@@ -26,29 +26,29 @@ export class StorageGarbageCollector {
   /** Staged files by topic. A state has the successor's key and a tail the predecessor's. */
   private readonly states = new Map<TopicId, Staged[]>()
   private readonly tails = new Map<TopicId, Staged[]>()
-  private readonly giving = new Set<string>()
+  private readonly removing = new Set<string>()
   /** Topics to check in full on their next change, because an earlier check failed. */
-  private readonly again = new Set<TopicId>()
+  private readonly retryTopics = new Set<TopicId>()
 
   constructor(context: CollectorDeps) {
     this.context = context
   }
 
   /** Collects the garbage left by earlier boots. */
-  async look(): Promise<void> {
+  async collectAtStartup(): Promise<void> {
     const { states, tails } = await this.context.store.staged()
     for (const { key, token } of states) note(this.states, key, token)
     for (const { key, token } of tails) note(this.tails, key, token)
     for (const topic of this.context.metadata.state.topics.values())
-      this.topicChanged(topic, undefined)
+      this.onTopicChanged(topic, undefined)
   }
 
   /** Tracks a snapshot that was written, perhaps partly, for segment `key`. */
-  staged(key: SegmentKey, token: string): void {
+  onStaged(key: SegmentKey, token: string): void {
     note(this.states, key, token)
     note(this.tails, { ...key, segment: key.segment - 1 }, token)
     const topic = this.context.metadata.state.topics.get(key.topicId)
-    if (topic === undefined) return this.topicGone(key.topicId)
+    if (topic === undefined) return this.onTopicDeleted(key.topicId)
     const range = rangeByNumber(topic, key.range)
     const open = range === undefined ? undefined : openOf(range)
     if (open === undefined || open.segment < key.segment) return
@@ -57,20 +57,20 @@ export class StorageGarbageCollector {
     this.dropTails(topic)
   }
 
-  topicGone(topicId: TopicId): void {
+  onTopicDeleted(topicId: TopicId): void {
     for (const { key } of this.states.get(topicId) ?? []) this.context.staged.forget(key)
     this.states.delete(topicId)
     this.tails.delete(topicId)
-    this.again.delete(topicId)
+    this.retryTopics.delete(topicId)
   }
 
-  topicChanged(topic: Topic, before: Topic | undefined): void {
+  onTopicChanged(topic: Topic, before: Topic | undefined): void {
     this.dropStates(topic)
     this.dropTails(topic)
-    if (before !== undefined) this.dropDropped(topic, before)
-    const known = this.again.delete(topic.topicId) ? undefined : before
+    if (before !== undefined) this.removeExpired(topic, before)
+    const known = this.retryTopics.delete(topic.topicId) ? undefined : before
     for (const { range, segment } of changedSegments(topic, known)) {
-      this.giveUp(topic, range, segment)
+      this.removeIfReassigned(topic, range, segment)
     }
   }
 
@@ -93,7 +93,7 @@ export class StorageGarbageCollector {
     else this.states.delete(topic.topicId)
     for (const [range, { segment, token }] of passed) {
       const key = { topicId: topic.topicId, range, segment }
-      this.done(this.context.store.keepState(key, token), 'a range state')
+      this.logFailure(this.context.store.keepState(key, token), 'a range state')
     }
   }
 
@@ -106,7 +106,7 @@ export class StorageGarbageCollector {
     else this.tails.delete(topic.topicId)
     for (const one of all) {
       if (left.includes(one)) continue
-      this.done(this.context.store.dropTail(one.key, one.token), 'a segment tail')
+      this.logFailure(this.context.store.dropTail(one.key, one.token), 'a segment tail')
     }
   }
 
@@ -121,7 +121,7 @@ export class StorageGarbageCollector {
   }
 
   /** Deletes the local copies of segments that retention has dropped. */
-  private dropDropped(topic: Topic, before: Topic): void {
+  private removeExpired(topic: Topic, before: Topic): void {
     const { topicId } = topic
     const fell = before.ranges.some((old) => {
       const now = rangeByNumber(topic, old.range)
@@ -134,25 +134,26 @@ export class StorageGarbageCollector {
       const range = rangeByNumber(topic, key.range)
       return range === undefined || key.segment < (range.segments[0]?.segment ?? 0)
     })
-    if (dropped.length > 0) this.done(this.context.store.dropSegments(dropped), 'dropped segments')
+    if (dropped.length > 0)
+      this.logFailure(this.context.store.dropSegments(dropped), 'dropped segments')
   }
 
   /** Deletes the local copy of a sealed segment that is verified on other brokers only. */
-  private giveUp(topic: Topic, { range }: Range, segment: Segment): void {
+  private removeIfReassigned(topic: Topic, { range }: Range, segment: Segment): void {
     const { topicId } = topic
     const key = { topicId, range, segment: segment.segment }
     if (!this.isElsewhere(segment) || this.context.store.find(key) === undefined) return
     const text = keyText(key)
-    if (this.giving.has(text)) return
-    this.giving.add(text)
-    void this.giveUpFresh(key, segment.endEntry ?? 0).finally(() => this.giving.delete(text))
+    if (this.removing.has(text)) return
+    this.removing.add(text)
+    void this.confirmAndRemove(key, segment.endEntry ?? 0).finally(() => this.removing.delete(text))
   }
 
   private isElsewhere({ state, digest, replicas }: Segment): boolean {
     return state === 'sealed' && digest !== '' && !replicas.includes(this.context.nodeId)
   }
 
-  private async giveUpFresh(key: SegmentKey, end: number): Promise<void> {
+  private async confirmAndRemove(key: SegmentKey, end: number): Promise<void> {
     const { metadata, store, log } = this.context
     const { topicId } = key
     try {
@@ -161,7 +162,7 @@ export class StorageGarbageCollector {
     } catch (error) {
       // Retried on the topic's next change or at the next boot.
       if (!(error instanceof EastGuardError || error instanceof DiskError)) throw error
-      this.again.add(topicId)
+      this.retryTopics.add(topicId)
       return
     }
     const topic = metadata.state.topics.get(topicId)
@@ -169,10 +170,10 @@ export class StorageGarbageCollector {
     const segment = range === undefined ? undefined : segmentByNumber(range, key.segment)
     if (segment === undefined || !this.isElsewhere(segment)) return
     log.info('removing the local copy of a reassigned segment', { ...key })
-    this.done(store.dropSegments([key]), 'a reassigned segment')
+    this.logFailure(store.dropSegments([key]), 'a reassigned segment')
   }
 
-  private done(work: Promise<void>, what: string): void {
+  private logFailure(work: Promise<void>, what: string): void {
     work.catch((error: unknown) => {
       // Expected if the topic was deleted. Other leftovers are found at the next boot.
       this.context.log.info(`garbage collection could not remove ${what}`, { err: error })

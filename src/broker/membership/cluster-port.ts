@@ -20,11 +20,11 @@ import { type KeyRefusals, NO_KEY } from '../transport/encryption/refusals.ts'
 import { ProtocolDetector } from './protocol-detector.ts'
 import { SyncReader, syncFrame } from './sync-frames.ts'
 
-const CHOICES_MAX = 10
+const BIND_ATTEMPTS_MAX = 10
 /** Limit on connections awaiting protocol detection. The oldest is evicted. */
-const ARRIVALS_MAX = 256
+const DETECTING_MAX = 256
 /** Timeout for a new connection's first frame header. */
-const ARRIVAL_MS = 2000
+const DETECT_TIMEOUT_MS = 2000
 /** Limit on concurrent inbound syncs. Further ones are closed and the peer retries. */
 const SYNCS_MAX = 32
 
@@ -56,7 +56,7 @@ export async function openClusterPort(
       return port
     } catch (error) {
       await port.close()
-      if (address.port !== 0 || choice === CHOICES_MAX) throw error
+      if (address.port !== 0 || choice === BIND_ATTEMPTS_MAX) throw error
     }
   }
 }
@@ -69,7 +69,7 @@ export class ClusterPort {
   private readonly connections: Streams
   private listener: Listener | undefined
   private socket: DatagramSocket | undefined
-  private readonly arrivals = new Set<ProtocolDetector>()
+  private readonly detecting = new Set<ProtocolDetector>()
   /** Connections being served a sync or a `no-key` refusal. */
   private readonly syncs = new Set<Connection>()
   private onLink: ((connection: Connection) => void) | undefined
@@ -119,24 +119,24 @@ export class ClusterPort {
   }
 
   private accept(connection: Connection): void {
-    const timer = this.options.ports.clock.after(ARRIVAL_MS, () => arrival.destroy())
+    const timer = this.options.ports.clock.after(DETECT_TIMEOUT_MS, () => arrival.destroy())
     const arrival = new ProtocolDetector(connection, {
-      known: (one, kind) => this.handOn(one, kind),
-      left: (one) => {
+      onDetected: (one, kind) => this.route(one, kind),
+      onFinished: (one) => {
         timer.cancel()
-        this.arrivals.delete(one)
+        this.detecting.delete(one)
       },
     })
-    this.arrivals.add(arrival)
+    this.detecting.add(arrival)
     if (this.closed) arrival.destroy()
-    if (this.arrivals.size <= ARRIVALS_MAX) return
+    if (this.detecting.size <= DETECTING_MAX) return
     // Brokers send immediately, so evicting the oldest stops idle sockets from blocking them.
-    const [oldest] = this.arrivals
+    const [oldest] = this.detecting
     oldest?.destroy()
-    if (oldest !== undefined) this.arrivals.delete(oldest)
+    if (oldest !== undefined) this.detecting.delete(oldest)
   }
 
-  private handOn(connection: Connection, kind: number): void {
+  private route(connection: Connection, kind: number): void {
     const mine = kind === FRAME.SYNC || kind === FRAME.KEY_HELLO
     if (mine && this.syncs.size < SYNCS_MAX) this.serve(connection, kind)
     else if (mine || this.onLink === undefined) connection.destroy()
@@ -171,7 +171,7 @@ export class ClusterPort {
   private answer(kind: number, asked: Uint8Array, from: Address): Uint8Array | undefined {
     const { options } = this
     if (kind === FRAME.KEY_HELLO) {
-      options.keyRefusals.tell(from, NO_KEY)
+      options.keyRefusals.report(from, NO_KEY)
       return refusalFrame(NO_KEY)
     }
     const answer = options.onSync(asked)
@@ -182,7 +182,7 @@ export class ClusterPort {
   async close(): Promise<void> {
     this.closed = true
     this.onLink = undefined
-    for (const one of [...this.arrivals, ...this.syncs]) one.destroy()
+    for (const one of [...this.detecting, ...this.syncs]) one.destroy()
     await Promise.all([this.listener?.close(), this.socket?.close()])
     this.socket = undefined
   }

@@ -28,19 +28,19 @@ const STATES: readonly (readonly [state: MemberState, help: string])[] = [
 export class MembersMetrics {
   readonly malformed: Counter
   /** Packets that failed decryption. */
-  readonly unopened: Counter
+  readonly undecryptable: Counter
   private readonly swim: Swim
   private readonly counters: readonly (readonly [keyof Counters, Counter])[]
-  private readonly told: Counters
+  private readonly exported: Counters
 
   constructor(metrics: Metrics, swim: Swim) {
     this.swim = swim
-    this.told = { ...swim.counters }
+    this.exported = { ...swim.counters }
     this.malformed = metrics.counter(
       'eastguard_members_malformed_packets_total',
       'Malformed membership packets and syncs',
     )
-    this.unopened = metrics.counter(
+    this.undecryptable = metrics.counter(
       'eastguard_members_unopened_packets_total',
       'Membership packets that no configured cluster key could decrypt',
     )
@@ -60,7 +60,7 @@ export class MembersMetrics {
   }
 
   update(): void {
-    const { told, swim } = this
+    const { exported: told, swim } = this
     for (const [kept, counter] of this.counters) {
       const more = swim.counters[kept] - told[kept]
       if (more === 0) continue

@@ -30,19 +30,19 @@ import type { ClusterIdentity, Profile, ShardHint, SyncAnswer } from '../../mode
 import type { Timer } from '../../ports/clock.ts'
 import type { Address, Streams } from '../../ports/streams.ts'
 import { HINT_BYTES, updateBytes } from '../../wire/swim/fields.ts'
-import { packetRoom, readPacket, writePacket } from '../../wire/swim/packet.ts'
+import { packetCapacity, readPacket, writePacket } from '../../wire/swim/packet.ts'
 import { readSyncRequest, writeSyncAnswer } from '../../wire/swim/sync.ts'
 import type { PeerInfo } from '../common/options.ts'
 import { encryptedStreams } from '../transport/encryption/encrypted-streams.ts'
-import { type PacketSeal, packetSeal } from '../transport/encryption/packets.ts'
+import { type PacketCipher, packetCipher } from '../transport/encryption/packets.ts'
 import { KeyRefusals } from '../transport/encryption/refusals.ts'
 import { type ClusterPort, openClusterPort } from './cluster-port.ts'
 import { MembersMetrics } from './counters.ts'
-import { refusedAsOld, SeedNews, tellFounded, tellHeld, tellMember } from './news.ts'
+import { logFlapping, logFounded, logMemberChange, refusedAsOld, SeedLogger } from './event-log.ts'
 import { Syncs } from './syncs.ts'
 import type { MembersOptions, ViewListener } from './types.ts'
 
-const SIZES: PacketSizes = { room: packetRoom, update: updateBytes, hint: HINT_BYTES }
+const SIZES: PacketSizes = { room: packetCapacity, update: updateBytes, hint: HINT_BYTES }
 const ID_BYTES = 16
 const NONCE_BYTES = 4
 
@@ -56,9 +56,9 @@ export class Members {
   private readonly swim: Swim
   private readonly metrics: MembersMetrics
   private readonly syncs: Syncs
-  private readonly packets: PacketSeal
+  private readonly packets: PacketCipher
   private readonly keyRefusals: KeyRefusals
-  private readonly seedNews: SeedNews
+  private readonly seedLogger: SeedLogger
   private readonly listeners: ViewListener[] = []
   private profile: Profile
   private port: ClusterPort | undefined
@@ -75,8 +75,8 @@ export class Members {
   private writing = false
   private held: Effects | undefined
   /** Version of the view last sent to listeners. */
-  private toldVersion = 0
-  private toldStable: number | undefined
+  private notifiedVersion = 0
+  private notifiedStableSince: number | undefined
   private viewMayDiffer = true
   private stopped = false
 
@@ -99,9 +99,9 @@ export class Members {
       ports.clock.monotonic(),
     )
     this.profile = profile
-    this.seedNews = new SeedNews(ports.log)
+    this.seedLogger = new SeedLogger(ports.log)
     this.metrics = new MembersMetrics(ports.metrics, this.swim)
-    this.packets = packetSeal(options.clusterKeys)
+    this.packets = packetCipher(options.clusterKeys)
     this.keyRefusals = new KeyRefusals(ports)
     this.syncs = new Syncs({
       clock: ports.clock,
@@ -110,7 +110,7 @@ export class Members {
       malformed: this.metrics.malformed,
       answered: (to, answer) => this.onSyncAnswer(to, answer),
       failed: (to, why) => {
-        if (this.awaits(to)) this.seedNews.silent(to, why)
+        if (this.awaits(to)) this.seedLogger.onUnavailable(to, why)
         this.bootstrap?.record(to, undefined)
         this.step((now) => this.swim.syncFailed(to, now))
       },
@@ -227,7 +227,7 @@ export class Members {
   }
 
   /** Wraps another port's streams in encryption if a cluster key is set. */
-  sealed(streams: Streams): Streams {
+  withEncryption(streams: Streams): Streams {
     const { clusterKeys } = this.options
     return clusterKeys === undefined
       ? streams
@@ -278,15 +278,15 @@ export class Members {
   private onPacket(bytes: Uint8Array, from: Address): void {
     // No reply may be sent yet, so drop the packet. SWIM tolerates loss.
     if (this.writing) return
-    const plain = this.packets.open(bytes)
-    if (plain === undefined) return this.metrics.unopened.add(1)
-    const packet = this.readable(() => readPacket(plain))
+    const plain = this.packets.decrypt(bytes)
+    if (plain === undefined) return this.metrics.undecryptable.add(1)
+    const packet = this.tryDecode(() => readPacket(plain))
     if (packet !== undefined) this.step((now) => this.swim.receive(packet, from, now))
   }
 
   private onSync(bytes: Uint8Array): Uint8Array | undefined {
     if (this.writing || this.stopped) return undefined
-    const request = this.readable(() => readSyncRequest(bytes))
+    const request = this.tryDecode(() => readSyncRequest(bytes))
     if (request === undefined) return undefined
     const answer = this.swim.answerSync(request, this.options.ports.clock.monotonic())
     this.perform()
@@ -300,14 +300,14 @@ export class Members {
     if (this.writing && this.cluster === undefined) {
       return this.step((now) => this.swim.syncFailed(to, now))
     }
-    if (this.awaits(to)) this.seedNews.answered(to, answer, this.bootstrap)
+    if (this.awaits(to)) this.seedLogger.onResponse(to, answer, this.bootstrap)
     this.step((now) => this.swim.syncAnswered(to, answer, now))
     if (this.cluster !== undefined || this.writing || this.stopped) return
     this.bootstrap?.record(to, answer)
     if (this.bootstrap?.elected === true) this.found()
   }
 
-  private readable<T>(read: () => T): T | undefined {
+  private tryDecode<T>(read: () => T): T | undefined {
     try {
       return read()
     } catch (error) {
@@ -334,17 +334,17 @@ export class Members {
         const effects = this.held ?? this.swim.take()
         this.held = undefined
         if (isEmpty(effects)) break
-        this.carryOut(effects)
+        this.execute(effects)
       }
     } finally {
       this.performing = false
     }
     this.metrics.update()
     this.arm()
-    this.tellView()
+    this.notifyView()
   }
 
-  private carryOut(effects: Effects): void {
+  private execute(effects: Effects): void {
     for (const event of effects.events) {
       if (event.kind !== 'cluster') continue
       const events = effects.events.filter((one) => one !== event)
@@ -354,10 +354,10 @@ export class Members {
       return
     }
     for (const { to, packet } of effects.packets) {
-      this.port?.send(this.packets.seal(writePacket(packet)), to)
+      this.port?.send(this.packets.encrypt(writePacket(packet)), to)
     }
-    for (const { to, request } of effects.syncs) this.syncs.ask(to, request)
-    for (const event of effects.events) this.tell(event)
+    for (const { to, request } of effects.syncs) this.syncs.start(to, request)
+    for (const event of effects.events) this.onEvent(event)
     if (effects.events.length > 0) this.viewMayDiffer = true
   }
 
@@ -384,12 +384,12 @@ export class Members {
     const id = clusterId(toHex(ports.random.bytes(ID_BYTES)))
     const cluster = { id, foundedMs: ports.clock.wall(), shards }
     this.write(cluster, true, () => {
-      tellFounded(ports.log, cluster, this.seeds.length > 0 && this.expectedBrokers === 0)
+      logFounded(ports.log, cluster, this.seeds.length > 0 && this.expectedBrokers === 0)
       this.swim.found(cluster, ports.clock.monotonic())
     })
   }
 
-  private tell(event: SwimEvent): void {
+  private onEvent(event: SwimEvent): void {
     const { hooks, ports, nodeId, bootCount } = this.options
     const { log } = ports
     switch (event.kind) {
@@ -398,12 +398,12 @@ export class Members {
       case 'no-seeds':
         return this.found()
       case 'joined':
-        return this.tellJoined()
+        return this.onJoined()
       case 'member':
-        tellMember(log, event)
+        logMemberChange(log, event)
         return hooks.onMember?.(event.member, event.was, event.restarted)
       case 'held':
-        return tellHeld(log, event)
+        return logFlapping(log, event)
       case 'forgotten':
         return log.info('removed a long-absent broker from the member list', { node: event.node })
       case 'hint':
@@ -429,7 +429,7 @@ export class Members {
     return !this.swim.joined && this.seeds.some((seed) => sameAddress(seed, to))
   }
 
-  private tellJoined(): void {
+  private onJoined(): void {
     const { cluster } = this.swim
     assert(cluster !== undefined, 'a joined broker has a cluster identity')
     const brokers = this.swim.table.liveCount
@@ -437,16 +437,17 @@ export class Members {
     this.joining?.resolve(cluster)
   }
 
-  private tellView(): void {
+  private notifyView(): void {
     const { table, cluster } = this.swim
     if (this.writing || cluster === undefined) return
     // Building a view scans all members, and most packets change nothing.
-    if (!this.viewMayDiffer && table.version === this.toldVersion) return
+    if (!this.viewMayDiffer && table.version === this.notifiedVersion) return
     this.viewMayDiffer = false
     const view = this.swim.view()
-    if (view.version === this.toldVersion && view.stableSince === this.toldStable) return
-    this.toldVersion = view.version
-    this.toldStable = view.stableSince
+    if (view.version === this.notifiedVersion && view.stableSince === this.notifiedStableSince)
+      return
+    this.notifiedVersion = view.version
+    this.notifiedStableSince = view.stableSince
     for (const listener of this.listeners) listener(view)
   }
 

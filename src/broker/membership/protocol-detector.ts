@@ -6,23 +6,23 @@
 
 import { concatBytes, EMPTY } from '../../base/bytes.ts'
 import type { Address, Connection, ConnectionHandlers } from '../../ports/streams.ts'
-import { kindAhead } from '../../wire/peer/frame.ts'
+import { peekKind } from '../../wire/peer/frame.ts'
 
-export interface ArrivalOwner {
+export interface DetectorOwner {
   /** Must synchronously attach handlers to the connection or destroy it. */
-  known(arrival: ProtocolDetector, kind: number): void
+  onDetected(arrival: ProtocolDetector, kind: number): void
   /** Detection ended: the kind is known or the connection closed. */
-  left(arrival: ProtocolDetector): void
+  onFinished(arrival: ProtocolDetector): void
 }
 
 export class ProtocolDetector implements Connection {
   private readonly connection: Connection
-  private readonly owner: ArrivalOwner
+  private readonly owner: DetectorOwner
   private handlers: ConnectionHandlers | undefined
   private begin: Uint8Array = EMPTY
   private ended = false
 
-  constructor(connection: Connection, owner: ArrivalOwner) {
+  constructor(connection: Connection, owner: DetectorOwner) {
     this.connection = connection
     this.owner = owner
     connection.handle({
@@ -33,7 +33,7 @@ export class ProtocolDetector implements Connection {
       onDrain: () => this.handlers?.onDrain?.(),
       onClose: (error) => {
         this.ended = true
-        if (this.handlers === undefined) owner.left(this)
+        if (this.handlers === undefined) owner.onFinished(this)
         this.handlers?.onClose(error)
       },
     })
@@ -42,14 +42,14 @@ export class ProtocolDetector implements Connection {
   private onBegin(chunk: Uint8Array): void {
     // The first chunk is nearly always enough and needs no copy.
     const begin = this.begin.length === 0 ? chunk : concatBytes([this.begin, chunk])
-    const kind = kindAhead(begin)
+    const kind = peekKind(begin)
     if (kind === undefined) {
       this.begin = begin.slice()
       return
     }
     this.begin = EMPTY
-    this.owner.left(this)
-    this.owner.known(this, kind)
+    this.owner.onFinished(this)
+    this.owner.onDetected(this, kind)
     if (!this.ended) this.handlers?.onData(begin)
   }
 

@@ -6,7 +6,7 @@
 import { Truncated } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { FrameReader } from '../../model/frame-reader.ts'
-import { FRAME, frameOf, openFrame, PEER_FRAME_BYTES_AROUND } from '../../wire/peer/frame.ts'
+import { FRAME, frameOf, openFrame, PEER_FRAME_OVERHEAD_BYTES } from '../../wire/peer/frame.ts'
 import { readRefusal } from '../../wire/peer/hello.ts'
 import { SYNC_BYTES_MAX } from '../../wire/swim/sync.ts'
 
@@ -22,7 +22,7 @@ export type OneFrame =
 /** Reads a connection's first frame and ignores the rest. */
 export class SyncReader {
   private readonly kind: number
-  private readonly reader = new FrameReader(PEER_FRAME_BYTES_AROUND + SYNC_BYTES_MAX)
+  private readonly reader = new FrameReader(PEER_FRAME_OVERHEAD_BYTES + SYNC_BYTES_MAX)
 
   constructor(kind: number) {
     this.kind = kind

@@ -8,10 +8,10 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { Streams } from '../../ports/streams.ts'
 import { readSyncAnswer, writeSyncRequest } from '../../wire/swim/sync.ts'
-import { ask } from './ask.ts'
+import { requestSync } from './request-sync.ts'
 
 /** Concurrency limit, with headroom for syncs that SWIM abandoned but that are still closing. */
-const AT_ONCE_MAX = 8
+const IN_FLIGHT_MAX = 8
 
 export interface SyncsOptions {
   readonly clock: Clock
@@ -25,15 +25,15 @@ export interface SyncsOptions {
 
 export class Syncs {
   private readonly options: SyncsOptions
-  private readonly underWay = new Map<string, AbortController>()
+  private readonly inFlight = new Map<string, AbortController>()
 
   constructor(options: SyncsOptions) {
     this.options = options
   }
 
   /** Starts a sync. Exactly one callback follows, unless it is superseded or stopped. */
-  ask(to: Address, request: SyncRequest): void {
-    const { underWay } = this
+  start(to: Address, request: SyncRequest): void {
+    const { inFlight: underWay } = this
     const key = `${to.host}:${to.port}`
     const controller = new AbortController()
     const { signal } = controller
@@ -57,10 +57,10 @@ export class Syncs {
     signal: AbortSignal,
   ): Promise<SyncAnswer> {
     const { clock, streams, timeoutMs, malformed } = this.options
-    if (this.underWay.size > AT_ONCE_MAX) throw new Error('too many membership syncs in flight')
+    if (this.inFlight.size > IN_FLIGHT_MAX) throw new Error('too many membership syncs in flight')
     const bytes = writeSyncRequest(request)
     const ports = { clock, streams: streams() }
-    const answer = await ask({ ports, to, request: bytes, timeoutMs, signal })
+    const answer = await requestSync({ ports, to, request: bytes, timeoutMs, signal })
     try {
       return readSyncAnswer(answer)
     } catch (error) {
@@ -71,14 +71,14 @@ export class Syncs {
 
   /** Unregisters a sync. Returns false if it was superseded or stopped. */
   private ended(key: string, controller: AbortController): boolean {
-    if (this.underWay.get(key) !== controller) return false
-    this.underWay.delete(key)
+    if (this.inFlight.get(key) !== controller) return false
+    this.inFlight.delete(key)
     return true
   }
 
   stop(): void {
-    const all = [...this.underWay.values()]
-    this.underWay.clear()
+    const all = [...this.inFlight.values()]
+    this.inFlight.clear()
     for (const controller of all) controller.abort()
   }
 }

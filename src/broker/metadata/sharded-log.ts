@@ -52,7 +52,7 @@ export class ShardedLog implements MetadataLog {
     const { topics, topicsByName } = this
     const shards = new Shards(
       { ...options, isGrowing: (bytes) => GROWING.has(decodeCommand(bytes).kind) },
-      (copy, changed) => this.changed(copy, changed),
+      (copy, changed) => this.onShardChanged(copy, changed),
     )
     this.shards = shards
     this.state = {
@@ -115,7 +115,7 @@ export class ShardedLog implements MetadataLog {
    * Resolves when every shard has caught up with its leader. With `mayDefer`, it also resolves when
    * some shards have and the others still have no quorum; those are then `deferred`.
    */
-  async allFresh(mayDefer: boolean = false): Promise<void> {
+  async catchUpAll(mayDefer: boolean = false): Promise<void> {
     let waiting = Array.from({ length: this.shards.count }, (_, shard) => shard)
     for (let round = 0, partialRounds = 0; ; round++) {
       const failures = await Promise.all(waiting.map((shard) => this.tryCatchUp(shard)))
@@ -158,7 +158,7 @@ export class ShardedLog implements MetadataLog {
   activate(shard: number): void {
     this.deferred.delete(shard)
     const machine = this.shards.copyOf(shard)
-    this.changed(machine, [...machine.state.topics.keys()])
+    this.onShardChanged(machine, [...machine.state.topics.keys()])
   }
 
   async activateAll(): Promise<void> {
@@ -170,7 +170,7 @@ export class ShardedLog implements MetadataLog {
     for (const shard of shards) this.activate(shard)
   }
 
-  private changed({ shard, state }: ShardStateMachine, changed: readonly TopicId[]): void {
+  private onShardChanged({ shard, state }: ShardStateMachine, changed: readonly TopicId[]): void {
     if (this.deferred.has(shard)) return
     for (const topicId of changed) {
       const before = this.topics.get(topicId)

@@ -15,7 +15,7 @@ import type { LeaderTicker } from './leader-ticker.ts'
 import type { BlockedLeaders, ProduceQueueBudget } from './produce-queue.ts'
 import type { RangeReplica } from './range-replica.ts'
 import type { ReplicaIndex } from './replica-index.ts'
-import type { Replicators } from './replicator.ts'
+import type { ReplicatorFactory } from './replicator.ts'
 import type { SegmentSealer } from './segment-sealer.ts'
 import type { StagedSnapshots } from './staged-snapshots.ts'
 import type { ReplicaHooks } from './types.ts'
@@ -37,7 +37,7 @@ export interface RangeContext {
   readonly seals: SegmentSealer
   readonly replicaIndex: ReplicaIndex
   readonly hooks: ReplicaHooks
-  readonly replicators: Replicators
+  readonly replicators: ReplicatorFactory
   /** True if this broker holds a valid leader lease for the segment. */
   leased(key: SegmentKey): boolean
   /** The known client addresses of these brokers. */

@@ -54,7 +54,7 @@ export class DuplicateBatchWaiters {
   }
 
   /** Answers the duplicates of entries below `end`, which are now committed. */
-  committed(end: number, logTimeMs: number): void {
+  onCommitted(end: number, logTimeMs: number): void {
     if (this.waiting.length === 0) return
     const { waiting } = this
     this.waiting = waiting.filter((retry) => retry.entryNumber >= end)

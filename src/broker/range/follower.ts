@@ -17,13 +17,13 @@ import type { RangeReplica, RangeRole } from './range-replica.ts'
 export type FollowerDeps = Pick<RangeContext, 'clock' | 'parked' | 'store'>
 
 /** The connection on which the leader's stream is open. */
-export interface FollowerEnds {
+export interface LeaderConnection {
   /** Monotonic time of the leader's last heartbeat, which covers all streams on the connection. */
-  readonly heardAtMs: number
+  readonly lastHeartbeatMs: number
   /** The follower has more durable entries to acknowledge. */
-  acked(follower: RangeFollower): void
+  onAckable(follower: RangeFollower): void
   /** The follower has left the segment. Further messages on its stream are ignored. */
-  left(follower: RangeFollower): void
+  onFollowerLeft(follower: RangeFollower): void
 }
 
 export class RangeFollower implements RangeRole {
@@ -33,12 +33,12 @@ export class RangeFollower implements RangeRole {
   /** Identifies the open segment in entry envelopes. */
   place: SegmentPlace
   /** Undefined unless the leader's stream is open. */
-  private ends: FollowerEnds | undefined
+  private connection: LeaderConnection | undefined
   /**
    * Monotonic time of the last high watermark update, or of the last heartbeat on a stream that has
    * since closed. Undefined if there was none in this boot.
    */
-  private toldAtMs: number | undefined
+  private lastUpdateMs: number | undefined
   /** The leader's boot count when it first opened the stream. */
   leaderBoot: number | undefined
   /** Received entries that wait for capacity in the log store. */
@@ -50,7 +50,7 @@ export class RangeFollower implements RangeRole {
     this.segment = this.makeSegment()
     this.place = placeOfKey(copy.key)
     // Everything before a new segment is committed, so the high watermark is current.
-    if (!copy.fenced) this.toldAtMs = context.clock.monotonic()
+    if (!copy.fenced) this.lastUpdateMs = context.clock.monotonic()
   }
 
   private makeSegment(): SegmentFollower {
@@ -65,37 +65,40 @@ export class RangeFollower implements RangeRole {
   }
 
   /** Starts following the replica's new open segment. */
-  opened(): void {
+  onSegmentOpened(): void {
     this.leave()
     this.leaderBoot = undefined
     this.segment = this.makeSegment()
     this.place = placeOfKey(this.copy.key)
   }
 
-  loaded(): void {}
+  onLoaded(): void {}
 
   /** Monotonic time of the last contact with the leader; undefined if none in this boot. */
-  get heardAtMs(): number | undefined {
-    const { ends, toldAtMs } = this
-    return ends === undefined ? toldAtMs : Math.max(ends.heardAtMs, toldAtMs ?? 0)
+  get lastContactMs(): number | undefined {
+    const { connection: ends, lastUpdateMs: toldAtMs } = this
+    return ends === undefined ? toldAtMs : Math.max(ends.lastHeartbeatMs, toldAtMs ?? 0)
   }
 
   /** Opens or reopens the leader's stream at the next expected entry. */
-  begin(ends: FollowerEnds): SegmentFollower {
-    this.ends = ends
+  openStream(ends: LeaderConnection): SegmentFollower {
+    this.connection = ends
     this.parked = []
     return this.segment
   }
 
   /** Appends entries in order. Returns the first rejection, if any, which closes the stream. */
-  take(from: NodeId, entries: readonly Entry[]): { entryNumber: number; why: string } | undefined {
+  append(
+    from: NodeId,
+    entries: readonly Entry[],
+  ): { entryNumber: number; why: string } | undefined {
     let taken = false
     for (const [i, entry] of entries.entries()) {
       if (this.parked.length > 0) {
         this.parked.push(...entries.slice(i))
         break
       }
-      const refusal = this.takeOne(from, entry)
+      const refusal = this.appendOne(from, entry)
       if (refusal === 'wait') {
         this.parked.push(...entries.slice(i))
         this.context.parked.add(this)
@@ -115,14 +118,14 @@ export class RangeFollower implements RangeRole {
   resume(): void {
     const { parked } = this
     this.parked = []
-    const refused = this.take(this.segment.leader, parked)
+    const refused = this.append(this.segment.leader, parked)
     if (refused !== undefined) this.onRefused(refused.entryNumber, refused.why)
   }
 
   /** Called when a parked entry is rejected. */
   onRefused: (entryNumber: number, why: string) => void = () => {}
 
-  private takeOne(from: NodeId, entry: Entry): string | undefined {
+  private appendOne(from: NodeId, entry: Entry): string | undefined {
     const { copy, segment } = this
     const { state } = copy
     if (state === undefined || copy.status !== 'live') return 'the range is not served here'
@@ -140,45 +143,45 @@ export class RangeFollower implements RangeRole {
     if (room === 'wait') return 'wait'
     if (room === 'full') return 'its disk is full'
     copy.append(entry, undefined, 0, ACKS_NONE)
-    segment.took()
+    segment.onAppended()
     return undefined
   }
 
-  durable(): void {
+  onDurable(): void {
     const { copy, segment } = this
     if (copy.log === undefined) return
     const before = segment.ackable
-    segment.durable(copy.log.durableEnd)
-    if (segment.ackable > before) this.ends?.acked(this)
+    segment.onDurable(copy.log.durableEnd)
+    if (segment.ackable > before) this.connection?.onAckable(this)
     copy.commitTo(segment.highWatermark)
   }
 
   /** Handles a high watermark update that was sent without entries. */
-  told(highWatermark: number): void {
-    this.toldAtMs = this.context.clock.monotonic()
-    this.heard(highWatermark)
+  onWatermarkMessage(highWatermark: number): void {
+    this.lastUpdateMs = this.context.clock.monotonic()
+    this.updateHighWatermark(highWatermark)
   }
 
   /** Commits up to the leader's high watermark. */
-  heard(highWatermark: number): void {
-    this.segment.heard(highWatermark)
+  updateHighWatermark(highWatermark: number): void {
+    this.segment.onHighWatermark(highWatermark)
     this.copy.commitTo(this.segment.highWatermark)
   }
 
-  ended(): void {
+  onEnded(): void {
     this.leave()
   }
 
   private leave(): void {
-    const { ends } = this
-    ends?.left(this)
-    if (ends !== undefined) this.over(ends)
+    const { connection: ends } = this
+    ends?.onFollowerLeft(this)
+    if (ends !== undefined) this.onStreamClosed(ends)
     this.parked = []
   }
 
-  over(ends: FollowerEnds): void {
-    if (this.ends !== ends) return
-    this.toldAtMs = this.heardAtMs
-    this.ends = undefined
+  onStreamClosed(ends: LeaderConnection): void {
+    if (this.connection !== ends) return
+    this.lastUpdateMs = this.lastContactMs
+    this.connection = undefined
   }
 }

@@ -6,14 +6,14 @@ import type { Clock, Timer } from '../../ports/clock.ts'
 
 const TICK_MS = 25
 
-export interface Ticked {
+export interface Tickable {
   /** `stalledMs` is how long the process stalled before this tick. Return false to unregister. */
   tick(nowMs: number, stalledMs: number): boolean
 }
 
 export class LeaderTicker {
   private readonly clock: Clock
-  private readonly all = new Set<Ticked>()
+  private readonly all = new Set<Tickable>()
   private timer: Timer | undefined
   private stopped = false
 
@@ -21,12 +21,12 @@ export class LeaderTicker {
     this.clock = clock
   }
 
-  add(one: Ticked): void {
+  add(one: Tickable): void {
     this.all.add(one)
     this.schedule()
   }
 
-  delete(one: Ticked): void {
+  delete(one: Tickable): void {
     this.all.delete(one)
   }
 

@@ -11,7 +11,7 @@
 // producers in entry order and wakes each waiting reader once. The hot path allocates only the
 // entry: no promise, closure or map entry per request.
 
-import { pauseMs } from '../../core/segment/broker-backoff.ts'
+import { backoffDelayMs } from '../../core/segment/broker-backoff.ts'
 import { SegmentLeader } from '../../core/segment/leader.ts'
 import type { EndReason } from '../../core/segment/types.ts'
 import { NO_PRODUCER, placeBatch, producerId, recordCount } from '../../model/batch/header.ts'
@@ -48,38 +48,38 @@ export type LeaderDeps = Pick<
 /** How long a rejected roll makes requests fail fast. The coordinator repeats the rejection. */
 const REFUSED_FOR_MS = 1000
 /** After this long without a lease, assume that another broker may be the leader. */
-const UNLEASED_PATIENCE_MS = 2000
+const LEASE_WAIT_TIMEOUT_MS = 2000
 /**
  * Initial back-off before retrying a cancelled roll. The segment may exceed its limits meanwhile.
  */
-const ROLL_AGAIN_LEAST_MS = 1000
+const ROLL_BACKOFF_MIN_MS = 1000
 
 export class RangeLeader implements RangeRole {
   readonly copy: RangeReplica
   readonly context: LeaderDeps
   /** Undefined if the segment predates this boot. Such a segment is never appended to. */
   segment: SegmentLeader | undefined
-  private readonly held: ProduceQueue
+  private readonly queue: ProduceQueue
   private readonly retries = new DuplicateBatchWaiters()
-  private readonly ends: PendingRoll
-  private readonly sending: Replicator
+  private readonly pendingRoll: PendingRoll
+  private readonly replicator: Replicator
   private logTimeBase = 0
   private logTimeAnchor = 0
   /** Monotonic time at which the lease was last found valid, or the segment opened. */
   private leasedAtMs = 0
   /** Number of cancelled rolls of this segment. */
-  private takenBack = 0
+  private cancelledRolls = 0
   private rollAfterMs = 0
   private refusal: { readonly fault: Fault; readonly untilMs: number } | undefined
 
   constructor(context: LeaderDeps, copy: RangeReplica) {
     this.copy = copy
     this.context = context
-    this.held = new ProduceQueue(this.context.produceBudget)
-    this.ends = new PendingRoll(this)
-    this.sending = this.context.replicators.of(this)
-    this.opened()
-    if (copy.state !== undefined) this.loaded()
+    this.queue = new ProduceQueue(this.context.produceBudget)
+    this.pendingRoll = new PendingRoll(this)
+    this.replicator = this.context.replicators.create(this)
+    this.onSegmentOpened()
+    if (copy.state !== undefined) this.onLoaded()
   }
 
   get followers(): readonly NodeId[] {
@@ -87,11 +87,11 @@ export class RangeLeader implements RangeRole {
   }
 
   /** Starts leading the replica's new open segment. */
-  opened(): void {
+  onSegmentOpened(): void {
     const { copy } = this
-    this.ends.clear()
+    this.pendingRoll.clear()
     this.refusal = undefined
-    this.takenBack = 0
+    this.cancelledRolls = 0
     this.rollAfterMs = 0
     this.leasedAtMs = this.context.clock.monotonic()
     const { timing } = this.context
@@ -99,12 +99,12 @@ export class RangeLeader implements RangeRole {
     this.segment = copy.fenced
       ? undefined
       : new SegmentLeader({ followers: this.followers, attempt, timing })
-    this.sending.open(this.segment)
-    this.resumeHeld()
+    this.replicator.open(this.segment)
+    this.resumeQueued()
   }
 
   /** Resumes log time from the loaded range state. */
-  loaded(): void {
+  onLoaded(): void {
     const { state, open } = this.copy
     // Only the first entry uses the wall clock, so that a clock jump cannot expire producers.
     this.logTimeBase =
@@ -128,17 +128,17 @@ export class RangeLeader implements RangeRole {
       return
     }
     if (
-      this.held.size === 0 &&
-      this.take(partition, batch, leastKeyHash, greatestKeyHash, acks, sink, slot)
+      this.queue.size === 0 &&
+      this.tryAppend(partition, batch, leastKeyHash, greatestKeyHash, acks, sink, slot)
     ) {
       return
     }
     const deadline = this.context.clock.monotonic() + timeoutMs
-    this.hold({ partition, batch, leastKeyHash, greatestKeyHash, acks, deadline, sink, slot })
+    this.enqueue({ partition, batch, leastKeyHash, greatestKeyHash, acks, deadline, sink, slot })
   }
 
   /** Appends or answers a validated batch. Returns false if the batch must be queued. */
-  private take(
+  private tryAppend(
     partition: number,
     batch: Uint8Array,
     leastKeyHash: number,
@@ -151,8 +151,8 @@ export class RangeLeader implements RangeRole {
     const { state } = copy
     // The range state may still be loading from the staged snapshot.
     if (state === undefined || segment === undefined || !segment.mayAppend) return false
-    if (acks === ACKS_ALL && this.tooFew()) {
-      sink.refused(slot, 'NOT_ENOUGH_REPLICAS', this.tooFewText())
+    if (acks === ACKS_ALL && this.hasTooFewReplicas()) {
+      sink.refused(slot, 'NOT_ENOUGH_REPLICAS', this.tooFewReplicasMessage())
       return true
     }
     if (!context.leased(copy.key)) return false
@@ -186,20 +186,20 @@ export class RangeLeader implements RangeRole {
       batch,
     }
     copy.append(entry, sink, slot, acks)
-    segment.appended(now)
-    this.sending.appended()
+    segment.onAppended(now)
+    this.replicator.onAppended()
     context.totals.batches++
     context.totals.bytes += batch.length
     if (this.isFull(log, now)) this.roll('full')
     return true
   }
 
-  private tooFew(): boolean {
+  private hasTooFewReplicas(): boolean {
     const { open, topic } = this.copy
     return open.replicas.length < topic.policy.minInsyncReplicas
   }
 
-  private tooFewText(): string {
+  private tooFewReplicasMessage(): string {
     const { open, topic } = this.copy
     const { minInsyncReplicas } = topic.policy
     return `${this.copy.name} has ${open.replicas.length} replicas, min_insync_replicas is ${minInsyncReplicas}`
@@ -222,37 +222,37 @@ export class RangeLeader implements RangeRole {
 
   // Replication progress.
 
-  durable(): void {
+  onDurable(): void {
     const { segment, copy } = this
     if (segment === undefined || copy.log === undefined) return
     const { durableEnd } = copy.log
-    segment.durable(durableEnd)
+    segment.onDurable(durableEnd)
     if (segment.highWatermark < durableEnd) copy.pending.answerLeaderAcks(durableEnd)
-    this.moved()
+    this.onProgress()
   }
 
-  acked(node: NodeId, end: number): void {
-    this.segment?.acked(node, end, this.context.clock.monotonic())
-    this.moved()
+  onFollowerAck(node: NodeId, end: number): void {
+    this.segment?.onAck(node, end, this.context.clock.monotonic())
+    this.onProgress()
   }
 
-  failed(node: NodeId, why: string): void {
-    this.segment?.failed(node, why)
-    this.moved()
+  onFollowerFailed(node: NodeId, why: string): void {
+    this.segment?.onFollowerFailed(node, why)
+    this.onProgress()
   }
 
   /** Acts on a new high watermark or roll state of the segment. */
-  moved(): void {
+  onProgress(): void {
     const { segment, copy } = this
     if (segment === undefined) return
     const before = copy.log?.highWatermark ?? 0
     if (segment.highWatermark > before) {
       copy.commitTo(segment.highWatermark)
-      this.retries.committed(segment.highWatermark, this.logTime())
-      this.sending.committed()
-      if (this.held.size > 0) this.resumeHeld()
+      this.retries.onCommitted(segment.highWatermark, this.logTime())
+      this.replicator.onCommitted()
+      if (this.queue.size > 0) this.resumeQueued()
     }
-    this.ends.moved()
+    this.pendingRoll.onProgress()
   }
 
   // Segment rolls.
@@ -260,7 +260,7 @@ export class RangeLeader implements RangeRole {
   /** Starts a roll. Produce requests are queued until it commits or is cancelled. */
   roll(why: EndReason): void {
     this.segment?.roll(why)
-    this.moved()
+    this.onProgress()
   }
 
   /** Rolls an idle segment that has exceeded the topic's segment age limit. */
@@ -271,40 +271,40 @@ export class RangeLeader implements RangeRole {
   }
 
   /** Handles a metadata change that left the segment open, such as a cancelled roll. */
-  learned(): void {
+  onMetadataChanged(): void {
     const given = this.segment?.given
-    this.segment?.learned({ state: 'open', attempt: this.copy.open.attempt })
+    this.segment?.onMetadataChanged({ state: 'open', attempt: this.copy.open.attempt })
     if (given !== undefined && this.segment?.mayAppend === true) {
-      const pause = pauseMs(++this.takenBack, ROLL_AGAIN_LEAST_MS)
+      const pause = backoffDelayMs(++this.cancelledRolls, ROLL_BACKOFF_MIN_MS)
       this.rollAfterMs = this.context.clock.monotonic() + pause
     }
-    this.moved()
-    this.resumeHeld()
+    this.onProgress()
+    this.resumeQueued()
   }
 
   /** The coordinator cannot roll the segment. Fails waiting requests, and briefly new ones too. */
-  endRefused(fault: Fault): void {
+  onRollRejected(fault: Fault): void {
     if (this.segment?.mayAppend === true) return
     this.refusal = { fault, untilMs: this.context.clock.monotonic() + REFUSED_FOR_MS }
-    this.refuseWaiting(fault)
+    this.failWaiting(fault)
   }
 
   /**
    * Fails queued and in-flight requests. Appended entries may still commit; an idempotent retry
    * gets the original entry's outcome.
    */
-  private refuseWaiting(fault: Fault): void {
+  private failWaiting(fault: Fault): void {
     const { code, message, redirect } = fault
     const fail = (sink: ProduceSink, slot: number): void => {
       sink.refused(slot, code, message, redirect)
     }
-    this.copy.pending.giveUpWaiting(fail)
+    this.copy.pending.failWaiting(fail)
     this.retries.clear(fail)
-    this.refuseHeld(fault)
+    this.failQueued(fault)
   }
 
-  private refuseHeld({ code, message, redirect }: Fault): void {
-    for (let h = this.held.shift(); h !== undefined; h = this.held.shift()) {
+  private failQueued({ code, message, redirect }: Fault): void {
+    for (let h = this.queue.shift(); h !== undefined; h = this.queue.shift()) {
       h.sink.refused(h.slot, code, message, redirect)
     }
     this.context.blockedLeaders.delete(this)
@@ -317,13 +317,13 @@ export class RangeLeader implements RangeRole {
 
   // Queued produce requests.
 
-  private hold(held: QueuedProduce): void {
-    const fault = this.copy.fault ?? this.refusedEnd()
+  private enqueue(held: QueuedProduce): void {
+    const fault = this.copy.fault ?? this.rollRejection()
     if (fault !== undefined) {
       held.sink.refused(held.slot, fault.code, fault.message, fault.redirect)
       return
     }
-    if (!this.held.push(held)) {
+    if (!this.queue.push(held)) {
       const message = "the broker's produce queue is full"
       held.sink.refused(held.slot, 'TOO_MANY_REQUESTS', message)
       return
@@ -332,7 +332,7 @@ export class RangeLeader implements RangeRole {
     this.wakeUp()
   }
 
-  private refusedEnd(): Fault | undefined {
+  private rollRejection(): Fault | undefined {
     if (this.refusal === undefined || this.segment?.mayAppend === true) return undefined
     return this.context.clock.monotonic() < this.refusal.untilMs ? this.refusal.fault : undefined
   }
@@ -343,47 +343,51 @@ export class RangeLeader implements RangeRole {
     if (this.segment === undefined || !context.leased(copy.key)) context.hooks.waits(copy.key)
     // A damaged range fails the queue itself. Other load errors are retried by the next request.
     this.copy.ensureLoaded()?.then(
-      () => this.resumeHeld(),
+      () => this.resumeQueued(),
       () => {},
     )
   }
 
   /** Appends queued batches in order until one has to wait. */
-  resumeHeld(): void {
+  resumeQueued(): void {
     let taken = false
     for (;;) {
-      const h = this.held.peek()
+      const h = this.queue.peek()
       if (h === undefined) break
       const { partition, batch, leastKeyHash, greatestKeyHash, acks, sink, slot } = h
-      if (!this.take(partition, batch, leastKeyHash, greatestKeyHash, acks, sink, slot)) break
-      this.held.shift()
+      if (!this.tryAppend(partition, batch, leastKeyHash, greatestKeyHash, acks, sink, slot)) break
+      this.queue.shift()
       taken = true
     }
-    if (this.held.size === 0) this.context.blockedLeaders.delete(this)
+    if (this.queue.size === 0) this.context.blockedLeaders.delete(this)
     else if (this.copy.state === undefined) this.wakeUp()
     if (taken) this.context.store.commit()
   }
 
   /** Times out queued requests. Called periodically while the queue is not empty. */
-  expireHeld(now: number): void {
-    this.held.expire(now, (held) => {
+  expireQueued(now: number): void {
+    this.queue.expire(now, (held) => {
       this.context.counters.heldTimeouts.add(1)
-      held.sink.refused(held.slot, 'TIMEOUT', `timed out while the range was ${this.waitsFor()}`)
+      held.sink.refused(
+        held.slot,
+        'TIMEOUT',
+        `timed out while the range was ${this.blockedReason()}`,
+      )
     })
-    this.lookForLease(now)
-    this.resumeHeld()
-    if (this.held.size > 0 && this.segment === undefined) this.wakeUp()
+    this.checkLease(now)
+    this.resumeQueued()
+    if (this.queue.size > 0 && this.segment === undefined) this.wakeUp()
   }
 
   /**
    * Fails waiting requests with NOT_LEADER when the lease has been missing for too long, so that
    * clients look up the leader again.
    */
-  lookForLease(now: number): void {
+  checkLease(now: number): void {
     const { copy } = this
-    if (this.segment === undefined || this.unleasedForMs(now) < UNLEASED_PATIENCE_MS) return
+    if (this.segment === undefined || this.unleasedForMs(now) < LEASE_WAIT_TIMEOUT_MS) return
     const message = `${copy.name}: this broker has no leader lease; the coordinator is unreachable or another broker is the leader`
-    this.refuseWaiting({ code: 'NOT_LEADER', message })
+    this.failWaiting({ code: 'NOT_LEADER', message })
   }
 
   /** Time since the lease was last found valid; 0 while it is valid. */
@@ -392,29 +396,29 @@ export class RangeLeader implements RangeRole {
     return now - this.leasedAtMs
   }
 
-  private waitsFor(): string {
+  private blockedReason(): string {
     if (this.copy.state === undefined) return 'loading'
     if (this.segment?.mayAppend !== true) return 'rolling'
     return this.context.leased(this.copy.key) ? 'waiting for write capacity' : 'without a lease'
   }
 
   /** Fails waiting requests after this broker lost leadership or the range was closed. */
-  ended(fault: Fault): void {
+  onEnded(fault: Fault): void {
     const { code, message, redirect } = fault
-    this.ends.clear()
-    this.sending.close()
+    this.pendingRoll.clear()
+    this.replicator.close()
     this.retries.clear((sink, slot) => sink.refused(slot, code, message, redirect))
-    this.refuseHeld(fault)
+    this.failQueued(fault)
   }
 
   /**
    * A seal commits all entries below `end`. `end` is undefined if retention has already dropped the
    * segment.
    */
-  sealed(end: number | undefined): void {
-    if (end !== undefined) this.segment?.learned({ state: 'sealed', endEntry: end })
-    this.ends.clear()
-    this.retries.committed(end ?? 0, this.logTime())
+  onSealed(end: number | undefined): void {
+    if (end !== undefined) this.segment?.onMetadataChanged({ state: 'sealed', endEntry: end })
+    this.pendingRoll.clear()
+    this.retries.onCommitted(end ?? 0, this.logTime())
     // Entry numbers restart in the next segment, so the remaining waiters cannot carry over.
     const message = `${this.copy.name} was sealed before the batch had been replicated`
     this.retries.clear((sink, slot) => sink.refused(slot, 'NOT_LEADER', message))

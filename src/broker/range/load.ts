@@ -5,7 +5,7 @@
 
 import { Truncated } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { inTurns } from '../../base/steps.ts'
+import { runStepsYielding } from '../../base/steps.ts'
 import { RangeState } from '../../core/producers/range-state.ts'
 import { DiskError } from '../../ports/disk.ts'
 import type { RangeReplica } from './range-replica.ts'
@@ -17,7 +17,7 @@ const LOAD_TRIES = 5
 export async function load(copy: RangeReplica): Promise<void> {
   const { key } = copy
   try {
-    await loadFold(copy)
+    await replayOpenSegment(copy)
   } catch (error) {
     const damaged = error instanceof EastGuardError && error.code === 'DAMAGED'
     if (!damaged || copy.fault !== undefined) throw error
@@ -26,16 +26,16 @@ export async function load(copy: RangeReplica): Promise<void> {
     // The damaged segment was sealed meanwhile. Load its successor.
     if (copy.key !== key) return await load(copy)
     // Fail waiting requests now instead of letting them time out.
-    throw copy.break(error.message)
+    throw copy.markDamaged(error.message)
   }
 }
 
-async function loadFold(copy: RangeReplica): Promise<void> {
+async function replayOpenSegment(copy: RangeReplica): Promise<void> {
   const { store } = copy.context
   for (;;) {
     const { key } = copy
     const log = store.find(key)
-    if (log?.damage !== undefined) throw copy.break(log.damage)
+    if (log?.damage !== undefined) throw copy.markDamaged(log.damage)
     const state = await stagedState(copy)
     if (log !== undefined) {
       for await (const entries of log.scan(0)) {
@@ -67,7 +67,7 @@ export async function stagedState(copy: RangeReplica): Promise<RangeState> {
     throw new EastGuardError('DAMAGED', 'the range state snapshot is missing')
   }
   try {
-    return await inTurns(RangeState.decoding(bytes, expiryMs), context.clock)
+    return await runStepsYielding(RangeState.decoding(bytes, expiryMs), context.clock)
   } catch (error) {
     if (!(error instanceof Truncated)) throw error
     const what = `the range state snapshot is damaged: ${error.message}`

@@ -5,13 +5,13 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { LeadersEnd } from '../../core/segment/types.ts'
 import type { RangeLeader } from './leader.ts'
-import type { Ticked } from './leader-ticker.ts'
+import type { Tickable } from './leader-ticker.ts'
 
 const CANCEL_RETRY_MS = 1000
 
-export class PendingRoll implements Ticked {
+export class PendingRoll implements Tickable {
   private readonly leader: RangeLeader
-  private toldAtMs: number | undefined
+  private sentAtMs: number | undefined
   private cancelAgainAtMs = 0
   private cancelling = false
 
@@ -19,14 +19,14 @@ export class PendingRoll implements Ticked {
     this.leader = leader
   }
 
-  moved(): void {
+  onProgress(): void {
     const { segment, context, copy } = this.leader
     if (segment === undefined) return
-    if (segment.given !== undefined && this.toldAtMs === undefined) {
+    if (segment.given !== undefined && this.sentAtMs === undefined) {
       this.log(segment.given)
-      this.tell()
+      this.sendEnd()
     }
-    if (segment.given === undefined) this.toldAtMs = undefined
+    if (segment.given === undefined) this.sentAtMs = undefined
     // Without followers, only a roll can time out.
     const follows = copy.pending.size > 0 && copy.open.replicas.length > 1
     if (segment.given !== undefined || follows) context.ticker.add(this)
@@ -40,10 +40,10 @@ export class PendingRoll implements Ticked {
     context.log.warn(what, { ...copy.fields, end, highWatermark, failed })
   }
 
-  private tell(): void {
+  private sendEnd(): void {
     const { segment, context, copy } = this.leader
     if (segment?.given === undefined) return
-    this.toldAtMs = context.clock.monotonic()
+    this.sentAtMs = context.clock.monotonic()
     context.hooks.gave(copy.key, segment.given)
   }
 
@@ -52,10 +52,11 @@ export class PendingRoll implements Ticked {
     const { segment, copy, context } = leader
     if (segment === undefined || copy.status !== 'live') return false
     segment.tick(nowMs, stalledMs)
-    leader.moved()
-    if (copy.pending.size > 0) leader.lookForLease(nowMs)
+    leader.onProgress()
+    if (copy.pending.size > 0) leader.checkLease(nowMs)
     if (segment.given === undefined) return copy.pending.size > 0
-    if (this.toldAtMs === undefined || nowMs - this.toldAtMs >= context.timing.retryMs) this.tell()
+    if (this.sentAtMs === undefined || nowMs - this.sentAtMs >= context.timing.retryMs)
+      this.sendEnd()
     if (segment.wantsCancel) this.cancel(segment.given.attempt, nowMs)
     return true
   }
@@ -80,7 +81,7 @@ export class PendingRoll implements Ticked {
   }
 
   clear(): void {
-    this.toldAtMs = undefined
+    this.sentAtMs = undefined
     this.leader.context.ticker.delete(this)
   }
 }

@@ -66,7 +66,7 @@ export class PendingRing {
   }
 
   /** Passes every unanswered request to `fail`. The entries stay and may still commit. */
-  giveUpWaiting(fail: (sink: ProduceSink, slot: number) => void): void {
+  failWaiting(fail: (sink: ProduceSink, slot: number) => void): void {
     for (let i = 0; i < this.count; i++) {
       const at = (this.head + i) & (this.entries.length - 1)
       const sink = this.sinks[at]

@@ -2,7 +2,7 @@
 // rolling or the store has no capacity. Request deadlines and a broker-wide byte budget bound it,
 // so that a stalled disk cannot exhaust memory.
 
-import { Fifo } from '../../base/fifo.ts'
+import { Deque } from '../../base/deque.ts'
 import type { ProduceSink } from '../common/sinks.ts'
 import type { RangeLeader } from './leader.ts'
 
@@ -55,7 +55,7 @@ export class BlockedLeaders {
 
 export class ProduceQueue {
   /** Bounded by the byte budget. */
-  private readonly queue = new Fifo<QueuedProduce>(Number.POSITIVE_INFINITY)
+  private readonly queue = new Deque<QueuedProduce>(Number.POSITIVE_INFINITY)
   private readonly budget: ProduceQueueBudget
 
   constructor(budget: ProduceQueueBudget) {

@@ -50,14 +50,14 @@ export interface Fault {
 /** Leader or follower behaviour of a replica. */
 export interface RangeRole {
   /** More entries of the open segment are durable. */
-  durable(): void
+  onDurable(): void
   /** The range state has been loaded. */
-  loaded(): void
+  onLoaded(): void
   /** The role has ended and must fail its waiting requests. */
-  ended(fault: Fault): void
+  onEnded(fault: Fault): void
 }
 
-const NO_ROLE: RangeRole = { durable: () => {}, loaded: () => {}, ended: () => {} }
+const NO_ROLE: RangeRole = { onDurable: () => {}, onLoaded: () => {}, onEnded: () => {} }
 
 export class RangeReplica implements SegmentListener {
   readonly context: ReplicaDeps
@@ -125,7 +125,7 @@ export class RangeReplica implements SegmentListener {
     this.state = state
     this.log = log
     this.context.staged.forget(this.key)
-    this.role.loaded()
+    this.role.onLoaded()
   }
 
   /**
@@ -154,7 +154,7 @@ export class RangeReplica implements SegmentListener {
   }
 
   durable(log: SegmentLog): void {
-    if (log === this.log && this.status === 'live') this.role.durable()
+    if (log === this.log && this.status === 'live') this.role.onDurable()
   }
 
   /** Commits the entries below `highWatermark`, which must be durable locally. */
@@ -185,20 +185,20 @@ export class RangeReplica implements SegmentListener {
     this.range = range
     const open = openSegmentOf(range)
     const moved = open.segment !== this.open.segment
-    if (moved) this.succeed(open)
+    if (moved) this.switchToSuccessor(open)
     this.open = open
     // The seal may commit recovered entries that `pending` does not track, so wake all readers.
     if (moved) this.watchers.wakeAll()
     return moved
   }
 
-  private succeed(open: Segment): void {
+  private switchToSuccessor(open: Segment): void {
     const { state, context, key } = this
     const log = this.log ?? context.store.find(key)
     const end = segmentByNumber(this.range, key.segment)?.endEntry
     // Commit up to the sealed end even if the successor has rolled as well.
-    const whole = this.status === 'live' && this.sealedAt(end)
-    const goesOn = whole && open.segment === key.segment + 1 && this.foldedAlike(open)
+    const whole = this.status === 'live' && this.commitToSealedEnd(end)
+    const goesOn = whole && open.segment === key.segment + 1 && this.hasCommittedDigest(open)
     if (end !== undefined) context.seals.seal(key, log, end)
     this.refusePending(end)
     context.onSegmentClosed(key)
@@ -210,11 +210,11 @@ export class RangeReplica implements SegmentListener {
       state?.begin(0)
       context.staged.forget(this.key)
     } else this.state = undefined
-    if (this.status === 'broken') this.mend()
+    if (this.status === 'broken') this.clearFault()
   }
 
   /** Commits the entries below the sealed end. Returns true if the state stands exactly there. */
-  private sealedAt(end: number | undefined): boolean {
+  private commitToSealedEnd(end: number | undefined): boolean {
     const { state, log } = this
     if (state === undefined || end === undefined) return false
     const upTo = Math.min(end, state.nextEntry)
@@ -224,7 +224,7 @@ export class RangeReplica implements SegmentListener {
   }
 
   /** Compares the state with the committed digest. On a mismatch the staged snapshot is used. */
-  private foldedAlike(open: Segment): boolean {
+  private hasCommittedDigest(open: Segment): boolean {
     const { state, context, fields } = this
     const alike = state !== undefined && state.digest() === open.stateDigest
     const what = 'range state differs from the committed digest; reloading the staged snapshot'
@@ -244,13 +244,13 @@ export class RangeReplica implements SegmentListener {
   }
 
   /** Returns to service after a roll. The damaged segment is now sealed and left to repair. */
-  private mend(): void {
+  private clearFault(): void {
     this.status = 'live'
     this.fault = undefined
     this.loadFailures = 0
   }
 
-  break(what: string): EastGuardError {
+  markDamaged(what: string): EastGuardError {
     const message = `${this.name}: ${what}`
     this.context.log.error('a range cannot be served: it is damaged', {
       ...this.fields,
@@ -266,10 +266,10 @@ export class RangeReplica implements SegmentListener {
     if (status === 'gone') this.context.onSegmentClosed(this.key)
     this.status = status
     this.fault = fault
-    this.context.replicaIndex.note(this, false)
+    this.context.replicaIndex.update(this, false)
     const { code, message, redirect } = fault
     this.pending.clear((sink, slot) => sink.refused(slot, code, message, redirect))
-    this.role.ended(fault)
+    this.role.onEnded(fault)
     this.context.watched.delete(this)
     this.watchers.wakeAll()
   }

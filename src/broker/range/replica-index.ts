@@ -18,7 +18,7 @@ export class ReplicaIndex {
   }
 
   /** Records the replica's current role and status. */
-  note(copy: RangeReplica, leads: boolean): void {
+  update(copy: RangeReplica, leads: boolean): void {
     const shard = this.shardOf(copy.key.topicId)
     const led = this.byShard.get(shard)
     if (leads) this.byShard.set(shard, (led ?? new Set<RangeReplica>()).add(copy))

@@ -8,12 +8,12 @@ export interface Replicator {
   /** Switches to a new open segment; undefined if that segment is fenced. */
   open(segment: SegmentLeader | undefined): void
   /** An entry was appended to the log. */
-  appended(): void
+  onAppended(): void
   /** The high watermark has moved. */
-  committed(): void
+  onCommitted(): void
   close(): void
 }
 
-export interface Replicators {
-  of(leader: RangeLeader): Replicator
+export interface ReplicatorFactory {
+  create(leader: RangeLeader): Replicator
 }

@@ -6,14 +6,14 @@ import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 
-const RETRY_MS_LEAST = 500
-const RETRY_MS_MOST = 30_000
+const RETRY_MS_MIN = 500
+const RETRY_MS_MAX = 30_000
 
 /**
  * True if an operator forced the end below the local high watermark. Such a copy must not be
  * served, because its last records no longer belong to the range.
  */
-export function isOverruled(segment: SegmentLog, end: number): boolean {
+export function isPastForcedEnd(segment: SegmentLog, end: number): boolean {
   return !segment.sealed && segment.highWatermark > end
 }
 
@@ -43,13 +43,13 @@ export class SegmentSealer {
     key: SegmentKey,
     segment: SegmentLog | undefined,
     end: number,
-    retryMs: number = RETRY_MS_LEAST,
+    retryMs: number = RETRY_MS_MIN,
   ): void {
     if (segment === undefined || segment.sealed || segment.damage !== undefined) {
       this.onSealed(key)
       return
     }
-    if (isOverruled(segment, end)) {
+    if (isPastForcedEnd(segment, end)) {
       const { highWatermark } = segment
       const what =
         'an operator forced a segment end below the local high watermark; replacing the local copy'
@@ -68,15 +68,15 @@ export class SegmentSealer {
         if (segment.damage !== undefined) return this.onSealed(key)
         // A fatal disk error stops the broker, so any error may be retried here.
         this.log.error('a segment could not be sealed', { ...key, err: error })
-        this.again(text, retryMs, () =>
-          this.seal(key, segment, end, Math.min(RETRY_MS_MOST, 2 * retryMs)),
+        this.scheduleRetry(text, retryMs, () =>
+          this.seal(key, segment, end, Math.min(RETRY_MS_MAX, 2 * retryMs)),
         )
       },
     )
     this.running.set(text, work)
   }
 
-  private again(text: string, ms: number, seal: () => void): void {
+  private scheduleRetry(text: string, ms: number, seal: () => void): void {
     if (this.stopped) return
     const timer = this.clock.after(ms, () => {
       this.waiting.delete(text)

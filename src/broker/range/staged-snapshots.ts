@@ -3,7 +3,7 @@
 
 import { keyText, type SegmentKey } from '../../model/segment-key.ts'
 
-const KEPT_BYTES_MAX = 16 * 1024 * 1024
+const CACHE_BYTES_MAX = 16 * 1024 * 1024
 
 export class StagedSnapshots {
   /** Encoded states by segment and token. An undefined state is on disk only. */
@@ -16,7 +16,7 @@ export class StagedSnapshots {
     const tokens = this.states.get(text) ?? new Map<string, Uint8Array | undefined>()
     this.states.set(text, tokens)
     if (tokens.has(token)) return
-    const keep = this.bytes + state.length <= KEPT_BYTES_MAX
+    const keep = this.bytes + state.length <= CACHE_BYTES_MAX
     if (keep) this.bytes += state.length
     tokens.set(token, keep ? state : undefined)
   }

@@ -30,7 +30,7 @@ export class TopicRuntime {
     this.topic = topic
     this.idBytes = fromHex(topic.topicId)
     this.system = isSystemTopic(topic.name)
-    this.arrange(restarted)
+    this.reconcile(restarted)
   }
 
   leaderOf(partition: number): RangeLeader | undefined {
@@ -51,73 +51,73 @@ export class TopicRuntime {
 
   update(topic: Topic): void {
     this.topic = topic
-    this.arrange(false)
+    this.reconcile(false)
   }
 
-  private arrange(restarted: boolean): void {
+  private reconcile(restarted: boolean): void {
     const { topic } = this
     let changed = topic.policy.partitions !== this.leaderBy.length
     for (const range of topic.active) {
       const copy = this.copies.get(range.range)
       const open = openOf(range)
       if (open === undefined) continue
-      if (copy === undefined) changed = this.begin(range, open, restarted) || changed
-      else changed = this.follow(copy, range, open) || changed
+      if (copy === undefined) changed = this.addReplica(range, open, restarted) || changed
+      else changed = this.updateReplica(copy, range, open) || changed
     }
     for (const [number, copy] of this.copies) {
       if (activeRange(topic, copy.range.firstPartition)?.range === number) continue
-      this.leave(copy, rangeByNumber(topic, number))
+      this.removeReplica(copy, rangeByNumber(topic, number))
       changed = true
     }
     if (changed) this.index()
   }
 
-  private begin(range: Range, open: Segment, restarted: boolean): boolean {
+  private addReplica(range: Range, open: Segment, restarted: boolean): boolean {
     if (!open.replicas.includes(this.context.nodeId)) return false
     const copy = new RangeReplica(this.context, this.topic, range, restarted || open.token !== '')
-    if (!restarted && copy.fenced) copy.fenced = this.isOld(copy, open)
+    if (!restarted && copy.fenced) copy.fenced = this.isFromEarlierBoot(copy, open)
     this.copies.set(range.range, copy)
-    this.takePart(copy)
+    this.assignRole(copy)
     return true
   }
 
   /** A newly assigned segment is writable only if it has no log and was staged in this boot. */
-  private isOld({ key }: RangeReplica, { token }: Segment): boolean {
+  private isFromEarlierBoot({ key }: RangeReplica, { token }: Segment): boolean {
     return this.context.store.find(key) !== undefined || !this.context.staged.has(key, token)
   }
 
   /** Applies new metadata to a replica. Returns true if it was removed or changed role. */
-  private follow(copy: RangeReplica, range: Range, open: Segment): boolean {
+  private updateReplica(copy: RangeReplica, range: Range, open: Segment): boolean {
     const before = copy.open.segment
     if (!copy.update(this.topic, range)) {
-      if (copy.role instanceof RangeLeader) copy.role.learned()
+      if (copy.role instanceof RangeLeader) copy.role.onMetadataChanged()
       return false
     }
     const end = segmentByNumber(range, before)?.endEntry
-    if (copy.role instanceof RangeLeader) copy.role.sealed(end)
+    if (copy.role instanceof RangeLeader) copy.role.onSealed(end)
     this.context.counters.rolls.add(1)
     if (!open.replicas.includes(this.context.nodeId)) {
       this.copies.delete(range.range)
       copy.stop('gone', this.notLedHere(range, open))
       return true
     }
-    return this.takePart(copy)
+    return this.assignRole(copy)
   }
 
   /** Assigns the leader or follower role. Returns true if the role changed. */
-  private takePart(copy: RangeReplica): boolean {
+  private assignRole(copy: RangeReplica): boolean {
     const { role, open } = copy
     const leads = open.replicas[0] === this.context.nodeId
-    this.context.replicaIndex.note(copy, leads)
+    this.context.replicaIndex.update(copy, leads)
     if (leads && role instanceof RangeLeader) {
-      role.opened()
+      role.onSegmentOpened()
       return false
     }
     if (!leads && role instanceof RangeFollower) {
-      role.opened()
+      role.onSegmentOpened()
       return false
     }
-    role.ended(this.notLedHere(copy.range, open))
+    role.onEnded(this.notLedHere(copy.range, open))
     copy.role = leads ? new RangeLeader(this.context, copy) : new RangeFollower(this.context, copy)
     // A follower needs the range state to validate the leader's first entry.
     if (!leads && !copy.fenced) copy.ensureLoaded()?.catch(() => {})
@@ -125,7 +125,7 @@ export class TopicRuntime {
   }
 
   /** Closes the replica of a range that was split or merged. */
-  private leave(copy: RangeReplica, range: Range | undefined): void {
+  private removeReplica(copy: RangeReplica, range: Range | undefined): void {
     const end = range === undefined ? undefined : segmentByNumber(range, copy.key.segment)?.endEntry
     if (end !== undefined) copy.context.seals.seal(copy.key, copy.log, end)
     this.copies.delete(copy.range.range)

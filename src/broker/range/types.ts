@@ -51,7 +51,7 @@ export interface ReplicaHooks {
 }
 
 /** Another broker coordinates the topic. */
-export interface Elsewhere {
+export interface CoordinatorRedirect {
   /** Undefined if the coordinator is unknown, or is this broker but not ready yet. */
   readonly coordinator: NodeId | undefined
 }
@@ -65,7 +65,7 @@ export interface CoordinatorClient {
    * Describes an open segment that only an operator can seal. With `end`, also seals it there.
    * Throws END_NOT_FORCED.
    */
-  forceEnd(key: SegmentKey, end: number | undefined): Forceable | Elsewhere
+  forceEnd(key: SegmentKey, end: number | undefined): Forceable | CoordinatorRedirect
   /** Range faults that coordinators cannot resolve. */
   troubles(): readonly RangeAlert[]
   /** True if `node` has reported a full disk to this broker. */

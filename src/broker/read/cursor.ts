@@ -21,9 +21,9 @@ import type { Watcher } from '../common/sinks.ts'
 import type { RangeContext } from '../range/context.ts'
 import { RangeLeader } from '../range/leader.ts'
 import type { RangeReplica } from '../range/range-replica.ts'
-import { isOverruled } from '../range/segment-sealer.ts'
+import { isPastForcedEnd } from '../range/segment-sealer.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
-import type { FileReads, ReadingClient } from './file-reads.ts'
+import type { FileReads, ReadAccount } from './file-reads.ts'
 import type { PartitionReader } from './partition-reader.ts'
 import { isStale } from './staleness.ts'
 
@@ -34,7 +34,7 @@ export type CursorDeps = Pick<
 
 const NOTHING: readonly Entry[] = []
 /** The read-ahead size to budget for in a sequential file read. */
-const AHEAD_BYTES = 1024 * 1024
+const READ_AHEAD_BYTES = 1024 * 1024
 
 export class Cursor implements PartitionReader {
   readonly runtime: TopicRuntime
@@ -42,7 +42,7 @@ export class Cursor implements PartitionReader {
   offset: number
   private readonly context: CursorDeps
   private readonly reads: FileReads
-  private readonly client: ReadingClient
+  private readonly client: ReadAccount
   private log: SegmentLog | undefined
   private watched: RangeReplica | undefined
 
@@ -52,7 +52,7 @@ export class Cursor implements PartitionReader {
     runtime: TopicRuntime,
     partition: number,
     offset: number,
-    client: ReadingClient,
+    client: ReadAccount,
   ) {
     this.client = client
     this.context = context
@@ -75,7 +75,7 @@ export class Cursor implements PartitionReader {
   }
 
   highWatermark(): number | Promise<number> {
-    const copy = this.copy()
+    const copy = this.replica()
     const loading = copy?.ensureLoaded()
     if (copy === undefined || loading === undefined) return this.committedEnd()
     return this.loaded(copy, loading).then(() => this.highWatermark())
@@ -89,21 +89,22 @@ export class Cursor implements PartitionReader {
   }
 
   /** The error to report at the log end if the local open segment is damaged, stale or absent. */
-  get broken(): EastGuardError | undefined {
-    const copy = this.copy()
-    if (copy === undefined) return this.elsewhere(this.openSegment())
+  get tailError(): EastGuardError | undefined {
+    const copy = this.replica()
+    if (copy === undefined) return this.redirectToReplicas(this.openSegment())
     const { status, fault } = copy
     if (status !== 'broken' || fault === undefined) return this.staleness(copy)
     // Another replica may be intact.
     const { open } = copy
-    if (open.replicas.length > 1) return this.elsewhere(open)
+    if (open.replicas.length > 1) return this.redirectToReplicas(open)
     return new EastGuardError(fault.code, fault.message)
   }
 
   /** The reason this broker cannot report the latest offset, if any. Requires a loaded range. */
-  get endUnknown(): EastGuardError | undefined {
-    const copy = this.copy()
-    if (copy === undefined || copy.status !== 'live' || this.knowsTheEnd) return this.broken
+  get latestOffsetError(): EastGuardError | undefined {
+    const copy = this.replica()
+    if (copy === undefined || copy.status !== 'live' || this.hasAuthoritativeEnd)
+      return this.tailError
     const { open } = copy
     const leader = `topic ${this.runtime.topic.name}, partition ${this.partition}: only the leader knows its end`
     const brokers = this.context.reachable(open.replicas.slice(0, 1))
@@ -112,17 +113,17 @@ export class Cursor implements PartitionReader {
 
   /** Without a loaded replica of the open segment, this is the end of the sealed segments. */
   committedEnd(): number {
-    const copy = this.copy()
+    const copy = this.replica()
     if (copy === undefined) return this.firstOffset(this.openSegment())
     return copy.state === undefined
       ? this.firstOffset(copy.open)
       : copy.committedEnd(this.partition)
   }
 
-  misplaced(): EastGuardError | undefined {
+  offsetError(): EastGuardError | undefined {
     const end = this.committedEnd()
     if (this.offset < this.logStart) return this.outOfRange(end)
-    if (this.offset <= end || !this.knowsTheEnd || this.mayBeSealed) return undefined
+    if (this.offset <= end || !this.hasAuthoritativeEnd || this.mayBeSealed) return undefined
     return this.outOfRange(end)
   }
 
@@ -131,7 +132,7 @@ export class Cursor implements PartitionReader {
    * newer records.
    */
   private get mayBeSealed(): boolean {
-    const { role } = this.copy() ?? {}
+    const { role } = this.replica() ?? {}
     return role instanceof RangeLeader && (role.segment?.mayBeSealed ?? true)
   }
 
@@ -139,14 +140,14 @@ export class Cursor implements PartitionReader {
    * Catches up on metadata if the segment may be sealed, so that the log end covers all
    * acknowledged writes.
    */
-  async learnEnd(): Promise<void> {
+  async refreshEnd(): Promise<void> {
     if (!this.mayBeSealed) return
     await this.context.metadata.readBarrier({ topicId: this.runtime.topic.topicId })
   }
 
   /** Only a leader that holds the lease, or is the sole replica, knows the log end for certain. */
-  private get knowsTheEnd(): boolean {
-    const copy = this.copy()
+  private get hasAuthoritativeEnd(): boolean {
+    const copy = this.replica()
     return (
       copy?.role instanceof RangeLeader &&
       copy.status === 'live' &&
@@ -156,16 +157,16 @@ export class Cursor implements PartitionReader {
   }
 
   next(maxBytes: number): readonly Entry[] | Promise<readonly Entry[]> {
-    const copy = this.copy()
+    const copy = this.replica()
     const loading = copy?.ensureLoaded()
     if (copy !== undefined && loading !== undefined) {
       return this.loaded(copy, loading).then(() => this.next(maxBytes))
     }
     const end = this.committedEnd()
-    const misplaced = this.misplaced()
+    const misplaced = this.offsetError()
     if (misplaced !== undefined) throw misplaced
     if (this.offset >= end) {
-      const { broken } = this
+      const { tailError: broken } = this
       if (broken !== undefined) throw broken
       return NOTHING
     }
@@ -181,7 +182,7 @@ export class Cursor implements PartitionReader {
     return entries
   }
 
-  passed(entries: readonly Entry[]): void {
+  advance(entries: readonly Entry[]): void {
     const last = entries[entries.length - 1]
     if (last !== undefined) this.offset = last.baseOffset + last.recordCount
   }
@@ -189,9 +190,11 @@ export class Cursor implements PartitionReader {
   private async readFile(log: SegmentLog, maxBytes: number): Promise<readonly Entry[]> {
     let entries: readonly Entry[]
     try {
-      entries = await this.inTurn(maxBytes, () => log.read(this.partition, this.offset, maxBytes))
+      entries = await this.withReadBudget(maxBytes, () =>
+        log.read(this.partition, this.offset, maxBytes),
+      )
     } catch (error) {
-      return this.notRead(log, error, maxBytes)
+      return this.onReadFailed(log, error, maxBytes)
     }
     if (entries.length > 0) return this.withoutHoles(entries)
     if (log !== this.log) return this.next(maxBytes)
@@ -202,25 +205,25 @@ export class Cursor implements PartitionReader {
   }
 
   /** Runs a file read once the read budget can cover `bytes` plus one batch. */
-  inTurn<T>(bytes: number, read: () => Promise<T>): Promise<T> {
+  withReadBudget<T>(bytes: number, read: () => Promise<T>): Promise<T> {
     const { maxMessageBytes } = this.runtime.topic.policy
-    const most = Math.max(bytes, AHEAD_BYTES) + maxMessageBytes
+    const most = Math.max(bytes, READ_AHEAD_BYTES) + maxMessageBytes
     return this.reads.run(this.client, this, most, read)
   }
 
-  giveUp(): void {
-    this.reads.giveUp(this.client, this)
+  cancelRead(): void {
+    this.reads.cancel(this.client, this)
   }
 
-  private notRead(
+  private onReadFailed(
     log: SegmentLog,
     error: unknown,
     maxBytes: number,
   ): readonly Entry[] | Promise<readonly Entry[]> {
     // The topic may have been deleted or trimmed during the read; report that instead.
-    this.copy()
+    this.replica()
     if (this.offset < this.logStart) throw this.outOfRange(this.committedEnd())
-    const why = this.unreadable(log, error)
+    const why = this.readError(log, error)
     if (why !== undefined) throw why
     this.log = undefined
     return this.next(maxBytes)
@@ -230,9 +233,9 @@ export class Cursor implements PartitionReader {
    * The error to report after a read of `log` failed. Undefined if the segment was deleted, moved
    * or replaced meanwhile, in which case the caller looks it up again.
    */
-  unreadable(log: SegmentLog, error: unknown): unknown {
-    this.copy()
-    return this.context.store.find(log.key) === log ? this.damagedHere(log, error) : undefined
+  readError(log: SegmentLog, error: unknown): unknown {
+    this.replica()
+    return this.context.store.find(log.key) === log ? this.handleDamage(log, error) : undefined
   }
 
   /**
@@ -278,10 +281,11 @@ export class Cursor implements PartitionReader {
     const log = this.context.store.find({ topicId, range, segment })
     const whole =
       endEntry === undefined ||
-      ((log?.highWatermark ?? 0) >= endEntry && (log === undefined || !isOverruled(log, endEntry)))
+      ((log?.highWatermark ?? 0) >= endEntry &&
+        (log === undefined || !isPastForcedEnd(log, endEntry)))
     if (log?.damage === undefined && whole) return log
     if (log?.damage !== undefined) this.context.damaged(log.key)
-    if (replicas.some((node) => node !== this.context.nodeId)) throw this.elsewhere(wanted)
+    if (replicas.some((node) => node !== this.context.nodeId)) throw this.redirectToReplicas(wanted)
     const what = log?.damage ?? 'its data is not on this disk'
     throw new EastGuardError(
       'DAMAGED',
@@ -290,17 +294,17 @@ export class Cursor implements PartitionReader {
   }
 
   /** On DAMAGED, triggers a repair and redirects the client to another replica if there is one. */
-  private damagedHere(log: SegmentLog, error: unknown): unknown {
+  private handleDamage(log: SegmentLog, error: unknown): unknown {
     if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') return error
     this.context.damaged(log.key)
     const range = rangeByNumber(this.runtime.topic, log.key.range)
     const segment = range === undefined ? undefined : segmentByNumber(range, log.key.segment)
     const others = segment?.replicas.some((node) => node !== this.context.nodeId) ?? false
-    return segment !== undefined && others ? this.elsewhere(segment) : error
+    return segment !== undefined && others ? this.redirectToReplicas(segment) : error
   }
 
   /** A NOT_REPLICA redirect to the segment's other replicas. */
-  private elsewhere({ segment, replicas }: Segment): EastGuardError {
+  private redirectToReplicas({ segment, replicas }: Segment): EastGuardError {
     const others = replicas.filter((node) => node !== this.context.nodeId)
     const message = `topic ${this.runtime.topic.name}, partition ${this.partition}: this broker cannot read segment ${segment}; try another replica`
     return redirectError('NOT_REPLICA', message, {
@@ -311,7 +315,7 @@ export class Cursor implements PartitionReader {
 
   /** Redirects readers away from a stale replica, which may lag by any amount. */
   private staleness(copy: RangeReplica): EastGuardError | undefined {
-    return isStale(copy) ? this.elsewhere(copy.open) : undefined
+    return isStale(copy) ? this.redirectToReplicas(copy.open) : undefined
   }
 
   private missing(log: SegmentLog): EastGuardError {
@@ -347,7 +351,7 @@ export class Cursor implements PartitionReader {
   }
 
   /** Undefined when this broker has no replica of the open segment. */
-  private copy(): RangeReplica | undefined {
+  private replica(): RangeReplica | undefined {
     const { runtime, partition } = this
     if (runtime.deleted) {
       throw new EastGuardError('UNKNOWN_TOPIC', `the topic ${runtime.topic.name} was deleted`)
@@ -366,7 +370,7 @@ export class Cursor implements PartitionReader {
   }
 
   watch(watcher: Watcher): void {
-    const copy = this.copy()
+    const copy = this.replica()
     if (copy === undefined) {
       // Without a local replica, no commit would ever wake the watcher.
       watcher.wake()

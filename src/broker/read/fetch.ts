@@ -39,7 +39,7 @@ export class Fetch implements Watcher {
   private timer: Timer | undefined
   private running = false
   private again = false
-  private over = false
+  private completed = false
 
   constructor(
     clock: Clock,
@@ -66,15 +66,15 @@ export class Fetch implements Watcher {
 
   /** Abandons the fetch without calling `done`. */
   cancel(): void {
-    this.over = true
+    this.completed = true
     this.release()
     for (const { cursor } of this.parts) {
-      if (!(cursor instanceof EastGuardError)) cursor.giveUp()
+      if (!(cursor instanceof EastGuardError)) cursor.cancelRead()
     }
   }
 
   wake(): void {
-    if (this.over) return
+    if (this.completed) return
     if (this.running) this.again = true
     else void this.run()
   }
@@ -85,10 +85,10 @@ export class Fetch implements Watcher {
       this.again = false
       this.release()
       const read = await this.readAll()
-      if (this.over) return
+      if (this.completed) return
       const last = this.limits.maxWaitMs === 0 || this.clock.monotonic() >= this.deadline
       if (last || read.bytes >= this.limits.minBytes || read.failed) {
-        this.over = true
+        this.completed = true
         this.done(read.partitions)
         return
       }

@@ -12,27 +12,27 @@ export const FILE_READS_BYTES_MAX: number = 64 * 1024 * 1024
 const CLIENT_BYTES_MAX: number = 8 * 1024 * 1024
 
 /** A queued read. */
-interface Waiting {
+interface QueuedRead {
   readonly bytes: number
   readonly go: () => void
 }
 
 /** The read accounting of one connection or internal caller. */
-export interface ReadingClient {
+export interface ReadAccount {
   /** Queued reads in arrival order, keyed by the reader that can cancel them. */
-  readonly waiting: Map<object, Waiting>
+  readonly waiting: Map<object, QueuedRead>
   bytes: number
-  behind: boolean
+  paused: boolean
 }
 
-export function readingClient(): ReadingClient {
-  return { waiting: new Map(), bytes: 0, behind: false }
+export function newReadAccount(): ReadAccount {
+  return { waiting: new Map(), bytes: 0, paused: false }
 }
 
 export class FileReads {
   private readonly bytesMax: number
   /** Clients that wait only for the broker-wide budget, in round-robin order. */
-  private readonly ready = new Set<ReadingClient>()
+  private readonly ready = new Set<ReadAccount>()
   /** Bytes reserved by reads in flight. */
   bytes = 0
 
@@ -44,36 +44,36 @@ export class FileReads {
    * Queues a read; at most one per `reader`. The promise never settles if the read is cancelled.
    */
   async run<T>(
-    client: ReadingClient,
+    client: ReadAccount,
     reader: object,
     bytes: number,
     read: () => Promise<T>,
   ): Promise<T> {
     await new Promise<void>((go) => {
       client.waiting.set(reader, { bytes, go })
-      this.look(client)
+      this.dispatch(client)
     })
     try {
       return await read()
     } finally {
       this.bytes -= bytes
       client.bytes -= bytes
-      this.look(client)
+      this.dispatch(client)
     }
   }
 
-  giveUp(client: ReadingClient, reader: object): void {
-    if (client.waiting.delete(reader)) this.look(client)
+  cancel(client: ReadAccount, reader: object): void {
+    if (client.waiting.delete(reader)) this.dispatch(client)
   }
 
   /** Pauses the client's reads while it is not draining its responses. */
-  setBehind(client: ReadingClient, behind: boolean): void {
-    client.behind = behind
-    this.look(client)
+  setPaused(client: ReadAccount, behind: boolean): void {
+    client.paused = behind
+    this.dispatch(client)
   }
 
   /** Updates the client's eligibility and starts the reads that fit the budget. */
-  private look(changed: ReadingClient): void {
+  private dispatch(changed: ReadAccount): void {
     if (nextOf(changed) === undefined) this.ready.delete(changed)
     else this.ready.add(changed)
     for (const client of this.ready) {
@@ -92,7 +92,7 @@ export class FileReads {
   }
 }
 
-function nextOf({ waiting, bytes, behind }: ReadingClient): [object, Waiting] | undefined {
+function nextOf({ waiting, bytes, paused: behind }: ReadAccount): [object, QueuedRead] | undefined {
   if (behind) return undefined
   for (const next of waiting) {
     return bytes === 0 || bytes + next[1].bytes <= CLIENT_BYTES_MAX ? next : undefined

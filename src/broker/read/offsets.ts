@@ -9,9 +9,9 @@ import type { Cursor } from './cursor.ts'
 import type { FoundOffset, TimeSearch } from './time-search.ts'
 
 export async function latestOffset(cursor: Cursor): Promise<FoundOffset> {
-  await cursor.learnEnd()
+  await cursor.refreshEnd()
   const offset = await cursor.highWatermark()
-  const { endUnknown } = cursor
+  const { latestOffsetError: endUnknown } = cursor
   if (endUnknown !== undefined) throw endUnknown
   return { offset, timestamp: -1 }
 }
@@ -29,10 +29,10 @@ export async function offsetByTime(
   fromSegment: number,
 ): Promise<FoundOffset> {
   // Read the high watermark first: the search may miss records committed while it runs.
-  await cursor.learnEnd()
+  await cursor.refreshEnd()
   const known = await cursor.highWatermark()
   // Also read first: a later redirect could name a segment beyond those searched.
-  const { broken } = cursor
+  const { tailError: broken } = cursor
   const segments = segmentsOf(cursor.runtime.topic, cursor.partition)
   if (segments.every(({ segment }) => segment.segment < fromSegment)) {
     const message = `this broker has no metadata for segment ${fromSegment} yet`
@@ -45,10 +45,12 @@ export async function offsetByTime(
     const log = cursor.logOf(range, segment)
     if (log === undefined) continue
     try {
-      const found = await cursor.inTurn(0, () => firstInSegment(search, cursor, log, timestamp))
+      const found = await cursor.withReadBudget(0, () =>
+        firstInSegment(search, cursor, log, timestamp),
+      )
       if (found !== undefined) return found
     } catch (error) {
-      const why = cursor.unreadable(log, error)
+      const why = cursor.readError(log, error)
       if (why !== undefined) throw why
       return offsetByTime(search, cursor, timestamp, segment.segment)
     }

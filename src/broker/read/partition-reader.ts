@@ -16,7 +16,7 @@ export interface PartitionReader {
   /** The high watermark without waiting. Valid once `highWatermark` or `next` has completed. */
   committedEnd(): number
   /** OFFSET_OUT_OF_RANGE if `offset` is outside the log. Valid when `committedEnd` is. */
-  misplaced(): EastGuardError | undefined
+  offsetError(): EastGuardError | undefined
   /**
    * Returns committed entries without advancing: the one containing `offset`, then as many as fit
    * in `maxBytes`. Empty at the high watermark. Throws or rejects with UNKNOWN_TOPIC,
@@ -24,10 +24,10 @@ export interface PartitionReader {
    */
   next(maxBytes: number): readonly Entry[] | Promise<readonly Entry[]>
   /** Advances `offset` past the entries. */
-  passed(entries: readonly Entry[]): void
+  advance(entries: readonly Entry[]): void
   /** Wakes `watcher` once, when records are committed or the partition changes state. */
   watch(watcher: Watcher): void
   unwatch(watcher: Watcher): void
   /** Cancels a queued read. Its promise never settles. */
-  giveUp(): void
+  cancelRead(): void
 }

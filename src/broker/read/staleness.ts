@@ -9,19 +9,19 @@ import { RangeLeader } from '../range/leader.ts'
 import type { RangeReplica } from '../range/range-replica.ts'
 
 /** Checks per `hw_stale_ms`. */
-const LOOK_PARTS = 4
+const CHECKS_PER_PERIOD = 4
 
 export function isStale({ role, open, context }: RangeReplica): boolean {
   const now = context.clock.monotonic()
   if (role instanceof RangeFollower) {
-    const { heardAtMs } = role
+    const { lastContactMs: heardAtMs } = role
     return heardAtMs === undefined || now - heardAtMs >= context.hwStaleMs
   }
   if (!(role instanceof RangeLeader) || open.replicas.length === 1) return false
   return role.unleasedForMs(now) >= context.hwStaleMs
 }
 
-export class StaleWatch {
+export class StaleReplicaMonitor {
   private readonly clock: Clock
   private readonly watched: Set<RangeReplica>
   private readonly everyMs: number
@@ -30,17 +30,17 @@ export class StaleWatch {
   constructor(clock: Clock, watched: Set<RangeReplica>, hwStaleMs: number) {
     this.clock = clock
     this.watched = watched
-    this.everyMs = hwStaleMs / LOOK_PARTS
+    this.everyMs = hwStaleMs / CHECKS_PER_PERIOD
   }
 
   start(): void {
     this.timer = this.clock.after(msUntilAlignedTick(this.clock, this.everyMs), () => {
       this.start()
-      this.look()
+      this.check()
     })
   }
 
-  private look(): void {
+  private check(): void {
     for (const copy of Array.from(this.watched)) {
       if (copy.watchers.none) this.watched.delete(copy)
       else if (isStale(copy)) copy.watchers.wakeAll()

@@ -45,7 +45,7 @@ class StreamPartition implements Watcher {
   readonly index: number
   readonly cursor: PartitionReader
   queued = false
-  over = false
+  ended = false
   private readonly stream: ConsumeStream
 
   constructor(stream: ConsumeStream, index: number, cursor: PartitionReader) {
@@ -55,7 +55,7 @@ class StreamPartition implements Watcher {
   }
 
   wake(): void {
-    this.stream.ready(this)
+    this.stream.enqueue(this)
   }
 }
 
@@ -111,16 +111,16 @@ export class ConsumeStream {
     this.queue = []
     for (const partition of this.partitions) {
       partition.cursor.unwatch(partition)
-      partition.cursor.giveUp()
+      partition.cursor.cancelRead()
     }
   }
 
-  ready(partition: StreamPartition): void {
-    if (this.closed || partition.queued || partition.over) return
+  enqueue(partition: StreamPartition): void {
+    if (this.closed || partition.queued || partition.ended) return
     partition.queued = true
     // Report a deleted topic even without credit, since no further wake-up will come.
     if (partition.cursor.isTopicDeleted) {
-      this.turn(partition)
+      this.readPartition(partition)
       return
     }
     this.queue.push(partition)
@@ -133,17 +133,17 @@ export class ConsumeStream {
     while (this.credit > 0 && !this.blocked && !this.closed && this.reads < READS_MAX) {
       const partition = this.queue.shift()
       if (partition === undefined) break
-      this.turn(partition)
+      this.readPartition(partition)
     }
     this.pumping = false
   }
 
-  private turn(partition: StreamPartition): void {
+  private readPartition(partition: StreamPartition): void {
     const most = Math.min(this.credit, TURN_BYTES)
     try {
       const read = partition.cursor.next(most)
       if (read instanceof Promise) this.await(partition, read)
-      else this.give(partition, read)
+      else this.deliver(partition, read)
     } catch (error) {
       this.end(partition, error)
     }
@@ -155,7 +155,7 @@ export class ConsumeStream {
       .then(
         (entries) => {
           this.reads--
-          if (!this.closed) this.give(partition, entries)
+          if (!this.closed) this.deliver(partition, entries)
         },
         (error: unknown) => {
           this.reads--
@@ -168,7 +168,7 @@ export class ConsumeStream {
       )
   }
 
-  private give(partition: StreamPartition, entries: readonly Entry[]): void {
+  private deliver(partition: StreamPartition, entries: readonly Entry[]): void {
     const { cursor, index } = partition
     partition.queued = false
     // On a lagging replica, the high watermark may be below the reader's offset.
@@ -177,7 +177,7 @@ export class ConsumeStream {
       return
     }
     const wanted = this.span === undefined ? entries : entries.filter((entry) => this.wants(entry))
-    cursor.passed(entries)
+    cursor.advance(entries)
     for (const entry of wanted) this.credit -= entry.batch.length
     const highWatermark = cursor.committedEnd()
     if (!this.sink.push(index, highWatermark, cursor.logStart, cursor.offset, wanted)) {
@@ -194,7 +194,7 @@ export class ConsumeStream {
   }
 
   private end(partition: StreamPartition, error: unknown): void {
-    partition.over = true
+    partition.ended = true
     partition.queued = false
     if (!this.sink.ended(partition.index, toEastGuardError(error))) this.blocked = true
   }

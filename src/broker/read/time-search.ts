@@ -11,7 +11,7 @@ import {
 } from '../../base/compression/budget.ts'
 import { exceedsLimit } from '../../base/compression/refusal.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { inTurns, type Steps } from '../../base/steps.ts'
+import { runStepsYielding, type Steps } from '../../base/steps.ts'
 import { batchEndOffset, RecordReader, recordsSection } from '../../model/batch/decode.ts'
 import { baseOffset, batchCodec, maxTimestamp } from '../../model/batch/header.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
@@ -57,7 +57,7 @@ export class TimeSearch {
     const { compute, clock } = this.ports
     const undecodable = { offset: Math.max(baseOffset(batch), logStart), timestamp: -1 }
     const scan = (records?: Uint8Array): Promise<FoundOffset | undefined> =>
-      inTurns(firstRecord(batch, records, timestamp, logStart), clock)
+      runStepsYielding(firstRecord(batch, records, timestamp, logStart), clock)
     if (codec === 'none') return await scan().catch(() => undecodable)
     return await this.budget.run(async (maxBytes) => {
       if (this.countedBytes > DECOMPRESSED_BYTES_MAX) throw limitError(batch)

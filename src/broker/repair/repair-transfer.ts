@@ -8,7 +8,7 @@ import type { NodeId } from '../../model/ids.ts'
 import { placeOfKey, type SegmentKey } from '../../model/segment-key.ts'
 import type { Timer } from '../../ports/clock.ts'
 import { encodeEntries, entryBytes, NO_ENTRIES } from '../../wire/data/entries.ts'
-import { fetchedFrame } from '../../wire/data/load.ts'
+import { fetchedFrame } from '../../wire/data/payload-messages.ts'
 import type { Fetch, Fetched } from '../../wire/data/types.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { DataLinks, Flow } from '../transport/data/types.ts'
@@ -28,22 +28,22 @@ const NO_FRAMES: readonly Uint8Array[] = []
 export class RepairServer {
   private readonly context: ServerDeps
   private readonly links: DataLinks
-  private readonly running = new Map<NodeId, Set<Serving>>()
+  private readonly running = new Map<NodeId, Set<RepairResponse>>()
 
   constructor(context: ServerDeps, links: DataLinks) {
     this.context = context
     this.links = links
   }
 
-  link(node: NodeId): void {
+  onLinkChanged(node: NodeId): void {
     for (const serving of this.running.get(node) ?? []) serving.flow.close()
     this.running.delete(node)
   }
 
   receive(from: NodeId, fetch: Fetch): void {
-    const ofPeer = this.running.get(from) ?? new Set<Serving>()
+    const ofPeer = this.running.get(from) ?? new Set<RepairResponse>()
     this.running.set(from, ofPeer)
-    const serving = new Serving(this.links, from, fetch, () => ofPeer.delete(serving))
+    const serving = new RepairResponse(this.links, from, fetch, () => ofPeer.delete(serving))
     ofPeer.add(serving)
     if (ofPeer.size > FETCHES_MAX) return serving.end('too many concurrent repair requests')
     this.read(fetch).then(
@@ -85,7 +85,7 @@ export class RepairServer {
   }
 }
 
-class Serving {
+class RepairResponse {
   readonly flow: Flow
   private readonly fetch: Fetch
   private readonly onEnd: () => void
@@ -138,7 +138,7 @@ class Serving {
   }
 }
 
-interface Asked {
+interface PendingRequest {
   readonly node: NodeId
   readonly place: SegmentPlace
   readonly entries: Entry[]
@@ -150,7 +150,7 @@ interface Asked {
 export class RepairClient {
   private readonly context: ClientDeps
   private readonly links: DataLinks
-  private readonly asked = new Map<number, Asked>()
+  private readonly pending = new Map<number, PendingRequest>()
   private lastId = 0
 
   constructor(context: ClientDeps, links: DataLinks) {
@@ -172,35 +172,35 @@ export class RepairClient {
     const id = ++this.lastId
     return new Promise((resolve, reject) => {
       const settle = (result: readonly Entry[] | Error): void => {
-        const one = this.asked.get(id)
+        const one = this.pending.get(id)
         if (one === undefined) return
-        this.asked.delete(id)
+        this.pending.delete(id)
         one.timer.cancel()
         if (result instanceof Error) reject(result)
         else resolve(result)
       }
-      const timer = this.patience(id)
-      this.asked.set(id, { node, place: placeOfKey(key), entries: [], timer, settle })
+      const timer = this.startTimeout(id)
+      this.pending.set(id, { node, place: placeOfKey(key), entries: [], timer, settle })
       const sent = this.links.send(node, { kind: 'fetch', id, key, token, from, below, bytesMax })
       if (!sent) settle(notReady('the source broker cannot be reached'))
     })
   }
 
-  private patience(id: number): Timer {
+  private startTimeout(id: number): Timer {
     return this.context.clock.after(FETCH_TIMEOUT_MS, () => {
-      this.asked.get(id)?.settle(notReady('the repair request timed out'))
+      this.pending.get(id)?.settle(notReady('the repair request timed out'))
     })
   }
 
-  link(node: NodeId, up: boolean): void {
+  onLinkChanged(node: NodeId, up: boolean): void {
     if (up) return
-    for (const one of Array.from(this.asked.values())) {
+    for (const one of Array.from(this.pending.values())) {
       if (one.node === node) one.settle(notReady('the connection to the source broker was lost'))
     }
   }
 
   receive(from: NodeId, { id, place, entries, failed, last }: Fetched): void {
-    const one = this.asked.get(id)
+    const one = this.pending.get(id)
     if (one === undefined || one.node !== from) return
     if (place !== undefined && !samePlace(place, one.place)) {
       one.settle(notReady('the source broker sent entries of another segment'))
@@ -211,7 +211,7 @@ export class RepairClient {
     else if (last) one.settle(one.entries)
     else {
       one.timer.cancel()
-      one.timer = this.patience(id)
+      one.timer = this.startTimeout(id)
     }
   }
 }

@@ -17,17 +17,17 @@ import type { LogFields } from '../../ports/log.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import { changedSegments } from '../metadata/changed-segments.ts'
 import type { RangeContext } from '../range/context.ts'
-import { isOverruled } from '../range/segment-sealer.ts'
+import { isPastForcedEnd } from '../range/segment-sealer.ts'
 import type { RepairClient } from './repair-transfer.ts'
 
 type RepairerDeps = Pick<RangeContext, 'clock' | 'log' | 'metadata' | 'nodeId' | 'seals' | 'store'>
 
 const COPIES_MAX = 2
 const CHUNK_BYTES = 4 * 1024 * 1024
-const RETRY_MS_LEAST = 500
-const RETRY_MS_MOST = 30_000
+const RETRY_MS_MIN = 500
+const RETRY_MS_MAX = 30_000
 
-interface Wanted {
+interface RepairJob {
   readonly key: SegmentKey
   /** The cause. Logged on completion with `copied` and `sources`, which span all attempts. */
   readonly why: string
@@ -46,7 +46,7 @@ interface Fetched {
 export class SegmentRepairer {
   private readonly context: RepairerDeps
   private readonly fetches: RepairClient
-  private readonly wanted = new Map<string, Wanted>()
+  private readonly jobs = new Map<string, RepairJob>()
   private running = 0
   /** Total number of entries copied in this boot. */
   private copied = 0
@@ -59,27 +59,27 @@ export class SegmentRepairer {
     this.fetches = fetches
   }
 
-  get underWay(): number {
-    return this.wanted.size
+  get pendingCount(): number {
+    return this.jobs.size
   }
 
-  topicChanged(topic: Topic, before: Topic | undefined): void {
+  onTopicChanged(topic: Topic, before: Topic | undefined): void {
     const { topicId } = topic
     for (const { range, segment } of changedSegments(topic, before)) {
       if (segment.endEntry === undefined) continue
-      this.look({ topicId, range: range.range, segment: segment.segment }, segment)
+      this.checkSegment({ topicId, range: range.range, segment: segment.segment }, segment)
     }
   }
 
   /** Checks the local copy and queues a repair if it needs one. */
-  lookAt(key: SegmentKey): void {
+  check(key: SegmentKey): void {
     const segment = this.segmentOf(key)
-    if (segment !== undefined) this.look(key, segment)
+    if (segment !== undefined) this.checkSegment(key, segment)
   }
 
   /** The inspection result for a copy that has only the entries below `end`. */
   part(key: SegmentKey, end: number): InspectAnswer {
-    const wanted = this.wanted.get(keyText(key))
+    const wanted = this.jobs.get(keyText(key))
     const queued = wanted !== undefined && !wanted.running && wanted.timer === undefined
     return queued ? { kind: 'part', end, ahead: this.copied } : { kind: 'part', end }
   }
@@ -90,7 +90,7 @@ export class SegmentRepairer {
     return found === undefined ? undefined : segmentByNumber(found, segment)
   }
 
-  private look(key: SegmentKey, segment: Segment): void {
+  private checkSegment(key: SegmentKey, segment: Segment): void {
     const { nodeId, store, seals } = this.context
     const { endEntry, replicas } = segment
     if (endEntry === undefined || !replicas.includes(nodeId)) return
@@ -100,15 +100,15 @@ export class SegmentRepairer {
       if (!seals.has(key)) seals.seal(key, log, endEntry)
       return
     }
-    if (isWhole(log, endEntry) || this.sources(segment).length === 0) return
+    if (isComplete(log, endEntry) || this.sources(segment).length === 0) return
     const text = keyText(key)
-    if (this.wanted.has(text)) return
-    this.wanted.set(text, {
+    if (this.jobs.has(text)) return
+    this.jobs.set(text, {
       key,
-      why: whatIsWrong(log, endEntry),
+      why: repairReason(log, endEntry),
       copied: 0,
       sources: new Set(),
-      retryMs: RETRY_MS_LEAST,
+      retryMs: RETRY_MS_MIN,
       running: false,
       timer: undefined,
     })
@@ -123,7 +123,7 @@ export class SegmentRepairer {
   }
 
   private pump(): void {
-    for (const wanted of this.wanted.values()) {
+    for (const wanted of this.jobs.values()) {
       if (this.running >= COPIES_MAX || this.stopped) return
       if (wanted.running || wanted.timer !== undefined) continue
       wanted.running = true
@@ -132,7 +132,7 @@ export class SegmentRepairer {
     }
   }
 
-  private async run(wanted: Wanted): Promise<void> {
+  private async run(wanted: RepairJob): Promise<void> {
     const { key } = wanted
     const { log } = this.context
     let done = false
@@ -140,25 +140,25 @@ export class SegmentRepairer {
       done = await this.copy(wanted)
     } catch (error) {
       log.warn('a segment could not be repaired and will be tried again', {
-        ...this.about(key),
+        ...this.logFields(key),
         err: error,
       })
     }
     this.running--
     wanted.running = false
-    if (done || this.stopped) this.wanted.delete(keyText(key))
+    if (done || this.stopped) this.jobs.delete(keyText(key))
     else {
       wanted.timer = this.context.clock.after(wanted.retryMs, () => {
         wanted.timer = undefined
         this.pump()
       })
-      wanted.retryMs = Math.min(RETRY_MS_MOST, 2 * wanted.retryMs)
+      wanted.retryMs = Math.min(RETRY_MS_MAX, 2 * wanted.retryMs)
     }
     this.pump()
   }
 
   /** Returns true if the copy is complete or no longer needed, and false to retry later. */
-  private async copy(wanted: Wanted): Promise<boolean> {
+  private async copy(wanted: RepairJob): Promise<boolean> {
     const { store } = this.context
     const { key } = wanted
     for (;;) {
@@ -167,25 +167,32 @@ export class SegmentRepairer {
       if (!segment.replicas.includes(this.context.nodeId)) return true
       const { endEntry } = segment
       const found = store.find(key)
-      if (found !== undefined && isLost(found, endEntry) && !(await this.hasOther(key, segment))) {
+      if (
+        found !== undefined &&
+        isLost(found, endEntry) &&
+        !(await this.hasCompleteSource(key, segment))
+      ) {
         // An operator may have forced the end to a point before the damage.
-        if (!(await mayBeWhole(found, endEntry)) || !(await store.acquit(key, endEntry)))
+        if (
+          !(await mayBeWhole(found, endEntry)) ||
+          !(await store.clearDamageIfIntact(key, endEntry))
+        )
           return false
         this.context.log.info('a damaged segment is intact up to its end, and is served again', {
-          ...this.about(key),
+          ...this.logFields(key),
         })
       }
       const log = await this.openCopy(key, segment.endEntry)
       if (log === undefined) continue
-      if (isWhole(log, segment.endEntry)) {
-        this.tellRepaired(wanted)
+      if (isComplete(log, segment.endEntry)) {
+        this.logRepaired(wanted)
         return true
       }
       const fetched = await this.fetch(key, segment, log.end)
       if (fetched === undefined) return false
       const { source, entries } = fetched
       if (store.find(key) !== log) continue
-      await this.roomFor(entries)
+      await this.waitForCapacity(entries)
       await log.install(entries)
       this.copied += entries.length
       wanted.copied += entries.length
@@ -193,13 +200,13 @@ export class SegmentRepairer {
     }
   }
 
-  private about(key: SegmentKey): LogFields {
+  private logFields(key: SegmentKey): LogFields {
     return { topic: this.context.metadata.state.topics.get(key.topicId)?.name, ...key }
   }
 
-  private tellRepaired({ key, why, copied, sources }: Wanted): void {
+  private logRepaired({ key, why, copied, sources }: RepairJob): void {
     if (copied === 0) return
-    const fields = { ...this.about(key), entries: copied, sources: [...sources] }
+    const fields = { ...this.logFields(key), entries: copied, sources: [...sources] }
     this.context.log.info(`a segment was repaired: ${why}`, fields)
   }
 
@@ -207,7 +214,10 @@ export class SegmentRepairer {
    * True when another replica can serve every entry. Until then a damaged copy is kept: the others
    * may be incomplete, or damaged in places where this copy is intact.
    */
-  private async hasOther(key: SegmentKey, { endEntry = 0, replicas }: Segment): Promise<boolean> {
+  private async hasCompleteSource(
+    key: SegmentKey,
+    { endEntry = 0, replicas }: Segment,
+  ): Promise<boolean> {
     if (endEntry === 0) return true
     for (const node of replicas) {
       const last = await this.ask(node, key, undefined, endEntry - 1, endEntry)
@@ -234,7 +244,7 @@ export class SegmentRepairer {
     const found = store.find(key)
     if (found !== undefined && isLost(found, end)) {
       log.warn('replacing a damaged segment from other replicas', {
-        ...this.about(key),
+        ...this.logFields(key),
         damage: found.damage ?? 'the copy extends past the sealed end',
       })
       await store.quarantine(key, end)
@@ -284,7 +294,7 @@ export class SegmentRepairer {
     } catch (error) {
       if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
       log.error('a tail that is kept for repair is damaged', {
-        ...this.about(key),
+        ...this.logFields(key),
         token,
         err: error,
       })
@@ -314,42 +324,44 @@ export class SegmentRepairer {
   /**
    * Waits for capacity in the log store, so that repair obeys the same back-pressure as produce.
    */
-  private async roomFor(entries: readonly Entry[]): Promise<void> {
+  private async waitForCapacity(entries: readonly Entry[]): Promise<void> {
     let bytes = 0
     for (const { batch } of entries) bytes += batch.length
     for (;;) {
       if (this.stopped || this.context.store.room(bytes) === 'ok') return
       await new Promise<void>((resolve) => {
-        this.context.clock.after(RETRY_MS_LEAST, resolve)
+        this.context.clock.after(RETRY_MS_MIN, resolve)
       })
     }
   }
 
   stop(): void {
     this.stopped = true
-    for (const { timer } of this.wanted.values()) timer?.cancel()
+    for (const { timer } of this.jobs.values()) timer?.cancel()
   }
 }
 
 /** True if the copy must be replaced rather than completed. */
 function isLost(log: SegmentLog, end: number): boolean {
-  return log.damage !== undefined || isOverruled(log, end)
+  return log.damage !== undefined || isPastForcedEnd(log, end)
 }
 
 /** A fault in the file counts even while the cache or an open handle can still serve the entries. */
 async function mayBeWhole(log: SegmentLog, end: number): Promise<boolean> {
-  if (isOverruled(log, end) || log.durableEnd < end) return false
+  if (isPastForcedEnd(log, end) || log.durableEnd < end) return false
   if (log.verifier.fault === undefined) await log.verifier.verify(async () => {})
   return (log.verifier.fault?.validEntries ?? end) >= end
 }
 
-function whatIsWrong(log: SegmentLog | undefined, end: number): string {
+function repairReason(log: SegmentLog | undefined, end: number): string {
   if (log === undefined) return 'it was missing'
   if (log.damage !== undefined) return 'it was damaged'
-  return isOverruled(log, end) ? 'it went beyond the end' : `it had ${log.end} of ${end} entries`
+  return isPastForcedEnd(log, end)
+    ? 'it went beyond the end'
+    : `it had ${log.end} of ${end} entries`
 }
 
-function isWhole(log: SegmentLog | undefined, end: number): boolean {
+function isComplete(log: SegmentLog | undefined, end: number): boolean {
   if (log === undefined) return end === 0
   return log.damage === undefined && log.sealed && log.durableEnd >= end
 }

@@ -12,7 +12,7 @@ import type { Entry, SegmentPlace } from '../../model/entry.ts'
 import { type EncodedEntries, encodeEntries } from '../../wire/data/entries.ts'
 
 /** Maximum number of cached runs: roughly what a link sends in one turn. */
-const KEPT_MAX = 4
+const CACHED_RUNS_MAX = 4
 
 /** The part of an open segment's log that replication reads. */
 export interface SourceLog {
@@ -20,7 +20,7 @@ export interface SourceLog {
   readEntries(fromEntry: number, maxBytes: number): readonly Entry[] | undefined
 }
 
-interface Kept {
+interface CachedRun {
   readonly from: number
   readonly encoded: EncodedEntries
   /** True if the byte budget ended this run before the end of the log. */
@@ -33,7 +33,7 @@ export class EntrySource {
   private readonly log: () => SourceLog | undefined
   private readonly place: SegmentPlace
   private readonly followers: number
-  private kept: Kept[] = []
+  private cache: CachedRun[] = []
 
   constructor(log: () => SourceLog | undefined, place: SegmentPlace, followers: number) {
     this.log = log
@@ -44,8 +44,8 @@ export class EntrySource {
   /** Returns one follower's next run, or undefined if entry `from` is no longer in memory. */
   read(from: number, budgetBytes: number): EncodedEntries | undefined {
     const log = this.log()
-    const kept = this.kept.find((one) => one.from === from)
-    if (kept !== undefined && serves(kept, budgetBytes, log?.end ?? 0)) {
+    const kept = this.cache.find((one) => one.from === from)
+    if (kept !== undefined && isReusable(kept, budgetBytes, log?.end ?? 0)) {
       if (--kept.wanted === 0) this.drop(kept)
       return kept.encoded
     }
@@ -55,24 +55,24 @@ export class EntrySource {
     if (kept !== undefined) this.drop(kept)
     if (this.followers > 1 && encoded.count > 0) {
       const full = from + encoded.count < log.end
-      this.kept.push({ from, encoded, full, wanted: this.followers - 1 })
-      if (this.kept.length > KEPT_MAX) this.kept.shift()
+      this.cache.push({ from, encoded, full, wanted: this.followers - 1 })
+      if (this.cache.length > CACHED_RUNS_MAX) this.cache.shift()
     }
     return encoded
   }
 
   /** Clears the cache. Called when all entries are committed. */
   forget(): void {
-    if (this.kept.length > 0) this.kept = []
+    if (this.cache.length > 0) this.cache = []
   }
 
-  private drop(kept: Kept): void {
-    this.kept = this.kept.filter((one) => one !== kept)
+  private drop(kept: CachedRun): void {
+    this.cache = this.cache.filter((one) => one !== kept)
   }
 }
 
 /** True if a fresh encoding would cover about the same entries as the cached run. */
-function serves({ from, encoded, full }: Kept, budgetBytes: number, end: number): boolean {
+function isReusable({ from, encoded, full }: CachedRun, budgetBytes: number, end: number): boolean {
   const { count, bytes } = encoded
   if (count > 1 && bytes > budgetBytes) return false
   return full || from + count === end

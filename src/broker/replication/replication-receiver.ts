@@ -5,16 +5,22 @@
 import { openOf, rangeByNumber } from '../../core/metadata/lookup.ts'
 import { samePlace } from '../../model/entry.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Append, DataWord, Open, OpenedResult, Watermarks } from '../../wire/data/types.ts'
+import type {
+  Append,
+  DataControlMessage,
+  Open,
+  OpenedResult,
+  Watermarks,
+} from '../../wire/data/types.ts'
 import type { RangeContext } from '../range/context.ts'
-import { type FollowerEnds, RangeFollower } from '../range/follower.ts'
+import { type LeaderConnection, RangeFollower } from '../range/follower.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import type { DataLinks } from '../transport/data/types.ts'
 
 type ReceiverDeps = Pick<RangeContext, 'clock'>
 
 /** Delay before resending a response when the link's send buffer is full. */
-const AGAIN_MS = 10
+const RESEND_MS = 10
 
 export class ReplicationReceiver {
   private readonly context: ReceiverDeps
@@ -28,7 +34,7 @@ export class ReplicationReceiver {
     this.links = links
   }
 
-  link(node: NodeId, up: boolean): void {
+  onLinkChanged(node: NodeId, up: boolean): void {
     this.peers.get(node)?.close()
     if (up) this.peers.set(node, new IncomingPeer(node, this.context, this.links))
     else this.peers.delete(node)
@@ -40,7 +46,7 @@ export class ReplicationReceiver {
     const { channel } = open
     const answer = this.answer(from, boot, open)
     if (answer instanceof RangeFollower) peer.begin(channel, answer, open.highWatermark)
-    else peer.say(() => ({ kind: 'opened', channel, result: answer }))
+    else peer.respond(() => ({ kind: 'opened', channel, result: answer }))
   }
 
   private answer(from: NodeId, boot: number, { key, token }: Open): RangeFollower | OpenedResult {
@@ -74,13 +80,13 @@ export class ReplicationReceiver {
   watermarks(from: NodeId, { of }: Watermarks): void {
     const peer = this.peers.get(from)
     if (peer === undefined) return
-    if (of.length === 0) peer.heardAtMs = this.context.clock.monotonic()
-    for (const { channel, highWatermark } of of) peer.told(channel, highWatermark)
+    if (of.length === 0) peer.lastHeartbeatMs = this.context.clock.monotonic()
+    for (const { channel, highWatermark } of of) peer.onWatermark(channel, highWatermark)
   }
 }
 
-class IncomingPeer implements FollowerEnds {
-  heardAtMs: number
+class IncomingPeer implements LeaderConnection {
+  lastHeartbeatMs: number
   private readonly node: NodeId
   private readonly context: ReceiverDeps
   private readonly links: DataLinks
@@ -92,46 +98,46 @@ class IncomingPeer implements FollowerEnds {
    * Responses that did not fit the send buffer. They are queued because the leader does not ask
    * again on this connection. At most one per `open` and one per channel.
    */
-  private unsaid: (() => DataWord)[] = []
+  private unsent: (() => DataControlMessage)[] = []
   private closed = false
 
   constructor(node: NodeId, context: ReceiverDeps, links: DataLinks) {
     this.node = node
     this.context = context
     this.links = links
-    this.heardAtMs = context.clock.monotonic()
+    this.lastHeartbeatMs = context.clock.monotonic()
   }
 
   /** Sends or queues a response. The message is built at send time, so that it is current. */
-  say(message: () => DataWord): void {
-    if (this.unsaid.length === 0 && this.send(message())) return
-    if (this.unsaid.push(message) === 1) this.sayAgain()
+  respond(message: () => DataControlMessage): void {
+    if (this.unsent.length === 0 && this.send(message())) return
+    if (this.unsent.push(message) === 1) this.scheduleResend()
   }
 
-  private sayAgain(): void {
-    this.context.clock.after(AGAIN_MS, () => {
+  private scheduleResend(): void {
+    this.context.clock.after(RESEND_MS, () => {
       if (this.closed) return
-      const said = this.unsaid.findIndex((message) => !this.send(message()))
-      this.unsaid = said < 0 ? [] : this.unsaid.slice(said)
-      if (this.unsaid.length > 0) this.sayAgain()
+      const said = this.unsent.findIndex((message) => !this.send(message()))
+      this.unsent = said < 0 ? [] : this.unsent.slice(said)
+      if (this.unsent.length > 0) this.scheduleResend()
     })
   }
 
-  private send(message: DataWord): boolean {
+  private send(message: DataControlMessage): boolean {
     return this.links.send(this.node, message)
   }
 
   begin(channel: number, follower: RangeFollower, highWatermark: number): void {
-    this.left(follower)
+    this.onFollowerLeft(follower)
     this.followers.set(channel, follower)
     this.channels.set(follower, channel)
-    const segment = follower.begin(this)
+    const segment = follower.openStream(this)
     follower.onRefused = (entryNumber, why) => this.refuse(channel, entryNumber, why)
-    this.say(() => {
+    this.respond(() => {
       const { next, ackable: durableEnd } = segment
       return { kind: 'opened', channel, result: { kind: 'ready', next, durableEnd } }
     })
-    follower.heard(highWatermark)
+    follower.updateHighWatermark(highWatermark)
   }
 
   append({ channel, place, entries, highWatermark }: Append): void {
@@ -142,16 +148,16 @@ class IncomingPeer implements FollowerEnds {
       this.refuse(channel, first.entryNumber, 'the entry belongs to another segment')
       return
     }
-    const refused = follower.take(this.node, entries)
+    const refused = follower.append(this.node, entries)
     if (refused !== undefined) this.refuse(channel, refused.entryNumber, refused.why)
-    else follower.heard(highWatermark)
+    else follower.updateHighWatermark(highWatermark)
   }
 
-  told(channel: number, highWatermark: number): void {
-    this.followers.get(channel)?.told(highWatermark)
+  onWatermark(channel: number, highWatermark: number): void {
+    this.followers.get(channel)?.onWatermarkMessage(highWatermark)
   }
 
-  left(follower: RangeFollower): void {
+  onFollowerLeft(follower: RangeFollower): void {
     const channel = this.channels.get(follower)
     if (channel !== undefined) this.end(channel)
   }
@@ -161,7 +167,7 @@ class IncomingPeer implements FollowerEnds {
     // channel numbers.
     if (this.closed) return
     this.end(channel)
-    this.say(() => ({ kind: 'refuse', channel, entryNumber, why }))
+    this.respond(() => ({ kind: 'refuse', channel, entryNumber, why }))
   }
 
   private end(channel: number): void {
@@ -170,10 +176,10 @@ class IncomingPeer implements FollowerEnds {
     this.followers.delete(channel)
     this.channels.delete(follower)
     this.due.delete(follower)
-    follower.over(this)
+    follower.onStreamClosed(this)
   }
 
-  acked(follower: RangeFollower): void {
+  onAckable(follower: RangeFollower): void {
     this.due.add(follower)
     if (this.flushing) return
     this.flushing = true
@@ -193,7 +199,7 @@ class IncomingPeer implements FollowerEnds {
     if (this.send({ kind: 'acks', of })) return
     for (const follower of due) this.due.add(follower)
     this.flushing = true
-    this.context.clock.after(AGAIN_MS, () => this.flush())
+    this.context.clock.after(RESEND_MS, () => this.flush())
   }
 
   close(): void {

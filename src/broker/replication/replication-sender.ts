@@ -10,8 +10,8 @@
 import type { SegmentLeader } from '../../core/segment/leader.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { placeOfKey, type SegmentKey } from '../../model/segment-key.ts'
-import { DATA_FRAME_BYTES_ENOUGH } from '../../wire/data/frame.ts'
-import { appendFrame } from '../../wire/data/load.ts'
+import { DATA_FRAME_BYTES_TARGET } from '../../wire/data/frame.ts'
+import { appendFrame } from '../../wire/data/payload-messages.ts'
 import type { OpenedResult } from '../../wire/data/types.ts'
 import type { RangeLeader } from '../range/leader.ts'
 import type { Replicator } from '../range/replicator.ts'
@@ -19,8 +19,8 @@ import type { Flow } from '../transport/data/types.ts'
 import type { Channels } from './channels.ts'
 import { EntrySource } from './entry-source.ts'
 
-const NOT_YET_MS_LEAST = 5
-const NOT_YET_MS_MOST = 100
+const REOPEN_MS_MIN = 5
+const REOPEN_MS_MAX = 100
 const NO_FRAMES: readonly Uint8Array[] = []
 
 export class ReplicationSender implements Replicator {
@@ -45,14 +45,14 @@ export class ReplicationSender implements Replicator {
     this.streams = followers.map((node) => new FollowerStream(leader, node, key, source, channels))
   }
 
-  appended(): void {
-    for (const stream of this.streams) stream.appended()
+  onAppended(): void {
+    for (const stream of this.streams) stream.onAppended()
   }
 
-  committed(): void {
+  onCommitted(): void {
     const { log } = this.leader.copy
     if (log !== undefined && log.highWatermark === log.end) this.source?.forget()
-    for (const stream of this.streams) stream.committed()
+    for (const stream of this.streams) stream.onCommitted()
   }
 
   close(): void {
@@ -77,8 +77,8 @@ export class FollowerStream {
   private boot: number | undefined
   /** The next entry to be sent. */
   private next = 0
-  private toldHighWatermark = 0
-  private notYetMs = NOT_YET_MS_LEAST
+  private sentHighWatermark = 0
+  private reopenMs = REOPEN_MS_MIN
 
   constructor(
     leader: RangeLeader,
@@ -110,18 +110,18 @@ export class FollowerStream {
   }
 
   /** Polled on each heartbeat, which also keeps an idle leader's lease timestamp current. */
-  get leased(): boolean {
+  get hasLease(): boolean {
     const { leader } = this
     return leader.unleasedForMs(leader.context.clock.monotonic()) === 0
   }
 
   /** True if the current high watermark has not been sent to the follower. */
-  get hasNews(): boolean {
-    return this.state === 'streaming' && this.toldHighWatermark < this.highWatermark
+  get hasUnsentWatermark(): boolean {
+    return this.state === 'streaming' && this.sentHighWatermark < this.highWatermark
   }
 
-  told(): void {
-    this.toldHighWatermark = this.highWatermark
+  markWatermarkSent(): void {
+    this.sentHighWatermark = this.highWatermark
   }
 
   linkUp(): void {
@@ -146,14 +146,14 @@ export class FollowerStream {
 
   private openAgain(): void {
     this.state = 'down'
-    const ms = this.notYetMs
-    this.notYetMs = Math.min(NOT_YET_MS_MOST, 2 * ms)
+    const ms = this.reopenMs
+    this.reopenMs = Math.min(REOPEN_MS_MAX, 2 * ms)
     this.leader.context.clock.after(ms, () => {
       if (this.state === 'down' && this.channels.bootOf(this.node) !== undefined) this.linkUp()
     })
   }
 
-  opened(boot: number, result: OpenedResult): void {
+  onOpened(boot: number, result: OpenedResult): void {
     if (this.state !== 'opening') return
     if (result.kind === 'not-yet') return this.openAgain()
     if (result.kind === 'refused')
@@ -164,47 +164,47 @@ export class FollowerStream {
     const { end } = this
     if (next > end) return this.fail(`the follower has ${next} entries but the leader has ${end}`)
     this.state = 'streaming'
-    this.notYetMs = NOT_YET_MS_LEAST
+    this.reopenMs = REOPEN_MS_MIN
     this.next = next
-    this.toldHighWatermark = -1
-    this.leader.acked(this.node, durableEnd)
+    this.sentHighWatermark = -1
+    this.leader.onFollowerAck(this.node, durableEnd)
     if (this.next < this.end) this.flow.ready()
-    else this.channels.tellSoon(this)
+    else this.channels.queueWatermark(this)
   }
 
-  acked(end: number): void {
-    if (this.state === 'streaming') this.leader.acked(this.node, end)
+  onAck(end: number): void {
+    if (this.state === 'streaming') this.leader.onFollowerAck(this.node, end)
   }
 
-  refused(entryNumber: number, why: string): void {
+  onRefused(entryNumber: number, why: string): void {
     if (this.state !== 'over') this.fail(`the follower rejected entry ${entryNumber}: ${why}`)
   }
 
   private fail(why: string): void {
     this.close()
-    this.leader.failed(this.node, why)
+    this.leader.onFollowerFailed(this.node, why)
   }
 
-  appended(): void {
+  onAppended(): void {
     if (this.state === 'streaming') this.flow.ready()
   }
 
-  committed(): void {
-    if (this.state === 'streaming' && this.next >= this.end) this.channels.tellSoon(this)
+  onCommitted(): void {
+    if (this.state === 'streaming' && this.next >= this.end) this.channels.queueWatermark(this)
   }
 
   private fill(budgetBytes: number): readonly Uint8Array[] {
     if (this.state !== 'streaming' || this.next >= this.end) return NO_FRAMES
-    const encoded = this.source.read(this.next, Math.min(budgetBytes, DATA_FRAME_BYTES_ENOUGH))
+    const encoded = this.source.read(this.next, Math.min(budgetBytes, DATA_FRAME_BYTES_TARGET))
     if (encoded === undefined) {
       this.fail(`entry ${this.next} is not in memory any more`)
       return NO_FRAMES
     }
     if (encoded.count === 0) return NO_FRAMES
     this.next += encoded.count
-    this.told()
-    this.channels.tellNode(this.node)
-    return appendFrame({ channel: this.channel, highWatermark: this.toldHighWatermark }, encoded)
+    this.markWatermarkSent()
+    this.channels.flushWatermarks(this.node)
+    return appendFrame({ channel: this.channel, highWatermark: this.sentHighWatermark }, encoded)
   }
 
   close(): void {

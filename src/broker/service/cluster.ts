@@ -3,7 +3,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { DiskSpace } from '../../ports/disk.ts'
 import type { LogStore } from '../../storage/types.ts'
-import { brokenHere, describeCluster, reachable } from '../admin/describe-cluster.ts'
+import { describeCluster, localDamageAlerts, reachable } from '../admin/describe-cluster.ts'
 import { forceEnd } from '../admin/force-end.ts'
 import type { TopicService } from '../admin/topic-service.ts'
 import type { ClusterApi } from '../api/cluster.ts'
@@ -29,7 +29,7 @@ export function clusterApi(deps: Dependencies): ClusterApi {
   return {
     async describe() {
       const space = await deps.space()
-      const alerts = [...control.troubles(), ...brokenHere(replicaIndex)]
+      const alerts = [...control.troubles(), ...localDamageAlerts(replicaIndex)]
       return describeCluster(options, metadata.state, space, alerts, (node) =>
         node === options.nodeId ? store.isFull : control.diskFull(node),
       )

@@ -13,7 +13,7 @@ import type { MetadataLog } from '../metadata/types.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { Cursor, type CursorDeps } from '../read/cursor.ts'
-import { type FileReads, type ReadingClient, readingClient } from '../read/file-reads.ts'
+import { type FileReads, newReadAccount, type ReadAccount } from '../read/file-reads.ts'
 import { earliestOffset, latestOffset, offsetByTime } from '../read/offsets.ts'
 import { type FoundOffset, TimeSearch } from '../read/time-search.ts'
 
@@ -61,7 +61,7 @@ export class LocalPartitions {
     }
     const leader = runtime.leaderOf(partition)
     if (leader === undefined) {
-      const error = this.notHere(runtime, partition)
+      const error = this.routingError(runtime, partition)
       sink.refused(slot, error.code, error.message, redirectIn(error))
       return
     }
@@ -73,14 +73,14 @@ export class LocalPartitions {
     topicId: TopicId,
     partition: number,
     offset: number,
-    client: ReadingClient = readingClient(),
+    client: ReadAccount = newReadAccount(),
   ): Cursor | EastGuardError {
     if (this.deps.isStopped()) return new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
     const runtime = this.deps.runtimes.get(topicId)
     if (runtime === undefined) {
       return this.unknownTopic(topicId)
     }
-    if (runtime.openSegment(partition) === undefined) return this.notHere(runtime, partition)
+    if (runtime.openSegment(partition) === undefined) return this.routingError(runtime, partition)
     return new Cursor(this.deps.context, this.deps.reads, runtime, partition, offset, client)
   }
 
@@ -94,7 +94,7 @@ export class LocalPartitions {
     topicId: TopicId,
     partition: number,
     at: 'earliest' | 'latest' | number,
-    client: ReadingClient = readingClient(),
+    client: ReadAccount = newReadAccount(),
     fromSegment: number = 0,
     search: TimeSearch = this.timeSearch(),
   ): Promise<FoundOffset> {
@@ -109,7 +109,7 @@ export class LocalPartitions {
     }
   }
 
-  private notHere(runtime: TopicRuntime, partition: number): EastGuardError {
+  private routingError(runtime: TopicRuntime, partition: number): EastGuardError {
     const { name, policy } = runtime.topic
     const open = runtime.openSegment(partition)
     if (open === undefined) {

@@ -23,7 +23,7 @@ export function recordsApi({ partitions, topics, store, reads }: Dependencies): 
     allocateProducerId: () => topics.allocateProducerId(),
     openReader: (context, { topicId, partition, offset }) =>
       partitions.cursor(topicId, partition, offset, context.reads),
-    setReadsPaused: (context, paused) => reads.setBehind(context.reads, paused),
+    setReadsPaused: (context, paused) => reads.setPaused(context.reads, paused),
     findOffsets(context, queries) {
       const search = partitions.timeSearch()
       return Promise.all(

@@ -3,7 +3,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { LogStore } from '../../storage/types.ts'
-import { withHeld } from '../admin/local-segments.ts'
+import { withLocalSizes } from '../admin/local-segments.ts'
 import type { TopicService } from '../admin/topic-service.ts'
 import type { TopicsApi } from '../api/topics.ts'
 import type { Scrubber } from '../repair/scrubber.ts'
@@ -37,7 +37,7 @@ export function topicsApi({ topics, store, scrubber, pendingDrop }: Dependencies
     async describe(_context, ref) {
       const topic = await topics.findFresh(ref)
       await scrubber.files.check(topic)
-      return withHeld(topic, store)
+      return withLocalSizes(topic, store)
     },
     route: (_context, ref) => topics.findRoute(ref),
     list: () => topics.list(),

@@ -10,7 +10,7 @@
 import { assert } from '../../base/assert.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { RANGE_STATE_BYTES_MAX } from '../../core/producers/range-state.ts'
-import { unseenMs } from '../../core/segment/staging.ts'
+import { transferAllowanceMs } from '../../core/segment/staging.ts'
 import { ENVELOPE_BYTES, type Entry, type SegmentPlace, samePlace } from '../../model/entry.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { BATCH_BYTES_MAX, IN_FLIGHT_BYTES_MAX } from '../../model/limits.ts'
@@ -18,33 +18,33 @@ import { MIB } from '../../model/policy.ts'
 import { placeOfKey, type SegmentKey } from '../../model/segment-key.ts'
 import type { Timer } from '../../ports/clock.ts'
 import { encodeEntries, entriesBytes, entryBytes, NO_ENTRIES } from '../../wire/data/entries.ts'
-import { stageFrame } from '../../wire/data/load.ts'
+import { stageFrame } from '../../wire/data/payload-messages.ts'
 import type { Stage, StageDropped, StageStored } from '../../wire/data/types.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { DataLinks, Flow } from '../transport/data/types.ts'
-import { PART_BYTES, roomFor } from './snapshot-memory-budget.ts'
+import { memoryLimit, PART_BYTES } from './snapshot-memory-budget.ts'
 import {
   type RangeSnapshot,
   type SnapshotStoreDeps,
   type SnapshotTransport,
-  storePackage,
+  storeSnapshot,
 } from './stager.ts'
 
 type TransferDeps = SnapshotStoreDeps & Pick<RangeContext, 'clock' | 'nodeId' | 'timing'>
 
 /** Size limit for one snapshot, state plus tail. A range that exceeded it could never roll. */
-const PACKAGE_BYTES_MAX = 256 * MIB
+const SNAPSHOT_BYTES_MAX = 256 * MIB
 /** The leader's limit on uncommitted bytes, plus the one batch that may cross it. */
 const TAIL_BYTES_MAX = IN_FLIGHT_BYTES_MAX + BATCH_BYTES_MAX + ENVELOPE_BYTES
 assert(
-  RANGE_STATE_BYTES_MAX + TAIL_BYTES_MAX <= PACKAGE_BYTES_MAX,
+  RANGE_STATE_BYTES_MAX + TAIL_BYTES_MAX <= SNAPSHOT_BYTES_MAX,
   'the largest range snapshot fits the size limit',
 )
 
 const NO_STATE = new Uint8Array(0)
 const NO_FRAMES: readonly Uint8Array[] = []
 
-interface Order {
+interface Transfer {
   readonly node: NodeId
   readonly pack: RangeSnapshot
   readonly flow: Flow
@@ -65,7 +65,7 @@ interface Order {
 export class SnapshotSender implements SnapshotTransport {
   private readonly context: TransferDeps
   private readonly links: DataLinks
-  private readonly orders = new Map<number, Order>()
+  private readonly orders = new Map<number, Transfer>()
   private lastOrder = 0
 
   constructor(context: TransferDeps, links: DataLinks) {
@@ -74,12 +74,12 @@ export class SnapshotSender implements SnapshotTransport {
   }
 
   async store(node: NodeId, pack: RangeSnapshot, moved: (bytes: number) => void): Promise<void> {
-    if (node === this.context.nodeId) return await storePackage(this.context, pack)
+    if (node === this.context.nodeId) return await storeSnapshot(this.context, pack)
     const failed = await this.send(node, pack, moved)
     if (failed !== undefined) throw new EastGuardError('NOT_READY', failed)
   }
 
-  giveUp(token: string): void {
+  cancel(token: string): void {
     for (const { pack, settle } of this.orders.values()) {
       if (pack.token === token) settle('the snapshot transfer was cancelled')
     }
@@ -109,7 +109,7 @@ export class SnapshotSender implements SnapshotTransport {
         fill: (budget) => this.fill(id, budget),
       })
       const { clock, timing } = this.context
-      const timer = clock.after(timing.stageTimeoutMs, () => this.look(id))
+      const timer = clock.after(timing.stageTimeoutMs, () => this.checkTimeout(id))
       this.orders.set(id, {
         node,
         pack,
@@ -128,19 +128,19 @@ export class SnapshotSender implements SnapshotTransport {
     })
   }
 
-  private look(id: number): void {
+  private checkTimeout(id: number): void {
     const order = this.orders.get(id)
     if (order === undefined) return
     const { clock, timing } = this.context
-    const patienceMs = timing.stageTimeoutMs + (order.last ? unseenMs(order.bytes) : 0)
+    const patienceMs = timing.stageTimeoutMs + (order.last ? transferAllowanceMs(order.bytes) : 0)
     const leftMs = order.movedMs + patienceMs - clock.monotonic()
-    if (leftMs > 0) order.timer = clock.after(leftMs, () => this.look(id))
+    if (leftMs > 0) order.timer = clock.after(leftMs, () => this.checkTimeout(id))
     else if (order.last)
       order.settle(`the replica has not stored the snapshot within ${patienceMs} ms`)
     else order.settle(`the snapshot transfer made no progress for ${patienceMs} ms`)
   }
 
-  link(node: NodeId, up: boolean): void {
+  onLinkChanged(node: NodeId, up: boolean): void {
     for (const order of this.orders.values()) {
       if (order.node !== node) continue
       order.stateAt = 0
@@ -151,7 +151,7 @@ export class SnapshotSender implements SnapshotTransport {
     }
   }
 
-  stored(from: NodeId, { order: id, failed }: StageStored): void {
+  onStored(from: NodeId, { order: id, failed }: StageStored): void {
     const order = this.orders.get(id)
     if (order?.node === from) order.settle(failed)
   }
@@ -168,7 +168,7 @@ export class SnapshotSender implements SnapshotTransport {
       order.stateAt < pack.state.length ? [] : nextEntries(order, budget - state.length)
     order.tailAt += entries.length
     order.last = order.stateAt === pack.state.length && order.tailAt === pack.tail.length
-    this.given(order, state.length + entriesBytes(entries))
+    this.recordProgress(order, state.length + entriesBytes(entries))
     const { key, token, tailFrom, tail } = pack
     return stageFrame(
       {
@@ -186,7 +186,7 @@ export class SnapshotSender implements SnapshotTransport {
     )
   }
 
-  private given(order: Order, bytes: number): void {
+  private recordProgress(order: Transfer, bytes: number): void {
     order.bytes += bytes
     const more = order.bytes - order.farthest
     if (more <= 0) return
@@ -201,7 +201,7 @@ function placeBefore(successor: SegmentKey): SegmentPlace {
   return placeOfKey({ ...successor, segment: successor.segment - 1 })
 }
 
-function nextEntries({ pack, tailAt, stateAt }: Order, budget: number): readonly Entry[] {
+function nextEntries({ pack, tailAt, stateAt }: Transfer, budget: number): readonly Entry[] {
   let end = tailAt
   let bytes = 0
   while (end < pack.tail.length) {
@@ -223,15 +223,15 @@ interface Assembly {
 }
 
 /** Partial snapshots on a peer's current connection, by transfer id. */
-type Orders = Map<number, Assembly>
+type Assemblies = Map<number, Assembly>
 
 /** Reassembles snapshots from other brokers and writes them to the log store. */
 export class SnapshotReceiver {
   private readonly context: TransferDeps
   private readonly links: DataLinks
-  private readonly peers = new Map<NodeId, Orders>()
+  private readonly peers = new Map<NodeId, Assemblies>()
   /** Bytes reserved for snapshots that are being received or written. */
-  private taken = 0
+  private reservedBytes = 0
   /** Disk writes in flight, by token. */
   private readonly storing = new Map<string, Promise<void>>()
 
@@ -240,19 +240,19 @@ export class SnapshotReceiver {
     this.links = links
   }
 
-  link(node: NodeId): void {
-    for (const { bytes } of this.peers.get(node)?.values() ?? []) this.taken -= bytes
+  onLinkChanged(node: NodeId): void {
+    for (const { bytes } of this.peers.get(node)?.values() ?? []) this.reservedBytes -= bytes
     this.peers.delete(node)
   }
 
-  dropped(from: NodeId, { order }: StageDropped): void {
+  onDropped(from: NodeId, { order }: StageDropped): void {
     const orders = this.peers.get(from)
     if (orders !== undefined) this.drop(orders, order)
   }
 
   receive(from: NodeId, part: Stage): void {
     const { order } = part
-    const orders: Orders = this.peers.get(from) ?? new Map<number, Assembly>()
+    const orders: Assemblies = this.peers.get(from) ?? new Map<number, Assembly>()
     this.peers.set(from, orders)
     try {
       const known = orders.get(order)
@@ -260,7 +260,7 @@ export class SnapshotReceiver {
       if (known === undefined && part.stateOffset > 0) return
       const assembly = known ?? { state: NO_STATE, stateAt: 0, tail: [], bytes: 0, heardMs: 0 }
       orders.set(order, assembly)
-      this.take(assembly, part, known === undefined)
+      this.reserve(assembly, part, known === undefined)
       const whole = assemble(assembly, part)
       if (whole === undefined) return
       orders.delete(order)
@@ -274,7 +274,12 @@ export class SnapshotReceiver {
     }
   }
 
-  private answer(from: NodeId, orders: Orders, order: number, failed: string | undefined): void {
+  private answer(
+    from: NodeId,
+    orders: Assemblies,
+    order: number,
+    failed: string | undefined,
+  ): void {
     // The connection changed. A restarted peer may have reused the id for another snapshot.
     if (this.peers.get(from) !== orders) return
     this.links.send(from, { kind: 'stage-stored', order, failed })
@@ -284,14 +289,14 @@ export class SnapshotReceiver {
    * Reserves memory for a part; the first part also reserves the whole state. Throws before
    * allocating if a limit would be exceeded.
    */
-  private take(assembly: Assembly, { stateBytes, entries, last }: Stage, first: boolean): void {
+  private reserve(assembly: Assembly, { stateBytes, entries, last }: Stage, first: boolean): void {
     const bytes = (first ? stateBytes : 0) + entriesBytes(entries)
-    if (assembly.bytes + bytes > PACKAGE_BYTES_MAX) throw tooLarge()
+    if (assembly.bytes + bytes > SNAPSHOT_BYTES_MAX) throw tooLarge()
     assembly.heardMs = this.context.clock.monotonic()
-    const most = roomFor(first && last)
-    if (this.taken + bytes > most) this.dropIdle()
-    if (this.taken + bytes > most) throw noRoom(this.taken)
-    this.taken += bytes
+    const most = memoryLimit(first && last)
+    if (this.reservedBytes + bytes > most) this.dropIdle()
+    if (this.reservedBytes + bytes > most) throw memoryLimitReached(this.reservedBytes)
+    this.reservedBytes += bytes
     assembly.bytes += bytes
     if (first) assembly.state = new Uint8Array(stateBytes)
   }
@@ -308,8 +313,8 @@ export class SnapshotReceiver {
     }
   }
 
-  private drop(orders: Orders, order: number): void {
-    this.taken -= orders.get(order)?.bytes ?? 0
+  private drop(orders: Assemblies, order: number): void {
+    this.reservedBytes -= orders.get(order)?.bytes ?? 0
     orders.delete(order)
   }
 
@@ -320,11 +325,11 @@ export class SnapshotReceiver {
       if (this.context.staged.has(key, token)) return
       const before = this.storing.get(token)
       if (before !== undefined) return await before
-      const stored = storePackage(this.context, pack).finally(() => this.storing.delete(token))
+      const stored = storeSnapshot(this.context, pack).finally(() => this.storing.delete(token))
       this.storing.set(token, stored)
       await stored
     } finally {
-      this.taken -= bytes
+      this.reservedBytes -= bytes
     }
   }
 }
@@ -356,11 +361,11 @@ function outOfOrder(): EastGuardError {
 }
 
 function tooLarge(): EastGuardError {
-  const message = `the snapshot is larger than ${PACKAGE_BYTES_MAX} bytes`
+  const message = `the snapshot is larger than ${SNAPSHOT_BYTES_MAX} bytes`
   return new EastGuardError('MALFORMED_REQUEST', message)
 }
 
-function noRoom(taken: number): EastGuardError {
+function memoryLimitReached(taken: number): EastGuardError {
   const message = `the snapshot memory limit is reached: ${taken} bytes are in use`
   return new EastGuardError('NOT_READY', message)
 }

@@ -9,9 +9,9 @@
 // states are copied and encoded in steps, while the segment takes no appends.
 
 import { EastGuardError, messageOf } from '../../base/errors.ts'
-import { inTurns, type Steps } from '../../base/steps.ts'
+import { runStepsYielding, type Steps } from '../../base/steps.ts'
 import { RangeState } from '../../core/producers/range-state.ts'
-import { unseenMs } from '../../core/segment/staging.ts'
+import { transferAllowanceMs } from '../../core/segment/staging.ts'
 import type { Entry } from '../../model/entry.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { FailedReplica, StageOutcome } from '../../model/segment-ends.ts'
@@ -45,7 +45,7 @@ export interface RangeSnapshot {
 }
 
 /** An encoded range state with the values that the roll commits. */
-interface Fold {
+interface EncodedState {
   readonly bytes: Uint8Array
   readonly digest: string
   readonly nextOffsets: readonly number[]
@@ -58,7 +58,7 @@ export interface SnapshotTransport {
    */
   store(node: NodeId, pack: RangeSnapshot, moved: (bytes: number) => void): Promise<void>
   /** Cancels all transfers with this token. */
-  giveUp(token: string): void
+  cancel(token: string): void
 }
 
 interface Job {
@@ -71,13 +71,13 @@ interface Job {
 
 export class Stager {
   private readonly context: StagerDeps
-  private readonly roads: SnapshotTransport
+  private readonly transport: SnapshotTransport
   private readonly jobs = new Map<string, Job>()
-  private readonly room = new SnapshotMemoryBudget()
+  private readonly budget = new SnapshotMemoryBudget()
 
   constructor(context: StagerDeps, roads: SnapshotTransport) {
     this.context = context
-    this.roads = roads
+    this.transport = roads
   }
 
   /** Stages the successor of the replica's open segment. A repeated order only reports progress. */
@@ -85,20 +85,20 @@ export class Stager {
     const text = keyText(order.key)
     const running = this.jobs.get(text)
     if (running?.order.token === order.token) return this.report(running)
-    this.forget(order.key)
+    this.cancel(order.key)
     const job: Job = { copy, order, moved: 0, outcome: undefined }
     this.jobs.set(text, job)
     void this.run(job)
   }
 
   /** Cancels the segment's staging job, if any. */
-  forget(key: SegmentKey): void {
+  cancel(key: SegmentKey): void {
     const text = keyText(key)
     const job = this.jobs.get(text)
     this.jobs.delete(text)
     if (job === undefined) return
-    this.roads.giveUp(job.order.token)
-    this.room.next()
+    this.transport.cancel(job.order.token)
+    this.budget.admitWaiters()
   }
 
   private report({ order: { key, token }, outcome, moved }: Job): void {
@@ -107,20 +107,22 @@ export class Stager {
 
   private async run(job: Job): Promise<void> {
     job.outcome = await this.outcome(job)
-    if (this.wanted(job)) this.report(job)
+    if (this.isCurrent(job)) this.report(job)
   }
 
   /** False once the job has been superseded or the segment is no longer open here. */
-  private wanted(job: Job): boolean {
+  private isCurrent(job: Job): boolean {
     return this.jobs.get(keyText(job.order.key)) === job
   }
 
   /** Records progress and extends the local leader's roll time-out accordingly. */
-  private moved(job: Job, bytes: number): void {
+  private onProgress(job: Job, bytes: number): void {
     job.moved += bytes
     const { role } = job.copy
     if (role instanceof RangeLeader) {
-      role.segment?.handsOn(this.context.clock.monotonic() + unseenMs(job.moved))
+      role.segment?.extendRollTimeout(
+        this.context.clock.monotonic() + transferAllowanceMs(job.moved),
+      )
     }
   }
 
@@ -130,10 +132,10 @@ export class Stager {
     try {
       await copy.ensureLoaded()
       const tail = await this.entries(order.key, order.tailFrom, order.end)
-      const bytes = (copy.state?.encodedBytesMost ?? 0) + entriesBytes(tail)
-      leave = await this.room.enter(bytes, () => this.wanted(job))
-      if (!this.wanted(job)) return { failed: [] }
-      return await this.handOn(job, await this.fold(copy, order), tail)
+      const bytes = (copy.state?.encodedBytesMax ?? 0) + entriesBytes(tail)
+      leave = await this.budget.reserve(bytes, () => this.isCurrent(job))
+      if (!this.isCurrent(job)) return { failed: [] }
+      return await this.distribute(job, await this.stateAtEnd(copy, order), tail)
     } catch (error) {
       const why = messageOf(error)
       const { nodeId, log } = this.context
@@ -144,14 +146,18 @@ export class Stager {
     }
   }
 
-  private async handOn(job: Job, fold: Fold, tail: readonly Entry[]): Promise<StageOutcome> {
+  private async distribute(
+    job: Job,
+    fold: EncodedState,
+    tail: readonly Entry[],
+  ): Promise<StageOutcome> {
     const { order } = job
     const { token, tailFrom } = order
     const key = { ...order.key, segment: order.key.segment + 1 }
     const pack = { key, token, state: fold.bytes, tailFrom, tail }
-    if (!this.wanted(job)) return { failed: [] }
-    this.moved(job, pack.state.length + entriesBytes(pack.tail))
-    const moved = (bytes: number): void => this.moved(job, bytes)
+    if (!this.isCurrent(job)) return { failed: [] }
+    this.onProgress(job, pack.state.length + entriesBytes(pack.tail))
+    const moved = (bytes: number): void => this.onProgress(job, bytes)
     const stored = order.replicas.map((node) => this.storedAt(node, pack, moved))
     const failed = (await Promise.all(stored)).filter((one) => one !== undefined)
     if (failed.length > 0) return { failed }
@@ -164,7 +170,7 @@ export class Stager {
     moved: (bytes: number) => void,
   ): Promise<FailedReplica | undefined> {
     try {
-      await this.roads.store(node, pack, moved)
+      await this.transport.store(node, pack, moved)
       return undefined
     } catch (error) {
       return { node, why: messageOf(error) }
@@ -172,11 +178,11 @@ export class Stager {
   }
 
   /** Returns the range state after exactly the entries below the order's end. */
-  private async fold(copy: RangeReplica, order: StageOrder): Promise<Fold> {
+  private async stateAtEnd(copy: RangeReplica, order: StageOrder): Promise<EncodedState> {
     const { key, end } = order
     const { clock } = this.context
     if (copy.status === 'broken' && copy.key.segment === key.segment) {
-      return await encoded(await this.foldDamaged(copy, end), clock)
+      return await encoded(await this.salvageState(copy, end), clock)
     }
     await copy.ensureLoaded()
     const { state } = copy
@@ -190,16 +196,16 @@ export class Stager {
     }
     const now = await encoded(state, clock)
     // More entries committed during encoding. Start again from the new state.
-    if (state.digest() !== now.digest) return await this.fold(copy, order)
+    if (state.digest() !== now.digest) return await this.stateAtEnd(copy, order)
     if (committed === end) return now
-    const own = await inTurns(RangeState.decoding(now.bytes, state.expiryMs), clock)
+    const own = await runStepsYielding(RangeState.decoding(now.bytes, state.expiryMs), clock)
     own.begin(committed)
-    await inTurns(folding(own, await this.entries(key, committed, end)), clock)
+    await runStepsYielding(folding(own, await this.entries(key, committed, end)), clock)
     return await encoded(own, clock)
   }
 
   /** Rebuilds the state from a damaged copy, after an operator has forced the segment's end. */
-  private async foldDamaged(copy: RangeReplica, end: number): Promise<RangeState> {
+  private async salvageState(copy: RangeReplica, end: number): Promise<RangeState> {
     const { key } = copy
     const state = await stagedState(copy)
     const log = this.context.store.find(key)
@@ -233,10 +239,10 @@ export class Stager {
   }
 }
 
-async function encoded(state: RangeState, clock: Clock): Promise<Fold> {
+async function encoded(state: RangeState, clock: Clock): Promise<EncodedState> {
   const digest = state.digest()
   const nextOffsets = state.committedOffsets()
-  return { digest, nextOffsets, bytes: await inTurns(state.encoding(), clock) }
+  return { digest, nextOffsets, bytes: await runStepsYielding(state.encoding(), clock) }
 }
 
 function* folding(state: RangeState, entries: readonly Entry[]): Steps<void> {
@@ -246,12 +252,15 @@ function* folding(state: RangeState, entries: readonly Entry[]): Steps<void> {
   }
 }
 
-export async function storePackage(context: SnapshotStoreDeps, pack: RangeSnapshot): Promise<void> {
+export async function storeSnapshot(
+  context: SnapshotStoreDeps,
+  pack: RangeSnapshot,
+): Promise<void> {
   const { key, token, state, tail: entries } = pack
   const of = { ...key, segment: key.segment - 1 }
   const tail = entries.length === 0 ? {} : { tail: { of, entries } }
   try {
-    await context.store.stagePackage(key, token, { state, ...tail })
+    await context.store.stageSnapshot(key, token, { state, ...tail })
     context.staged.stored(key, token, state)
   } finally {
     // Even a failed write may leave files for the garbage collector.

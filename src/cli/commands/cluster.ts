@@ -12,11 +12,11 @@ import { wholeNumber } from './arguments.ts'
 import { leaderless, unsettled } from './settled.ts'
 
 /** How long the cluster must stay settled. It can look settled between rebalancing steps. */
-const STILL_MS = 3000
+const STABLE_MS = 3000
 /** Poll interval of `--wait`. */
-const LOOK_AGAIN_MS = 250
+const POLL_MS = 250
 /** Interval between progress messages of `--wait`. */
-const TELL_MS = 2000
+const PROGRESS_MS = 2000
 
 export function addClusterCommands(program: Command, context: () => CommandContext): void {
   program
@@ -73,7 +73,7 @@ async function lossesOf(context: CommandContext, named: string): Promise<readonl
   if (state === 'alive' && role === 'member') {
     losses.push(`broker ${nodeNumber} is alive and was not drained; run drain-broker first`)
   }
-  const alone = await keptAlone(context, nodeId)
+  const alone = await countUnreplicatedTopics(context, nodeId)
   if (alone === undefined) {
     losses.push(
       'metadata is unavailable, so records stored only on this broker cannot be identified',
@@ -87,7 +87,7 @@ async function lossesOf(context: CommandContext, named: string): Promise<readonl
 }
 
 /** Counts topics with a segment only on this broker. Undefined if metadata is unavailable. */
-async function keptAlone(
+async function countUnreplicatedTopics(
   { client, call }: CommandContext,
   nodeId: BrokerView['nodeId'],
 ): Promise<number | undefined> {
@@ -164,21 +164,21 @@ async function settledWithin(
     const [before, held] = [shares, info.brokers.map((broker) => [broker.shards, broker.leads])]
     shares = held.join()
     if (shares !== before || reasons.length > 0) stillSince = now
-    if (now >= deadline || now - stillSince >= STILL_MS) return info
+    if (now >= deadline || now - stillSince >= STABLE_MS) return info
     if (reasons.length > 0 && now >= reportAt) {
-      reportAt = now + TELL_MS
+      reportAt = now + PROGRESS_MS
       out.note(`waiting: ${reasons.join('; ')}`)
     }
-    await rest(LOOK_AGAIN_MS, signal)
+    await sleep(POLL_MS, signal)
   }
 }
 
 /** Rejects with ABORTED when the signal fires. */
-async function rest(ms: number, signal: AbortSignal): Promise<void> {
+async function sleep(ms: number, signal: AbortSignal): Promise<void> {
   await setTimeout(ms, undefined, { signal }).catch(() => throwIfInterrupted(signal))
 }
 
-function howOf({ state, role, diskFull }: BrokerInfo): string {
+function statusText({ state, role, diskFull }: BrokerInfo): string {
   return [state, role === 'member' ? '' : role, diskFull ? 'disk full' : '']
     .filter((word) => word !== '')
     .join(', ')
@@ -231,7 +231,7 @@ async function show({ out }: CommandContext, info: ClusterInfo): Promise<void> {
       broker.nodeNumber,
       broker.displayName || '-',
       broker.host === '' ? '-' : `${broker.host}:${broker.clientPort}`,
-      howOf(broker),
+      statusText(broker),
       broker.shards,
       broker.leads,
       broker.nodeId,

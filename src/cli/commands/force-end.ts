@@ -14,7 +14,7 @@ import { wholeNumber } from './arguments.ts'
 
 /** How long to wait for the next segment to open. */
 const OPENS_WITHIN_MS = 10_000
-const LOOK_AGAIN_MS = 100
+const POLL_MS = 100
 /** Maximum partitions listed in a message; a range may have thousands. */
 const PARTITIONS_SHOWN = 8
 
@@ -165,7 +165,7 @@ interface Forced {
 async function report(context: CommandContext, forced: Forced): Promise<void> {
   const { out } = context
   const { topic, number, segment, end, known, losses } = forced
-  const range = await succeeded(context, forced)
+  const range = await waitForNextSegment(context, forced)
   const next = range?.segments.find((one) => one.segment === segment + 1)
   const first = range?.firstPartition ?? 0
   const kept = (next?.firstOffsets ?? []).map((offset, i) => ({ partition: first + i, offset }))
@@ -203,7 +203,7 @@ async function report(context: CommandContext, forced: Forced): Promise<void> {
 }
 
 /** Waits for the next segment to open and returns the range; undefined on timeout. */
-async function succeeded(
+async function waitForNextSegment(
   context: CommandContext,
   { topic, number, segment }: Forced,
 ): Promise<RangeView | undefined> {
@@ -212,7 +212,7 @@ async function succeeded(
   while (performance.now() < deadline) {
     const range = await rangeOf(context, topic, number)
     if (range.segments.some((one) => one.segment > segment)) return range
-    await setTimeout(LOOK_AGAIN_MS, undefined, { signal }).catch(() => throwIfInterrupted(signal))
+    await setTimeout(POLL_MS, undefined, { signal }).catch(() => throwIfInterrupted(signal))
   }
   return undefined
 }

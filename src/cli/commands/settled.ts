@@ -5,9 +5,9 @@ import type { ClusterInfo } from '../../client/api.ts'
 import { plural } from '../output.ts'
 
 /** Allowed deviation as a fraction of the mean. Generous, because few shards hash unevenly. */
-const EVEN_WITHIN = 0.5
+const BALANCE_TOLERANCE = 0.5
 /** Minimum allowed deviation, in shards. */
-const EVEN_LEAST = 2
+const BALANCE_SLACK_MIN = 2
 
 /** The reasons why the cluster is not settled; empty if it is. */
 export function unsettled(info: ClusterInfo): readonly string[] {
@@ -41,9 +41,9 @@ export function unsettled(info: ClusterInfo): readonly string[] {
   // A shard grows from one voter directly to three, because two tolerate no failure.
   if (members.length === 2 && held.includes(0) && held.includes(shards))
     reasons.push('one broker keeps all metadata until a third one joins')
-  else if (!whole || !isEven(held, shards))
+  else if (!whole || !isBalanced(held, shards))
     reasons.push(`shards are being moved: brokers hold ${list(held)}`)
-  else if (shardsLed === shards && !isEven(led, shards))
+  else if (shardsLed === shards && !isBalanced(led, shards))
     reasons.push(`leadership is being spread: brokers lead ${list(led)}`)
   return reasons
 }
@@ -52,11 +52,11 @@ export function leaderless(count: number, shards: number): string {
   return `${count} of ${plural(shards, 'shard')} ${count === 1 ? 'has' : 'have'} no leader`
 }
 
-function isEven(shares: readonly number[], shards: number): boolean {
+function isBalanced(shares: readonly number[], shards: number): boolean {
   // Too few shards to expect a balance.
-  if (shards < shares.length * EVEN_LEAST) return true
+  if (shards < shares.length * BALANCE_SLACK_MIN) return true
   const mean = sum(shares) / Math.max(1, shares.length)
-  const within = Math.max(EVEN_LEAST, mean * EVEN_WITHIN)
+  const within = Math.max(BALANCE_SLACK_MIN, mean * BALANCE_TOLERANCE)
   return shares.every((share) => share > 0 && Math.abs(share - mean) <= within)
 }
 

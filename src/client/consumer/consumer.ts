@@ -4,20 +4,20 @@
 import type { Consumer, ConsumerBatch, ConsumerRecord } from '../api.ts'
 import { partitionsArgument, wholeArgument } from '../arguments.ts'
 import type { Cluster } from '../cluster.ts'
-import { Feed, type FeedPartition, type Taken } from './feed.ts'
+import { Feed, type FeedPartition, type FetchedBatch } from './feed.ts'
 import type { ConsumerSettings } from './settings.ts'
-import { type Unpacking, unpack } from './unpack.ts'
+import { type BatchDecoder, unpack } from './unpack.ts'
 import { reportUnreadable } from './unreadable.ts'
 
 /** A batch that is being unpacked. */
-interface Opened {
-  readonly taken: Taken
+interface OpenBatch {
+  readonly taken: FetchedBatch
   /** Undefined if there are no records and only the position advances. */
-  readonly unpacking: Unpacking | undefined
+  readonly unpacking: BatchDecoder | undefined
 }
 
 /** Decoded records of one batch, awaiting delivery. */
-interface Unpacked {
+interface DecodedRecords {
   readonly from: FeedPartition
   readonly epoch: number
   readonly records: readonly ConsumerRecord[]
@@ -34,8 +34,8 @@ export class LogConsumer implements Consumer {
   private readonly settings: ConsumerSettings
   private readonly feed: Feed
   private readonly onClosed: () => void
-  private opened: Opened | undefined
-  private current: Unpacked | undefined
+  private opened: OpenBatch | undefined
+  private current: DecodedRecords | undefined
   private at = 0
   private last: Promise<unknown> = Promise.resolve()
   /** Why the consumer stopped at unreadable records. Later calls reject with it too. */
@@ -56,7 +56,7 @@ export class LogConsumer implements Consumer {
   batches(): AsyncIterable<ConsumerBatch> {
     return {
       [Symbol.asyncIterator]: () => ({
-        next: () => this.inTurn(() => this.nextBatch()),
+        next: () => this.runSerially(() => this.nextBatch()),
         return: () => this.finish(),
       }),
     }
@@ -103,12 +103,12 @@ export class LogConsumer implements Consumer {
 
   private nextRecord(): Promise<Result<ConsumerRecord>> {
     if (!this.busy) {
-      const value = this.recordAtHand()
+      const value = this.takeBufferedRecord()
       if (value !== undefined) return Promise.resolve({ done: false, value })
     }
-    return this.inTurn(async () => {
+    return this.runSerially(async () => {
       for (;;) {
-        const value = this.recordAtHand()
+        const value = this.takeBufferedRecord()
         if (value !== undefined) return { done: false, value }
         const unpacked = await this.unpackNext()
         if (unpacked === undefined) return END
@@ -118,7 +118,7 @@ export class LogConsumer implements Consumer {
     })
   }
 
-  private recordAtHand(): ConsumerRecord | undefined {
+  private takeBufferedRecord(): ConsumerRecord | undefined {
     const { current } = this
     if (current === undefined) return undefined
     const { from, epoch, nextOffset } = current
@@ -146,7 +146,7 @@ export class LogConsumer implements Consumer {
   }
 
   /** The next records for this reader, all of one batch. */
-  private async unpackNext(): Promise<Unpacked | undefined> {
+  private async unpackNext(): Promise<DecodedRecords | undefined> {
     for (;;) {
       this.opened ??= await this.openNext()
       const { opened } = this
@@ -174,9 +174,9 @@ export class LogConsumer implements Consumer {
     }
   }
 
-  private async openNext(): Promise<Opened | undefined> {
+  private async openNext(): Promise<OpenBatch | undefined> {
     if (this.failure !== undefined) throw this.failure.error
-    let taken: Taken | undefined
+    let taken: FetchedBatch | undefined
     try {
       taken = await this.feed.take()
     } catch (error) {
@@ -212,7 +212,7 @@ export class LogConsumer implements Consumer {
   }
 
   /** Applies `onUnreadable`: returns the batch as an empty one, or closes the consumer and rejects. */
-  private async skipOrFail(taken: Taken, cause: unknown): Promise<Opened> {
+  private async skipOrFail(taken: FetchedBatch, cause: unknown): Promise<OpenBatch> {
     try {
       // A seek or a pause during decompression discards the batch.
       if (taken.from.epoch === taken.epoch)
@@ -226,7 +226,7 @@ export class LogConsumer implements Consumer {
   }
 
   /** Serialises overlapping calls to `next`. */
-  private inTurn<T>(run: () => Promise<T>): Promise<T> {
+  private runSerially<T>(run: () => Promise<T>): Promise<T> {
     this.busy = true
     const mine = this.last.then(run, run)
     this.last = mine

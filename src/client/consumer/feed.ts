@@ -12,16 +12,16 @@
 // offset to the position, and reopen the streams. Credit is returned as batches are dequeued, so
 // the queue holds at most `prefetchBytes` plus one batch per broker.
 
+import { Deque } from '../../base/deque.ts'
 import type { EastGuardError } from '../../base/errors.ts'
-import { Fifo } from '../../base/fifo.ts'
 import { batchEndOffset, batchesIn } from '../../model/batch/decode.ts'
 import type { ConsumeData } from '../../wire/native/consume-data.ts'
 import { type Abortable, unwatchAbort, watchAbort } from '../aborts.ts'
 import type { Cluster } from '../cluster.ts'
 import { type LogRange, outOfRange } from '../offsets.ts'
 import { aborted, deadlineIn } from '../timing.ts'
-import { asError, Readers } from './readers.ts'
-import { type ReadPartition } from './reading.ts'
+import { type ReadPartition } from './fetch-state.ts'
+import { asError, Fetcher } from './readers.ts'
 import type { ConsumerSettings } from './settings.ts'
 import { startOffsets } from './start.ts'
 
@@ -35,7 +35,7 @@ export interface FeedPartition extends ReadPartition {
   epoch: number
 }
 
-export interface Taken {
+export interface FetchedBatch {
   readonly from: FeedPartition
   readonly epoch: number
   /** Undefined if only the position advances: after key span filtering or an offset reset. */
@@ -46,8 +46,8 @@ export interface Taken {
   readonly highWatermark: number
 }
 
-function unbounded(): Fifo<Taken> {
-  return new Fifo(Number.MAX_SAFE_INTEGER)
+function unbounded(): Deque<FetchedBatch> {
+  return new Deque(Number.MAX_SAFE_INTEGER)
 }
 
 export class Feed implements Abortable {
@@ -55,8 +55,8 @@ export class Feed implements Abortable {
   private readonly cluster: Cluster
   private readonly settings: ConsumerSettings
   /** Bounded by credit, not by count. A ring buffer, so dequeued batches are released at once. */
-  private queue: Fifo<Taken> = unbounded()
-  private readonly readers: Readers<FeedPartition>
+  private queue: Deque<FetchedBatch> = unbounded()
+  private readonly readers: Fetcher<FeedPartition>
   private starting: Promise<void> | undefined
   private readonly seeks = new Map<number, number>()
   private readonly pauses = new Set<number>()
@@ -64,24 +64,24 @@ export class Feed implements Abortable {
   private failure: EastGuardError | undefined
   private closed = false
   /** Aborts the lookup of start offsets on close. */
-  private readonly over = new AbortController()
+  private readonly closeController = new AbortController()
   private wake: (() => void) | undefined
 
   constructor(cluster: Cluster, settings: ConsumerSettings) {
     this.cluster = cluster
     this.settings = settings
-    this.readers = new Readers<FeedPartition>(cluster, settings, {
-      pushed: (state, data) => this.pushed(state, data),
-      outOfRange: (state, range) => this.outOfRange(state, range),
-      lost: (state, nextOffset, error) => this.lost(state, nextOffset, error),
+    this.readers = new Fetcher<FeedPartition>(cluster, settings, {
+      pushed: (state, data) => this.onData(state, data),
+      outOfRange: (state, range) => this.onOutOfRange(state, range),
+      lost: (state, nextOffset, error) => this.onRecordsLost(state, nextOffset, error),
       failed: (error) => this.fail(error),
     })
     const { signal } = settings
-    if (signal?.aborted === true) this.aborted(signal)
+    if (signal?.aborted === true) this.onAbort(signal)
     else if (signal !== undefined) watchAbort(signal, this)
   }
 
-  aborted(signal: AbortSignal): void {
+  onAbort(signal: AbortSignal): void {
     this.queue = unbounded()
     // Also invalidate batches that were dequeued but not fully delivered.
     for (const state of this.partitions.values()) state.epoch++
@@ -89,7 +89,7 @@ export class Feed implements Abortable {
   }
 
   /** The next batch; undefined at the end. Only one caller at a time. */
-  async take(): Promise<Taken | undefined> {
+  async take(): Promise<FetchedBatch | undefined> {
     const idleAtMs = this.cluster.ports.clock.monotonic() + this.settings.idleTimeoutMs
     if (this.starting === undefined && this.failure === undefined && !this.closed) {
       this.starting = this.start().catch((error: unknown) => this.fail(asError(error)))
@@ -100,16 +100,16 @@ export class Feed implements Abortable {
       if (queued !== undefined) return queued
       if (this.failure !== undefined) throw this.failure
       if (this.closed || this.atEnd()) return undefined
-      await this.news(idleAtMs)
+      await this.waitForChange(idleAtMs)
     }
   }
 
   /** Waits for a state change. Ends the feed if there is none by `idleAtMs`. */
-  private news(idleAtMs: number): Promise<void> {
+  private waitForChange(idleAtMs: number): Promise<void> {
     const { clock } = this.cluster.ports
     return new Promise((resolve) => {
       const inMs = Math.max(0, idleAtMs - clock.monotonic())
-      const timer = inMs === Infinity ? undefined : clock.after(inMs, () => this.idle())
+      const timer = inMs === Infinity ? undefined : clock.after(inMs, () => this.onIdleTimeout())
       this.wake = () => {
         timer?.cancel()
         resolve()
@@ -118,7 +118,7 @@ export class Feed implements Abortable {
   }
 
   /** The idle timeout is an error unless every partition has been read to its end. */
-  private idle(): void {
+  private onIdleTimeout(): void {
     const unread = this.readers.unread()
     if (unread === undefined) this.close()
     else this.fail(unread)
@@ -166,7 +166,7 @@ export class Feed implements Abortable {
     const { signal } = this.settings
     if (signal !== undefined) unwatchAbort(signal, this)
     this.readers.close()
-    this.over.abort()
+    this.closeController.abort()
     this.wakeUp()
   }
 
@@ -183,9 +183,9 @@ export class Feed implements Abortable {
     wake?.()
   }
 
-  private shift(): Taken | undefined {
+  private shift(): FetchedBatch | undefined {
     for (let queued = this.queue.shift(); queued !== undefined; queued = this.queue.shift()) {
-      this.readers.taken(queued.from, queued.batch?.length ?? 0)
+      this.readers.returnCredit(queued.from, queued.batch?.length ?? 0)
       if (queued.epoch === queued.from.epoch && queued.from.position < queued.from.end)
         return queued
     }
@@ -201,7 +201,7 @@ export class Feed implements Abortable {
   private async start(): Promise<void> {
     const { cluster, settings } = this
     const ms = Math.min(cluster.settings.requestTimeoutMs, settings.idleTimeoutMs)
-    const deadline = deadlineIn(cluster.ports.clock, ms, this.over.signal)
+    const deadline = deadlineIn(cluster.ports.clock, ms, this.closeController.signal)
     const route = await cluster.freshRoute(settings.topic, deadline)
     const starts = await startOffsets(cluster, route, settings, deadline, this.seeks)
     for (const { partition, offset, end } of starts) {
@@ -225,7 +225,7 @@ export class Feed implements Abortable {
     state.fetchOffset = state.position
   }
 
-  private pushed(state: FeedPartition, data: ConsumeData): void {
+  private onData(state: FeedPartition, data: ConsumeData): void {
     const batches = batchesIn(data.batches)
     for (const [i, batch] of batches.entries()) {
       const last = i === batches.length - 1
@@ -247,7 +247,7 @@ export class Feed implements Abortable {
   }
 
   /** Queues the hole like a batch, so that it is reported in offset order, and fetches past it. */
-  private lost(from: FeedPartition, nextOffset: number, lost: EastGuardError): void {
+  private onRecordsLost(from: FeedPartition, nextOffset: number, lost: EastGuardError): void {
     const { epoch } = from
     this.queue.push({ from, epoch, batch: undefined, lost, nextOffset, highWatermark: nextOffset })
     from.fetchOffset = nextOffset
@@ -256,7 +256,7 @@ export class Feed implements Abortable {
   }
 
   /** Applies `onOffsetOutOfRange`: fails, or resets to the earliest or latest offset. */
-  private outOfRange(state: FeedPartition, range: LogRange): void {
+  private onOutOfRange(state: FeedPartition, range: LogRange): void {
     const { partition, fetchOffset } = state
     const { topic, onOffsetOutOfRange } = this.settings
     if (onOffsetOutOfRange === 'error') {

@@ -14,27 +14,27 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { ConsumeData } from '../../wire/native/consume-data.ts'
 import type { Cluster } from '../cluster.ts'
-import { mostTelling, outOfTime } from '../failures.ts'
+import { mostInformative, retriesTimedOut } from '../failures.ts'
 import { type LogRange, logRange } from '../offsets.ts'
-import { outOfReach } from '../out-of-reach.ts'
+import { unreachableError } from '../out-of-reach.ts'
 import { addressName, inRequests, type Replica, type TopicRoute } from '../route.ts'
 import { StallReporter } from '../stall-reporter.ts'
 import { deadlineIn } from '../timing.ts'
-import { drawTurn } from './choice.ts'
 import {
-  choose,
+  chooseReplica,
+  type FetchState,
   hasOther,
-  home,
   isBehind,
-  type Reading,
+  newFetchState,
+  preferredBroker,
   type ReadPartition,
-  readingOf,
-  sentBy,
-} from './reading.ts'
+  redirectTargetsOf,
+} from './fetch-state.ts'
+import { randomRotation } from './replica-selection.ts'
 import { Session } from './session.ts'
 import type { ConsumerSettings } from './settings.ts'
 
-interface ReadersEvents<P> {
+interface FetcherEvents<P> {
   pushed(state: P, data: ConsumeData): void
   /** The leader confirmed that the fetch offset is outside `range`. */
   outOfRange(state: P, range: LogRange): void
@@ -45,46 +45,46 @@ interface ReadersEvents<P> {
 }
 
 /** Broker switches allowed before backing off, which slows down redirect loops. */
-const HOPS_AT_ONCE = 4
+const HOPS_BEFORE_BACKOFF = 4
 /** How long a failed broker is skipped while other replicas are available. */
 const AVOID_MS = 10_000
 /** A stream that stayed open this long resets the partition's retry state. */
 const STEADY_MS = 5000
 /** Interval between checks for stalled partitions to log. */
-const TROUBLE_LOOK_MS = 1000
+const STALL_CHECK_MS = 1000
 /** Interval between attempts to return partitions to their preferred replica. */
-const HOME_MS = 30_000
+const PREFERRED_RETRY_MS = 30_000
 
-export class Readers<P extends ReadPartition> {
+export class Fetcher<P extends ReadPartition> {
   private readonly cluster: Cluster
   private readonly settings: ConsumerSettings
-  private readonly events: ReadersEvents<P>
-  private readonly patience: StallReporter
-  private readonly readings = new Map<number, Reading<P>>()
+  private readonly events: FetcherEvents<P>
+  private readonly stallReporter: StallReporter
+  private readonly readings = new Map<number, FetchState<P>>()
   private route: TopicRoute | undefined
   private sessions = new Set<Session>()
-  private moving = new Set<Reading<P>>()
+  private moving = new Set<FetchState<P>>()
   private moveQueued = false
   private reopenQueued = false
   private retryTimer: Timer | undefined
-  private homeTimer: Timer | undefined
-  private troubleTimer: Timer | undefined
+  private returnTimer: Timer | undefined
+  private stallTimer: Timer | undefined
   /** Incremented when all streams are closed, to invalidate pending lookups. */
   private openings = 0
   private closed = false
 
-  constructor(cluster: Cluster, settings: ConsumerSettings, events: ReadersEvents<P>) {
+  constructor(cluster: Cluster, settings: ConsumerSettings, events: FetcherEvents<P>) {
     this.cluster = cluster
     this.settings = settings
     this.events = events
     const { clock, log } = cluster.ports
-    this.patience = new StallReporter(clock, log, settings.topic, 'read')
+    this.stallReporter = new StallReporter(clock, log, settings.topic, 'read')
   }
 
   start(route: TopicRoute, states: Iterable<P>): void {
     this.route = route
-    const turn = drawTurn(this.cluster.ports.random)
-    for (const state of states) this.readings.set(state.partition, readingOf(state, turn))
+    const turn = randomRotation(this.cluster.ports.random)
+    for (const state of states) this.readings.set(state.partition, newFetchState(state, turn))
     this.read(this.readings.values())
   }
 
@@ -98,7 +98,7 @@ export class Readers<P extends ReadPartition> {
       if (this.closed) return
       this.closeSessions()
       // Earlier redirects applied to the old offsets.
-      for (const reading of this.readings.values()) reading.sentTo = []
+      for (const reading of this.readings.values()) reading.redirectTargets = []
       this.lookUp([...this.readings.values()])
     })
   }
@@ -107,16 +107,16 @@ export class Readers<P extends ReadPartition> {
   restart(state: P): void {
     const reading = this.readings.get(state.partition)
     if (reading === undefined) return
-    reading.sentTo = []
+    reading.redirectTargets = []
     this.move(reading)
   }
 
   /** Returns flow-control credit for dequeued bytes. */
-  taken(state: P, bytes: number): void {
+  returnCredit(state: P, bytes: number): void {
     const reading = this.readings.get(state.partition)
     if (reading === undefined) return
     reading.queuedBytes -= bytes
-    reading.session?.taken(bytes)
+    reading.session?.returnCredit(bytes)
   }
 
   /** An error for the first partition not read to its end; undefined if there is none. */
@@ -124,8 +124,8 @@ export class Readers<P extends ReadPartition> {
     for (const reading of this.readings.values()) {
       if (!isBehind(reading)) continue
       const what = `${this.readingOf(reading)} to its end`
-      if (reading.trouble !== undefined)
-        return outOfTime(what, this.toldOf(reading, reading.trouble.last))
+      if (reading.retryState !== undefined)
+        return retriesTimedOut(what, this.userError(reading, reading.retryState.last))
       const from =
         reading.session === undefined ? '' : `: no data received from ${reading.session.name}`
       return new EastGuardError('TIMEOUT', `${what} timed out${from}`)
@@ -135,8 +135,8 @@ export class Readers<P extends ReadPartition> {
 
   close(): void {
     this.closed = true
-    this.homeTimer?.cancel()
-    this.troubleTimer?.cancel()
+    this.returnTimer?.cancel()
+    this.stallTimer?.cancel()
     this.closeSessions()
   }
 
@@ -155,14 +155,14 @@ export class Readers<P extends ReadPartition> {
     return this.cluster.ports.clock.monotonic()
   }
 
-  private read(readings: Iterable<Reading<P>>): void {
+  private read(readings: Iterable<FetchState<P>>): void {
     const { route } = this
     if (route === undefined || this.closed) return
-    const groups = new Map<string, { replica: Replica | undefined; readings: Reading<P>[] }>()
+    const groups = new Map<string, { replica: Replica | undefined; readings: FetchState<P>[] }>()
     for (const reading of readings) {
       const { paused, position, end } = reading.state
       if (paused || position === end || reading.session !== undefined) continue
-      const replica = choose(route, reading, this.cluster.near, this.nowMs)
+      const replica = chooseReplica(route, reading, this.cluster.near, this.nowMs)
       const name = replica === undefined ? '' : addressName(replica.address)
       const group = groups.get(name)
       if (group === undefined) groups.set(name, { replica, readings: [reading] })
@@ -171,13 +171,13 @@ export class Readers<P extends ReadPartition> {
     for (const { replica, readings: group } of groups.values()) {
       for (const some of inRequests(group)) this.open(route, replica, some)
     }
-    this.armHome()
+    this.scheduleReturn()
   }
 
   private open(
     route: TopicRoute,
     replica: Replica | undefined,
-    group: readonly Reading<P>[],
+    group: readonly FetchState<P>[],
   ): void {
     let all = 0
     for (const { state } of this.readings.values()) if (!state.paused) all++
@@ -189,18 +189,20 @@ export class Readers<P extends ReadPartition> {
       offset: state.fetchOffset,
     }))
     const byPartition = new Map(group.map((reading) => [reading.state.partition, reading]))
-    const mine = (partition: number): Reading<P> | undefined => {
+    const mine = (partition: number): FetchState<P> | undefined => {
       const reading = byPartition.get(partition)
       return reading?.session === session ? reading : undefined
     }
     const connection = this.cluster.at(replica?.address)
     const session = new Session(connection, route.view.name, places, Math.max(1, share), {
-      opened: (partition, end) => this.opened(mine(partition), end),
-      pushed: (partition, data) => this.pushed(mine(partition), data),
-      partitionFailed: (partition, error) => this.failed(mine(partition), connection.name, error),
+      opened: (partition, end) => this.onOpened(mine(partition), end),
+      pushed: (partition, data) => this.onData(mine(partition), data),
+      partitionFailed: (partition, error) =>
+        this.onPartitionFailed(mine(partition), connection.name, error),
       lost: (error) => {
         this.sessions.delete(session)
-        for (const { partition } of places) this.failed(mine(partition), connection.name, error)
+        for (const { partition } of places)
+          this.onPartitionFailed(mine(partition), connection.name, error)
       },
     })
     this.sessions.add(session)
@@ -208,41 +210,45 @@ export class Readers<P extends ReadPartition> {
       reading.session = session
       reading.openedAtMs = Infinity
       reading.knownEnd = Infinity
-      if (reading.trouble !== undefined) reading.trouble.resting = false
+      if (reading.retryState !== undefined) reading.retryState.backingOff = false
     }
     const { requestTimeoutMs } = this.cluster.settings
     session.open(route.view.topicId, this.settings.keySpan, queuedBytes, requestTimeoutMs)
   }
 
-  private opened(reading: Reading<P> | undefined, end: number): void {
+  private onOpened(reading: FetchState<P> | undefined, end: number): void {
     if (reading === undefined) return
     reading.openedAtMs = this.nowMs
     reading.knownEnd = end
   }
 
-  private pushed(reading: Reading<P> | undefined, data: ConsumeData): void {
+  private onData(reading: FetchState<P> | undefined, data: ConsumeData): void {
     // Ignore a push that would move the fetch offset backwards.
     if (reading === undefined || data.nextOffset < reading.state.fetchOffset) return
     reading.queuedBytes += data.batches.length
     reading.knownEnd = data.highWatermark
-    this.well(reading)
+    this.clearRetryState(reading)
     reading.hops = 0
     this.events.pushed(reading.state, data)
   }
 
-  private well(reading: Reading<P>): void {
-    if (reading.trouble === undefined) return
-    reading.trouble = undefined
-    this.patience.well(reading.state.partition)
+  private clearRetryState(reading: FetchState<P>): void {
+    if (reading.retryState === undefined) return
+    reading.retryState = undefined
+    this.stallReporter.onSuccess(reading.state.partition)
   }
 
-  private failed(reading: Reading<P> | undefined, from: string, error: EastGuardError): void {
+  private onPartitionFailed(
+    reading: FetchState<P> | undefined,
+    from: string,
+    error: EastGuardError,
+  ): void {
     if (reading === undefined || this.closed) return
     const { nowMs } = this
     reading.session?.leave(reading.state.partition)
     reading.session = undefined
     if (nowMs - reading.openedAtMs >= STEADY_MS) {
-      this.well(reading)
+      this.clearRetryState(reading)
       reading.hops = 0
     }
     if (error.code === 'OFFSET_OUT_OF_RANGE') {
@@ -254,29 +260,31 @@ export class Readers<P extends ReadPartition> {
       this.events.lost(reading.state, nextOffset, error)
       return
     }
-    const sentTo = this.route === undefined ? [] : sentBy(this.route, reading, from, error)
-    if (sentTo.length > 0) reading.sentTo = sentTo
+    const sentTo =
+      this.route === undefined ? [] : redirectTargetsOf(this.route, reading, from, error)
+    if (sentTo.length > 0) reading.redirectTargets = sentTo
     else reading.avoided.add(from, nowMs + AVOID_MS)
     if (sentTo.length === 0 || error.code === 'NOT_LEADER') this.refresh()
-    this.goOn(reading, error)
+    this.failOver(reading, error)
   }
 
   /** Retries on another replica immediately if there is one, otherwise after a back-off. */
-  private goOn(reading: Reading<P>, error: EastGuardError): void {
+  private failOver(reading: FetchState<P>, error: EastGuardError): void {
     const other = this.route !== undefined && hasOther(this.route, reading, this.nowMs)
     // Retry these too: another copy may be intact, and a lagging broker may not know a new topic.
-    const elsewhere = error.code === 'DAMAGED' ? other : BEHIND.has(error.code)
+    const elsewhere = error.code === 'DAMAGED' ? other : STALE_METADATA_CODES.has(error.code)
     if (!error.retriable && !elsewhere) {
       this.events.failed(error)
       return
     }
     reading.hops++
-    if (other && reading.hops <= HOPS_AT_ONCE && !BEHIND.has(error.code)) this.move(reading)
-    else this.rest(reading, error)
+    if (other && reading.hops <= HOPS_BEFORE_BACKOFF && !STALE_METADATA_CODES.has(error.code))
+      this.move(reading)
+    else this.backOff(reading, error)
   }
 
   /** Batches moves in a microtask so that the partitions share a stream on their next broker. */
-  private move(reading: Reading<P>): void {
+  private move(reading: FetchState<P>): void {
     this.moving.add(reading)
     if (this.moveQueued) return
     this.moveQueued = true
@@ -288,61 +296,64 @@ export class Readers<P extends ReadPartition> {
     })
   }
 
-  private rest(reading: Reading<P>, error: EastGuardError): void {
+  private backOff(reading: FetchState<P>, error: EastGuardError): void {
     if (this.closed) return
     const { nowMs } = this
     const { random } = this.cluster.ports
     const { backoffMs, backoffMaxMs } = this.cluster.settings
-    const trouble = (reading.trouble ??= {
+    const trouble = (reading.retryState ??= {
       sinceMs: nowMs,
       backoff: new Backoff(random, backoffMs, backoffMaxMs),
       last: error,
       notBeforeMs: 0,
-      resting: false,
+      backingOff: false,
     })
-    trouble.last = mostTelling(trouble.last, error)
+    trouble.last = mostInformative(trouble.last, error)
     if (nowMs - trouble.sinceMs >= this.settings.unavailableTimeoutMs) {
-      const reported = this.toldOf(reading, trouble.last)
-      this.events.failed(outOfTime(this.readingOf(reading), reported))
+      const reported = this.userError(reading, trouble.last)
+      this.events.failed(retriesTimedOut(this.readingOf(reading), reported))
       return
     }
-    this.patience.failed(reading.state.partition, this.toldOf(reading, error))
-    this.watchTrouble()
+    this.stallReporter.onFailure(reading.state.partition, this.userError(reading, error))
+    this.scheduleStallCheck()
     trouble.notBeforeMs = nowMs + trouble.backoff.next()
-    trouble.resting = true
+    trouble.backingOff = true
     reading.hops = 0
     reading.avoided.clear()
-    if (this.route !== undefined) this.cluster.forgetRoute(this.route)
+    if (this.route !== undefined) this.cluster.markRouteStale(this.route)
     this.armRetry()
   }
 
   /** Reports stalls on a timer, because requests to unresponsive brokers are slow to fail. */
-  private watchTrouble(): void {
-    this.troubleTimer ??= this.cluster.ports.clock.after(TROUBLE_LOOK_MS, () => {
-      this.troubleTimer = undefined
+  private scheduleStallCheck(): void {
+    this.stallTimer ??= this.cluster.ports.clock.after(STALL_CHECK_MS, () => {
+      this.stallTimer = undefined
       for (const reading of this.readings.values()) {
-        if (reading.trouble === undefined) continue
-        const { last } = reading.trouble
-        this.patience.failed(reading.state.partition, this.toldOf(reading, last))
-        this.watchTrouble()
+        if (reading.retryState === undefined) continue
+        const { last } = reading.retryState
+        this.stallReporter.onFailure(reading.state.partition, this.userError(reading, last))
+        this.scheduleStallCheck()
         return
       }
     })
   }
 
   /** Rewords a routing error to name the partition's brokers. */
-  private toldOf({ state: { partition } }: Reading<P>, error: EastGuardError): EastGuardError {
-    return this.route === undefined ? error : outOfReach(this.route, partition, error)
+  private userError(
+    { state: { partition } }: FetchState<P>,
+    error: EastGuardError,
+  ): EastGuardError {
+    return this.route === undefined ? error : unreachableError(this.route, partition, error)
   }
 
-  private readingOf({ state: { partition } }: Reading<P>): string {
+  private readingOf({ state: { partition } }: FetchState<P>): string {
     return `reading partition ${partition} of '${this.settings.topic}'`
   }
 
   private armRetry(): void {
     let nextMs = Infinity
-    for (const { trouble } of this.readings.values()) {
-      if (trouble?.resting === true) nextMs = Math.min(nextMs, trouble.notBeforeMs)
+    for (const { retryState: trouble } of this.readings.values()) {
+      if (trouble?.backingOff === true) nextMs = Math.min(nextMs, trouble.notBeforeMs)
     }
     this.retryTimer?.cancel()
     this.retryTimer = undefined
@@ -354,11 +365,11 @@ export class Readers<P extends ReadPartition> {
   private retry(): void {
     this.retryTimer = undefined
     const { nowMs } = this
-    const due: Reading<P>[] = []
+    const due: FetchState<P>[] = []
     for (const reading of this.readings.values()) {
-      const { trouble } = reading
-      if (trouble?.resting !== true || trouble.notBeforeMs > nowMs) continue
-      trouble.resting = false
+      const { retryState: trouble } = reading
+      if (trouble?.backingOff !== true || trouble.notBeforeMs > nowMs) continue
+      trouble.backingOff = false
       due.push(reading)
     }
     this.armRetry()
@@ -366,28 +377,28 @@ export class Readers<P extends ReadPartition> {
   }
 
   /** Obtains a current route and resumes the partitions. */
-  private lookUp(readings: readonly Reading<P>[]): void {
+  private lookUp(readings: readonly FetchState<P>[]): void {
     const opening = this.openings
     const { nowMs } = this
     let leftMs = this.cluster.settings.requestTimeoutMs
-    for (const { trouble } of readings) {
+    for (const { retryState: trouble } of readings) {
       const pastMs = nowMs - (trouble?.sinceMs ?? nowMs)
       leftMs = Math.min(leftMs, this.settings.unavailableTimeoutMs - pastMs)
     }
-    this.routed(Math.max(1, leftMs)).then(
+    this.loadRoute(Math.max(1, leftMs)).then(
       () => {
         if (opening === this.openings) this.read(readings)
       },
       (error: unknown) => {
         if (opening !== this.openings) return
         const reported = asError(error)
-        if (reported.retriable) for (const reading of readings) this.rest(reading, reported)
+        if (reported.retriable) for (const reading of readings) this.backOff(reading, reported)
         else this.events.failed(reported)
       },
     )
   }
 
-  private async routed(ms: number): Promise<void> {
+  private async loadRoute(ms: number): Promise<void> {
     const { topic } = this.settings
     const route = await this.cluster.route(topic, deadlineIn(this.cluster.ports.clock, ms))
     if (this.route !== undefined && route.view.topicId !== this.route.view.topicId) {
@@ -399,14 +410,14 @@ export class Readers<P extends ReadPartition> {
 
   /** Reloads the route in the background for the next replica selection. */
   private refresh(): void {
-    if (this.route !== undefined) this.cluster.forgetRoute(this.route)
-    this.routed(this.cluster.settings.requestTimeoutMs).catch((error: unknown) => {
+    if (this.route !== undefined) this.cluster.markRouteStale(this.route)
+    this.loadRoute(this.cluster.settings.requestTimeoutMs).catch((error: unknown) => {
       const reported = asError(error)
       if (!reported.retriable && !this.closed) this.events.failed(reported)
     })
   }
 
-  private checkRange(reading: Reading<P>, from: string): void {
+  private checkRange(reading: FetchState<P>, from: string): void {
     const { route, openings } = this
     if (route === undefined) return
     const { state } = reading
@@ -425,28 +436,28 @@ export class Readers<P extends ReadPartition> {
         }
         reading.avoided.add(from, this.nowMs + AVOID_MS)
         const message = `${from} does not know of offset ${fetchOffset} yet`
-        this.goOn(reading, new EastGuardError('NOT_REPLICA', message))
+        this.failOver(reading, new EastGuardError('NOT_REPLICA', message))
       },
       (error: unknown) => {
-        if (stands()) this.goOn(reading, asError(error))
+        if (stands()) this.failOver(reading, asError(error))
       },
     )
   }
 
-  private armHome(): void {
-    if (this.homeTimer !== undefined || this.closed) return
+  private scheduleReturn(): void {
+    if (this.returnTimer !== undefined || this.closed) return
     if (![...this.readings.values()].some(({ away }) => away)) return
-    this.homeTimer = this.cluster.ports.clock.after(HOME_MS, () => {
-      this.homeTimer = undefined
-      this.goHome()
+    this.returnTimer = this.cluster.ports.clock.after(PREFERRED_RETRY_MS, () => {
+      this.returnTimer = undefined
+      this.returnToPreferred()
     })
   }
 
   /** Returns partitions to their preferred replica, reopening all partitions on their streams. */
-  private goHome(): void {
+  private returnToPreferred(): void {
     const opening = this.openings
-    if (this.route !== undefined) this.cluster.forgetRoute(this.route)
-    this.routed(this.cluster.settings.requestTimeoutMs).then(
+    if (this.route !== undefined) this.cluster.markRouteStale(this.route)
+    this.loadRoute(this.cluster.settings.requestTimeoutMs).then(
       () => {
         const { route, nowMs } = this
         if (opening !== this.openings || route === undefined) return
@@ -454,27 +465,28 @@ export class Readers<P extends ReadPartition> {
         for (const reading of this.readings.values()) {
           const { session } = reading
           if (session === undefined || !reading.away) continue
-          if (session.name !== home(route, reading, this.cluster.near, nowMs)) left.add(session)
+          if (session.name !== preferredBroker(route, reading, this.cluster.near, nowMs))
+            left.add(session)
         }
         for (const session of left) session.close()
-        const moved: Reading<P>[] = []
+        const moved: FetchState<P>[] = []
         for (const reading of this.readings.values()) {
           if (reading.session === undefined || !left.has(reading.session)) continue
           reading.session = undefined
-          reading.sentTo = []
+          reading.redirectTargets = []
           moved.push(reading)
         }
         for (const session of left) this.sessions.delete(session)
         this.read(moved)
       },
       // The current replica still works, so try again later.
-      () => this.armHome(),
+      () => this.scheduleReturn(),
     )
   }
 }
 
 /** Errors that mean either a deleted topic or a broker with stale metadata. */
-const BEHIND: ReadonlySet<string> = new Set(['UNKNOWN_TOPIC', 'UNKNOWN_PARTITION'])
+const STALE_METADATA_CODES: ReadonlySet<string> = new Set(['UNKNOWN_TOPIC', 'UNKNOWN_PARTITION'])
 
 export function asError(error: unknown): EastGuardError {
   if (error instanceof EastGuardError) return error

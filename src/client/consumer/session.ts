@@ -36,7 +36,7 @@ export class Session implements StreamHandler {
   private readonly events: SessionEvents
   private requestId = 0
   private owedBytes = 0
-  private over = false
+  private closed = false
   /** Partitions that still use this stream. */
   private readonly live: Set<number>
 
@@ -74,14 +74,14 @@ export class Session implements StreamHandler {
     }
     const frame = requestFrame(consume, VERSION_MAX, 0, request)
     this.requestId = this.connection.call([frame], timeoutMs, {
-      answered: (payload) => this.answered(payload),
-      failed: (error) => this.lost(error),
+      onResponse: (payload) => this.onResponse(payload),
+      onFailure: (error) => this.onLost(error),
     })
-    if (!this.over) this.connection.attach(this.requestId, this)
+    if (!this.closed) this.connection.attach(this.requestId, this)
   }
 
-  private answered(payload: Uint8Array): void {
-    if (this.over) return
+  private onResponse(payload: Uint8Array): void {
+    if (this.closed) return
     try {
       const response = readResponse(consume, payload)
       for (const [i, { partition }] of this.partitions.entries()) {
@@ -92,12 +92,12 @@ export class Session implements StreamHandler {
         else this.events.partitionFailed(partition, this.errorOf(reported, partition))
       }
     } catch (error) {
-      this.lost(asError(error))
+      this.onLost(asError(error))
     }
   }
 
-  pushed(payload: Uint8Array): void {
-    if (this.over) return
+  onPush(payload: Uint8Array): void {
+    if (this.closed) return
     try {
       const data = readConsumeData(payload)
       const place = this.partitions[data.index]
@@ -111,24 +111,24 @@ export class Session implements StreamHandler {
       if (data.error === undefined) this.events.pushed(partition, data)
       else this.events.partitionFailed(partition, this.errorOf(data, partition, data.nextOffset))
     } catch (error) {
-      this.lost(asError(error))
+      this.onLost(asError(error))
     }
   }
 
-  lost(error: EastGuardError): void {
-    if (this.over) return
+  onLost(error: EastGuardError): void {
+    if (this.closed) return
     this.close()
     this.events.lost(error)
   }
 
   /** Returns credit to the broker once a quarter of the window has been consumed. */
-  taken(bytes: number): void {
-    if (this.over) return
+  returnCredit(bytes: number): void {
+    if (this.closed) return
     this.owedBytes += bytes
     if (this.owedBytes * 4 < this.creditBytes) return
     const grant = { bytes: this.owedBytes }
     this.owedBytes = 0
-    this.connection.tell(requestFrame(consumeCredit, VERSION_MAX, this.requestId, grant))
+    this.connection.sendOneWay(requestFrame(consumeCredit, VERSION_MAX, this.requestId, grant))
   }
 
   /** Removes a partition, and closes the stream if it was the last. */
@@ -138,11 +138,11 @@ export class Session implements StreamHandler {
   }
 
   close(): void {
-    if (this.over) return
-    this.over = true
+    if (this.closed) return
+    this.closed = true
     this.connection.detach(this.requestId)
     this.connection.forget(this.requestId)
-    this.connection.tell(requestFrame(consumeClose, VERSION_MAX, this.requestId, {}))
+    this.connection.sendOneWay(requestFrame(consumeClose, VERSION_MAX, this.requestId, {}))
   }
 
   /** `nextOffset` is the next readable offset, or -1 if unknown. */

@@ -22,7 +22,7 @@ export interface ConsumerSettings {
 
 const HASH_MAX = 0xffff_ffff
 /** Leaves headroom in the u32 credit counter, to which grants are added. */
-const PREFETCH_BYTES_MOST: number = 1024 * MIB
+const PREFETCH_BYTES_MAX: number = 1024 * MIB
 
 const hash = whole(0, HASH_MAX)
 const offset = whole(0, Number.MAX_SAFE_INTEGER)
@@ -54,7 +54,7 @@ const OPTIONS = z.object({
     .object({ least: hash, greatest: hash }, '{ least, greatest } is needed')
     .refine(({ least, greatest }) => least <= greatest, 'least must not be above greatest')
     .optional(),
-  prefetchBytes: whole(1, PREFETCH_BYTES_MOST).default(8 * MIB),
+  prefetchBytes: whole(1, PREFETCH_BYTES_MAX).default(8 * MIB),
   onOffsetOutOfRange: oneOf(['error', 'earliest', 'latest']).default('error'),
   onUnreadable: z
     .custom<ConsumerSettings['onUnreadable']>(

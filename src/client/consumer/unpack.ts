@@ -11,7 +11,7 @@ import type { ConsumerRecord, KeySpan } from '../api.ts'
 /** Records decoded per call; enough to make the call overhead negligible. */
 const PART_RECORDS_MAX = 4096
 
-export interface Wanted {
+export interface RecordFilter {
   readonly topic: string
   readonly partition: number
   /** Selects offsets in [from, end). */
@@ -25,11 +25,11 @@ export interface Wanted {
  * Decodes a batch incrementally. The record objects of a whole batch would live long enough to be
  * promoted to the old generation, where garbage accumulates.
  */
-export class Unpacking {
+export class BatchDecoder {
   private readonly reader: RecordReader
-  private readonly wanted: Wanted
+  private readonly wanted: RecordFilter
 
-  constructor(reader: RecordReader, wanted: Wanted) {
+  constructor(reader: RecordReader, wanted: RecordFilter) {
     this.reader = reader
     this.wanted = wanted
   }
@@ -60,20 +60,20 @@ export class Unpacking {
 /** Synchronous unless the batch is compressed. Fails with DECODE_FAILED. */
 export function unpack(
   batch: Uint8Array,
-  wanted: Wanted,
+  wanted: RecordFilter,
   compute: Compute,
   budget: DecompressionBudget,
-): Unpacking | Promise<Unpacking> {
+): BatchDecoder | Promise<BatchDecoder> {
   const codec = batchCodec(batch)
   const where = `'${wanted.topic}', partition ${wanted.partition}, batch at offset ${baseOffset(batch)}`
   if (codec === undefined || !batchCrcMatches(batch)) {
     const why = codec === undefined ? 'its codec is not known' : 'its checksum does not match'
     throw new EastGuardError('DECODE_FAILED', `${where}: ${why}`)
   }
-  if (codec === 'none') return new Unpacking(new RecordReader(batch), wanted)
+  if (codec === 'none') return new BatchDecoder(new RecordReader(batch), wanted)
   return budget
     .run((maxBytes) => compute.decompress(codec, recordsSection(batch), maxBytes))
-    .then((records) => new Unpacking(new RecordReader(batch, records), wanted))
+    .then((records) => new BatchDecoder(new RecordReader(batch, records), wanted))
 }
 
 function within(span: KeySpan, hash: number): boolean {

@@ -6,7 +6,7 @@ import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { batchEndOffset } from '../../model/batch/decode.ts'
 import { baseOffset, batchCrcMatches } from '../../model/batch/header.ts'
 import type { ClientLog, UnreadableRecords } from '../api.ts'
-import type { Taken } from './feed.ts'
+import type { FetchedBatch } from './feed.ts'
 import type { ConsumerSettings } from './settings.ts'
 
 const HINT = "set the consumer's onUnreadable option to skip them, or start at detail.nextOffset"
@@ -15,7 +15,7 @@ const HINT = "set the consumer's onUnreadable option to skip them, or start at d
 export async function reportUnreadable(
   { topic, onUnreadable }: ConsumerSettings,
   log: Pick<ClientLog, 'warn'>,
-  taken: Taken,
+  taken: FetchedBatch,
   cause: unknown,
 ): Promise<void> {
   // After a CRC mismatch the batch's offsets cannot be trusted, and another read may succeed.
@@ -32,7 +32,7 @@ export async function reportUnreadable(
   else await onUnreadable(unreadable)
 }
 
-function describe(topic: string, taken: Taken, cause: unknown): UnreadableRecords {
+function describe(topic: string, taken: FetchedBatch, cause: unknown): UnreadableRecords {
   const { batch } = taken
   const { partition, position } = taken.from
   const lost = batch === undefined

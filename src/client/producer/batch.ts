@@ -52,11 +52,11 @@ export class ProducerBatch {
   /** Position among the batches of its partition; never changes. */
   order = -1
   sequence: number = NO_SEQUENCE
-  doubt = false
+  inDoubt = false
   /** The callbacks have run. The batch may still occupy its sequence numbers. */
   settled = false
   /** The error of the last attempt. */
-  trouble: EastGuardError | undefined = undefined
+  lastError: EastGuardError | undefined = undefined
   /** How often it was renumbered under a new epoch. */
   restarts = 0
   /** Being compressed; not to be sent yet. */
@@ -106,12 +106,12 @@ export class ProducerBatch {
   }
 
   /** Clears the sequence number so that the batch can be renumbered under a new epoch. */
-  unnumber(): void {
+  clearSequence(): void {
     this.sequence = NO_SEQUENCE
     this.restarts++
   }
 
-  number(identity: ProducerIdentity, sequence: number): void {
+  assignSequence(identity: ProducerIdentity, sequence: number): void {
     this.sequence = sequence
     if (this.encoded === undefined) return
     // Copy, because a socket may still be writing the earlier attempt's buffer.

@@ -2,8 +2,8 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { Cluster } from '../cluster.ts'
-import { mostTelling } from '../failures.ts'
-import { outOfReach } from '../out-of-reach.ts'
+import { mostInformative } from '../failures.ts'
+import { unreachableError } from '../out-of-reach.ts'
 import { addressName } from '../route.ts'
 import type { Lane } from './sender.ts'
 import { targetOf } from './target.ts'
@@ -17,8 +17,8 @@ export function deliveryTimeout(
 ): EastGuardError {
   const within = `within deliveryTimeoutMs (${deliveryTimeoutMs} ms)`
   const detail = { maybeStored: false }
-  const asking = cluster.troubleWith(topic)
-  const last = trouble === undefined ? asking : mostTelling(asking, trouble)
+  const asking = cluster.lookupError(topic)
+  const last = trouble === undefined ? asking : mostInformative(asking, trouble)
   if (last === undefined) {
     const address = lane === undefined ? undefined : targetOf(lane).address
     const from = address === undefined ? '' : ` from ${addressName(address)}`
@@ -26,7 +26,7 @@ export function deliveryTimeout(
     return new EastGuardError('TIMEOUT', message, { detail })
   }
   const reported =
-    lane === undefined ? last : outOfReach(lane.topic.route, lane.queue.partition, last)
+    lane === undefined ? last : unreachableError(lane.topic.route, lane.queue.partition, last)
   const how = reported === last ? `the last attempt ended with ${last.code}: ` : ''
   const message = `a record for '${topic}' was not stored ${within}; ${how}${reported.message}`
   return new EastGuardError('TIMEOUT', message, { cause: last, hint: reported.hint, detail })

@@ -20,18 +20,18 @@ export interface Part {
   moved: boolean
 }
 
-export interface Flight {
+export interface InFlightRequest {
   readonly connection: BrokerConnection
   readonly parts: readonly Part[]
   requestId: number
   sentAtMs: number
 }
 
-interface FlightHooks {
+interface InFlightHooks {
   /** Reloads the topic's route, which leads to a call of `reroute`. */
   refresh(topic: ProducerTopic): void
   /** Requeues the batch. `maybeArrived` is true if the broker may have received it. */
-  again(part: Part, maybeArrived: boolean): void
+  requeue(part: Part, maybeArrived: boolean): void
 }
 
 /** How long a frame waits for its answer before its topics are looked up again. */
@@ -41,33 +41,33 @@ const UNCONNECTED_MS = 250
 
 export class InFlightRequests {
   private readonly clock: Clock
-  private readonly hooks: FlightHooks
-  private readonly flying = new Set<Flight>()
+  private readonly hooks: InFlightHooks
+  private readonly requests = new Set<InFlightRequest>()
   private timer: Timer | undefined
 
-  constructor(clock: Clock, hooks: FlightHooks) {
+  constructor(clock: Clock, hooks: InFlightHooks) {
     this.clock = clock
     this.hooks = hooks
   }
 
-  add(flight: Flight): void {
-    this.flying.add(flight)
-    this.timer ??= this.clock.after(UNCONNECTED_MS, () => this.look())
+  add(flight: InFlightRequest): void {
+    this.requests.add(flight)
+    this.timer ??= this.clock.after(UNCONNECTED_MS, () => this.checkStalled())
   }
 
   /** Stops tracking a completed request. */
-  end(flight: Flight): void {
-    this.flying.delete(flight)
-    if (this.flying.size > 0) return
+  end(flight: InFlightRequest): void {
+    this.requests.delete(flight)
+    if (this.requests.size > 0) return
     this.timer?.cancel()
     this.timer = undefined
   }
 
-  private look(): void {
-    this.timer = this.clock.after(UNCONNECTED_MS, () => this.look())
+  private checkStalled(): void {
+    this.timer = this.clock.after(UNCONNECTED_MS, () => this.checkStalled())
     const nowMs = this.clock.monotonic()
     const topics = new Set<ProducerTopic>()
-    for (const { connection, sentAtMs, parts } of this.flying) {
+    for (const { connection, sentAtMs, parts } of this.requests) {
       if (nowMs - sentAtMs < (connection.ready ? STALLED_MS : UNCONNECTED_MS)) continue
       for (const { lane, moved } of parts) if (!moved) topics.add(lane.topic)
     }
@@ -76,24 +76,26 @@ export class InFlightRequests {
 
   /** After a route refresh, reroutes the batches whose leader has changed. */
   reroute(topic: ProducerTopic): void {
-    for (const flight of this.flying) {
-      if (flight.parts.some((part) => part.lane.topic === topic && leadsElsewhere(flight, part))) {
+    for (const flight of this.requests) {
+      if (
+        flight.parts.some((part) => part.lane.topic === topic && hasLeaderChanged(flight, part))
+      ) {
         this.leave(flight)
       }
     }
   }
 
-  private leave(flight: Flight): void {
+  private leave(flight: InFlightRequest): void {
     const { connection, requestId, parts } = flight
     if (connection.withdraw(requestId)) {
       this.end(flight)
-      for (const part of parts) if (!part.moved) this.hooks.again(part, false)
+      for (const part of parts) if (!part.moved) this.hooks.requeue(part, false)
       return
     }
     for (const part of parts) {
-      if (!part.lane.queue.idempotent || !leadsElsewhere(flight, part)) continue
+      if (!part.lane.queue.idempotent || !hasLeaderChanged(flight, part)) continue
       part.moved = true
-      this.hooks.again(part, true)
+      this.hooks.requeue(part, true)
     }
     if (!parts.every(({ moved }) => moved)) return
     connection.forget(requestId)
@@ -101,6 +103,9 @@ export class InFlightRequests {
   }
 }
 
-function leadsElsewhere({ connection }: Flight, { lane, segment, moved }: Part): boolean {
+function hasLeaderChanged(
+  { connection }: InFlightRequest,
+  { lane, segment, moved }: Part,
+): boolean {
   return !moved && hasMoved(targetOf(lane), { address: connection.address, segment })
 }

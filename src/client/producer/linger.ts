@@ -34,14 +34,14 @@ export class Linger {
   private arm(dueMs: number): void {
     if (this.timer !== undefined || this.nextTurn) return
     const inMs = dueMs - this.clock.monotonic()
-    if (inMs > 0) this.timer = this.clock.after(inMs, () => this.over())
+    if (inMs > 0) this.timer = this.clock.after(inMs, () => this.onTimer())
     else {
       this.nextTurn = true
-      this.clock.nextTurn(() => this.over())
+      this.clock.nextTurn(() => this.onTimer())
     }
   }
 
-  private over(): void {
+  private onTimer(): void {
     this.timer = undefined
     this.nextTurn = false
     const nowMs = this.clock.monotonic()

@@ -3,7 +3,7 @@
 
 import type { Cluster } from '../cluster.ts'
 import { addressName } from '../route.ts'
-import { LASTING_MS } from '../stall-reporter.ts'
+import { STALL_WARNING_MS } from '../stall-reporter.ts'
 
 export class LookupWarning {
   private readonly cluster: Cluster
@@ -14,10 +14,10 @@ export class LookupWarning {
   }
 
   waiting(topic: string, waitedMs: number): void {
-    if (this.warned || waitedMs < LASTING_MS) return
+    if (this.warned || waitedMs < STALL_WARNING_MS) return
     this.warned = true
     const { ports, settings } = this.cluster
-    const error = this.cluster.troubleWith(topic)
+    const error = this.cluster.lookupError(topic)
     const why = error?.message ?? `no answer from ${settings.seeds.map(addressName).join(', ')}`
     const seconds = Math.round(waitedMs / 1000)
     ports.log.warn(`'${topic}' could not be written for ${seconds} s, still retrying: ${why}`, {

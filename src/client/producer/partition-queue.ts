@@ -30,7 +30,7 @@ const RESTARTS_MAX = 3
  * Errors that guarantee that the attempt was not stored. NOT_ENOUGH_REPLICAS is excluded: it is
  * also returned for an appended entry, which may commit when brokers return.
  */
-const REFUSED_FOR_SURE: ReadonlySet<string> = new Set([
+const NOT_STORED_CODES: ReadonlySet<string> = new Set([
   'BATCH_TOO_LARGE',
   'CORRUPT_BATCH',
   'FRAME_TOO_LARGE',
@@ -65,16 +65,16 @@ export class PartitionQueue {
   /** The batch that accepts new records. */
   open: ProducerBatch | undefined
   /** True during the back-off after a failure. */
-  resting = false
+  backingOff = false
   private readonly options: PartitionQueueOptions
-  private readonly sealed: ProducerBatch[] = []
+  private readonly closed: ProducerBatch[] = []
   private retries: ProducerBatch[] = []
   private inFlight: ProducerBatch[] = []
   private identity: ProducerIdentity | undefined
   private nextSequence = 0
   private nextOrder = 0
   private recovering = false
-  private broken = false
+  private hasSequenceGap = false
 
   constructor(options: PartitionQueueOptions) {
     this.topic = options.topic
@@ -89,7 +89,7 @@ export class PartitionQueue {
   get empty(): boolean {
     return (
       this.open === undefined &&
-      this.sealed.length + this.retries.length + this.inFlight.length === 0
+      this.closed.length + this.retries.length + this.inFlight.length === 0
     )
   }
 
@@ -106,40 +106,40 @@ export class PartitionQueue {
   }
 
   /** Closes and queues the open batch, and returns it for compression. */
-  seal(): ProducerBatch | undefined {
+  closeBatch(): ProducerBatch | undefined {
     const batch = this.open
     if (batch === undefined) return undefined
     this.open = undefined
     batch.order = this.nextOrder++
-    this.sealed.push(batch)
+    this.closed.push(batch)
     return batch
   }
 
   /** Whether another batch could be sent now, so that the open one may be closed early. */
-  get hasRoom(): boolean {
+  get hasCapacity(): boolean {
     return (
-      !this.resting &&
+      !this.backingOff &&
       !this.recovering &&
-      this.retries.length + this.sealed.length === 0 &&
+      this.retries.length + this.closed.length === 0 &&
       this.inFlight.length < this.options.window
     )
   }
 
   /** The next batch to send, now in flight; undefined when it must wait. */
   take(): ProducerBatch | undefined {
-    if (this.resting || this.inFlight.length >= this.options.window) return undefined
+    if (this.backingOff || this.inFlight.length >= this.options.window) return undefined
     if (this.recovering) {
       if (this.inFlight.length > 0) return undefined
       this.recovering = false
-      if (this.broken) this.restart()
+      if (this.hasSequenceGap) this.bumpEpoch()
     }
     if (this.needsIdentity) return undefined
-    const batch = this.retries[0] ?? this.sealed[0]
+    const batch = this.retries[0] ?? this.closed[0]
     if (batch === undefined || batch.compressing || !this.withinWindow(batch)) return undefined
     if (this.retries[0] === batch) this.retries.shift()
-    else this.sealed.shift()
+    else this.closed.shift()
     if (this.identity !== undefined && !batch.sequenced) {
-      batch.number(this.identity, this.nextSequence)
+      batch.assignSequence(this.identity, this.nextSequence)
       this.nextSequence = (this.nextSequence + batch.count) % SEQUENCES
     }
     this.inFlight.push(batch)
@@ -161,45 +161,46 @@ export class PartitionQueue {
     return batch.bytes(this.identity)
   }
 
-  stored(batch: ProducerBatch, baseOffset: number): void {
+  onStored(batch: ProducerBatch, baseOffset: number): void {
     if (!this.leaveFlight(batch)) return
     batch.stored(this.partition, baseOffset)
     this.options.settled(batch)
   }
 
   /** Handles an error response. Returns true if the sender should back off and retry. */
-  refused(batch: ProducerBatch, error: EastGuardError): boolean {
+  onRejected(batch: ProducerBatch, error: EastGuardError): boolean {
     if (error.code === 'DUPLICATE_SEQUENCE') {
-      this.stored(batch, -1)
+      this.onStored(batch, -1)
       return false
     }
-    batch.trouble = error
-    if (!REFUSED_FOR_SURE.has(error.code)) batch.doubt = true
+    batch.lastError = error
+    if (!NOT_STORED_CODES.has(error.code)) batch.inDoubt = true
     const wasFirst = this.isFirst(batch)
     if (!this.leaveFlight(batch)) return false
     if (error.code === 'OUT_OF_ORDER_SEQUENCE' || error.code === 'UNKNOWN_PRODUCER_ID') {
       if (wasFirst && batch.restarts >= RESTARTS_MAX) return this.giveUp(batch, error)
-      if (wasFirst) this.broken = true
-      return this.again(batch)
+      if (wasFirst) this.hasSequenceGap = true
+      return this.requeue(batch)
     }
     if (error.code === 'PRODUCER_FENCED') this.identity = undefined
-    return error.retriable ? this.again(batch) : this.giveUp(batch, error)
+    return error.retriable ? this.requeue(batch) : this.giveUp(batch, error)
   }
 
   /** Handles a request without a response. `maybeArrived`: the broker may have received it. */
-  lost(batch: ProducerBatch, error: EastGuardError, maybeArrived: boolean): boolean {
-    if (maybeArrived) batch.doubt = true
-    batch.trouble = error
+  onNoResponse(batch: ProducerBatch, error: EastGuardError, maybeArrived: boolean): boolean {
+    if (maybeArrived) batch.inDoubt = true
+    batch.lastError = error
     if (!this.leaveFlight(batch)) return false
-    return error.retriable ? this.again(batch) : this.giveUp(batch, error)
+    return error.retriable ? this.requeue(batch) : this.giveUp(batch, error)
   }
 
   /** Fails batches past their deadline. In-flight ones stay tracked until their request ends. */
   expire(nowMs: number, why: (batch: ProducerBatch) => EastGuardError): void {
     for (const batch of this.inFlight) {
-      if (batch.deadlineMs <= nowMs && !batch.settled) batch.failed(tell(why(batch), true))
+      if (batch.deadlineMs <= nowMs && !batch.settled)
+        batch.failed(withMaybeStored(why(batch), true))
     }
-    for (const line of [this.retries, this.sealed]) {
+    for (const line of [this.retries, this.closed]) {
       while (line.length > 0 && (line[0] as ProducerBatch).deadlineMs <= nowMs) {
         const batch = line.shift() as ProducerBatch
         this.giveUp(batch, why(batch))
@@ -214,15 +215,15 @@ export class PartitionQueue {
 
   /** Fails every batch, for example because the topic was deleted. */
   failAll(error: EastGuardError): void {
-    const all = [...this.inFlight, ...this.retries, ...this.sealed]
+    const all = [...this.inFlight, ...this.retries, ...this.closed]
     if (this.open !== undefined) all.push(this.open)
-    for (const batch of this.inFlight) batch.doubt = true
+    for (const batch of this.inFlight) batch.inDoubt = true
     this.inFlight = []
     this.retries = []
-    this.sealed.length = 0
+    this.closed.length = 0
     this.open = undefined
     for (const batch of all) {
-      batch.failed(tell(error, batch.doubt))
+      batch.failed(withMaybeStored(error, batch.inDoubt))
       this.options.settled(batch)
     }
   }
@@ -241,11 +242,11 @@ export class PartitionQueue {
     return this.retries.length === 0 || (this.retries[0] as ProducerBatch).order > batch.order
   }
 
-  private again(batch: ProducerBatch): boolean {
+  private requeue(batch: ProducerBatch): boolean {
     this.recovering = true
     if (batch.settled) {
       // The batch has already timed out. Drop it, which leaves a sequence gap.
-      this.broken = true
+      this.hasSequenceGap = true
       this.options.settled(batch)
       return true
     }
@@ -257,17 +258,17 @@ export class PartitionQueue {
 
   private giveUp(batch: ProducerBatch, error: EastGuardError): boolean {
     if (batch.sequenced) {
-      this.broken = true
+      this.hasSequenceGap = true
       this.recovering = true
     }
-    batch.failed(tell(error, batch.doubt))
+    batch.failed(withMaybeStored(error, batch.inDoubt))
     this.options.settled(batch)
     return false
   }
 
   /** Bumps the epoch after a sequence gap. No batch may be in flight. */
-  private restart(): void {
-    this.broken = false
+  private bumpEpoch(): void {
+    this.hasSequenceGap = false
     if (!this.options.idempotent) return
     const { identity } = this
     if (identity !== undefined) {
@@ -280,16 +281,16 @@ export class PartitionQueue {
     const retries = this.retries
     this.retries = []
     for (const batch of retries) {
-      if (batch.doubt) this.giveUpInDoubt(batch)
+      if (batch.inDoubt) this.giveUpInDoubt(batch)
       else {
-        batch.unnumber()
+        batch.clearSequence()
         this.retries.push(batch)
       }
     }
   }
 
   private giveUpInDoubt(batch: ProducerBatch): void {
-    const { trouble } = batch
+    const { lastError: trouble } = batch
     const why =
       trouble === undefined
         ? ''
@@ -302,12 +303,12 @@ export class PartitionQueue {
         hint: 'check the topic for the records, or resend them if duplicates are acceptable',
       },
     )
-    batch.failed(tell(error, true))
+    batch.failed(withMaybeStored(error, true))
     this.options.settled(batch)
   }
 }
 
-function tell(error: EastGuardError, maybeStored: boolean): EastGuardError {
+function withMaybeStored(error: EastGuardError, maybeStored: boolean): EastGuardError {
   return new EastGuardError(error.code, error.message, {
     cause: error.cause,
     hint: error.hint,

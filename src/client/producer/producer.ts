@@ -8,8 +8,8 @@
 // buffer space, and the in-flight window of each partition.
 
 import { xxh32 } from '../../base/checksum.ts'
+import { Deque } from '../../base/deque.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { Fifo } from '../../base/fifo.ts'
 import { BatchBuilder } from '../../model/batch/encode.ts'
 import { partitionOf } from '../../model/partitioner.ts'
 import type { Timer } from '../../ports/clock.ts'
@@ -23,7 +23,12 @@ import { deliveryTimeout, tooLarge } from './errors.ts'
 import { Generations } from './generations.ts'
 import { Linger } from './linger.ts'
 import { LookupWarning } from './lookup-warning.ts'
-import { Group, Outgoing, type RecordBytes, type Waiting } from './outgoing.ts'
+import {
+  PendingSend,
+  PendingSendBatch,
+  type RecordBytes,
+  type WaitingRecord,
+} from './pending-send.ts'
 import { capture, encodeRecord, recordSize, recordsArgument } from './record.ts'
 import { type Lane, Sender } from './sender.ts'
 import { BATCH_OVERHEAD_BYTES, type ProducerSettings } from './settings.ts'
@@ -32,18 +37,18 @@ import { laneOf, type Topic, topicOf } from './topic.ts'
 /** Maximum records waiting for buffer space. */
 const WAITING_MAX = 1_000_000
 /** Bounds of the deadline check interval, which is a twentieth of the delivery timeout. */
-const SWEEP_MS_LEAST = 10
-const SWEEP_MS_MOST = 1000
+const SWEEP_MS_MIN = 10
+const SWEEP_MS_MAX = 1000
 
 /** Above this many topics, the producer checks for deleted ones to evict. */
-const TOPICS_UNASKED = 256
+const TOPIC_EVICTION_THRESHOLD = 256
 
 const SEND_OPTIONS: readonly (keyof SendOptions)[] = ['signal']
 const SEND_ADVICE = ' (acks, codec and deliveryTimeoutMs are options of producer())'
 
 /** A topic that is being looked up, and the records that wait for it. */
 interface Lookup {
-  readonly waiting: Waiting[]
+  readonly waiting: WaitingRecord[]
   readonly startedMs: number
 }
 
@@ -55,7 +60,7 @@ export class BatchingProducer implements Producer {
   private readonly onSettled = (batch: ProducerBatch): void => this.settled(batch)
   private readonly topics = new Map<string, Topic>()
   private readonly lookups = new Map<string, Lookup>()
-  private readonly waiting = new Fifo<Waiting>(WAITING_MAX)
+  private readonly waiting = new Deque<WaitingRecord>(WAITING_MAX)
   /** True while a lookup's queued records are appended, so that later ones cannot overtake them. */
   private ordering = false
   private readonly generations = new Generations()
@@ -74,7 +79,7 @@ export class BatchingProducer implements Producer {
     this.linger = new Linger(clock, (lane, batch) => this.makeDue(lane, batch))
     this.lookupWarning = new LookupWarning(cluster)
     this.sender = new Sender(cluster, {
-      seal: (lane) => this.seal(lane),
+      closeBatch: (lane) => this.closeBatch(lane),
       topicGone: (topic, error) => this.topicGone(topic as Topic, error),
     })
   }
@@ -93,7 +98,7 @@ export class BatchingProducer implements Producer {
       const list = recordsArgument(records)
       const signal = this.signalOf('sendBatch', options)
       if (list.length === 0) resolve([])
-      const group = new Group(list.length, resolve, reject)
+      const group = new PendingSendBatch(list.length, resolve, reject)
       for (const [slot, record] of list.entries()) {
         const failed = (error: EastGuardError): void => group.failed(slot, error)
         this.accept(record, signal, (place) => group.stored(slot, place), failed)
@@ -103,7 +108,7 @@ export class BatchingProducer implements Producer {
 
   flush(): Promise<void> {
     const done = this.generations.close()
-    this.sealAll()
+    this.closeAllBatches()
     return done
   }
 
@@ -144,7 +149,7 @@ export class BatchingProducer implements Producer {
       return
     }
     const generation = this.generations.current
-    const outgoing = new Outgoing(bytes.timestamp, generation, resolve, reject)
+    const outgoing = new PendingSend(bytes.timestamp, generation, resolve, reject)
     if (signal !== undefined) outgoing.watch(signal)
     const topic = this.topics.get(bytes.topic)
     if (this.waiting.size === 0 && topic !== undefined && this.fits(sizeBytes)) {
@@ -163,7 +168,7 @@ export class BatchingProducer implements Producer {
     this.takeWaiting()
   }
 
-  private count(outgoing: Outgoing): void {
+  private count(outgoing: PendingSend): void {
     outgoing.generation.live++
     this.unsettled++
     if (this.sweepTimer === undefined) this.armSweep()
@@ -192,7 +197,7 @@ export class BatchingProducer implements Producer {
           this.lookupWarning.found(name)
           const topic = this.begin(route)
           this.ordering = true
-          for (const waiting of lookup.waiting) this.bring(topic, waiting)
+          for (const waiting of lookup.waiting) this.appendWaiting(topic, waiting)
           this.ordering = false
           this.takeWaiting()
         },
@@ -217,7 +222,7 @@ export class BatchingProducer implements Producer {
   private begin(route: TopicRoute): Topic {
     const topic = topicOf(route, this.settings, this.cluster.ports)
     this.topics.set(route.view.name, topic)
-    if (this.topics.size > TOPICS_UNASKED) this.askAfterOldest()
+    if (this.topics.size > TOPIC_EVICTION_THRESHOLD) this.refreshOldestTopics()
     return topic
   }
 
@@ -225,7 +230,7 @@ export class BatchingProducer implements Producer {
    * Refreshes the two least recently checked topics for each new one. This evicts deleted topics
    * faster than they can accumulate.
    */
-  private askAfterOldest(): void {
+  private refreshOldestTopics(): void {
     for (const [name, topic] of Array.from(take(this.topics, 2))) {
       this.topics.delete(name)
       this.topics.set(name, topic)
@@ -233,17 +238,17 @@ export class BatchingProducer implements Producer {
     }
   }
 
-  private bring(topic: Topic, { record, sizeBytes, outgoing }: Waiting): void {
+  private appendWaiting(topic: Topic, { record, sizeBytes, outgoing }: WaitingRecord): void {
     if (outgoing.done) this.release(outgoing, sizeBytes)
     else this.append(topic, record, sizeBytes, outgoing)
   }
 
   /** Partitions may have been added since the topic was looked up. */
-  private async askForPartition(
+  private async refreshAndAppend(
     topic: Topic,
     record: RecordBytes,
     sizeBytes: number,
-    outgoing: Outgoing,
+    outgoing: PendingSend,
   ): Promise<void> {
     const { name } = topic.route.view
     await this.sender.refresh(topic)
@@ -263,14 +268,14 @@ export class BatchingProducer implements Producer {
     topic: Topic,
     record: RecordBytes,
     sizeBytes: number,
-    outgoing: Outgoing,
+    outgoing: PendingSend,
     upToDate: boolean = false,
   ): void {
     const { policy, name } = topic.route.view
     const { key, partition: chosen } = record
     if (chosen !== undefined && chosen >= policy.partitions) {
       if (!upToDate) {
-        void this.askForPartition(topic, capture(record), sizeBytes, outgoing)
+        void this.refreshAndAppend(topic, capture(record), sizeBytes, outgoing)
         return
       }
       const message = `topic '${name}' has no partition ${chosen}, only ${policy.partitions}`
@@ -289,7 +294,7 @@ export class BatchingProducer implements Producer {
     const lane = laneOf(topic, partition, this.cluster, this.onSettled)
     let batch = lane.queue.open ?? this.openBatch(lane)
     if (!put(batch, record, sizeMax)) {
-      this.seal(lane)
+      this.closeBatch(lane)
       batch = this.openBatch(lane)
       put(batch, record, sizeMax)
     }
@@ -297,7 +302,7 @@ export class BatchingProducer implements Producer {
     batch.add(outgoing, key === null ? undefined : xxh32(key))
     outgoing.batched = true
     if (batch.count >= this.settings.maxBatchRecords || batch.builder.size >= sizeMax) {
-      this.seal(lane)
+      this.closeBatch(lane)
     } else if (outgoing.generation !== this.generations.current && !batch.due) {
       // flush() was called while the record was waiting.
       this.makeDue(lane, batch)
@@ -330,9 +335,9 @@ export class BatchingProducer implements Producer {
   }
 
   /** Closes the lane's open batch and queues it for sending. */
-  private seal(lane: Lane): void {
+  private closeBatch(lane: Lane): void {
     const topic = lane.topic as Topic
-    const batch = lane.queue.seal()
+    const batch = lane.queue.closeBatch()
     if (batch === undefined) return
     // Preallocate the next batch at this size, to avoid copying as it grows.
     lane.sizeHint = batch.builder.size
@@ -358,26 +363,26 @@ export class BatchingProducer implements Producer {
     )
   }
 
-  private sealAll(): void {
+  private closeAllBatches(): void {
     for (const topic of this.topics.values())
-      for (const lane of topic.lanes) if (lane !== undefined) this.seal(lane)
+      for (const lane of topic.lanes) if (lane !== undefined) this.closeBatch(lane)
   }
 
   private topicGone(topic: Topic, error: EastGuardError): void {
     topic.gone = true
     const { name } = topic.route.view
-    this.cluster.forgetRoute(topic.route)
+    this.cluster.markRouteStale(topic.route)
     if (this.topics.get(name) === topic) this.topics.delete(name)
     for (const lane of topic.lanes) lane?.queue.failAll(error)
   }
 
   /** Fails a record that is not in a batch. */
-  private fail(outgoing: Outgoing, sizeBytes: number, error: EastGuardError): void {
+  private fail(outgoing: PendingSend, sizeBytes: number, error: EastGuardError): void {
     outgoing.failed(error)
     this.release(outgoing, sizeBytes)
   }
 
-  private release(outgoing: Outgoing, sizeBytes: number): void {
+  private release(outgoing: PendingSend, sizeBytes: number): void {
     this.reservedBytes -= sizeBytes
     this.generations.settle(outgoing.generation, 1)
     this.countDown(1)
@@ -399,7 +404,7 @@ export class BatchingProducer implements Producer {
       this.waiting.shift()
       this.reservedBytes += next.sizeBytes
       const topic = this.topics.get(next.record.topic)
-      if (topic !== undefined) this.bring(topic, next)
+      if (topic !== undefined) this.appendWaiting(topic, next)
       else if (next.outgoing.done) this.release(next.outgoing, next.sizeBytes)
       else this.lookUp(next.record.topic).waiting.push(next)
     }
@@ -414,8 +419,8 @@ export class BatchingProducer implements Producer {
 
   private armSweep(): void {
     const everyMs = Math.min(
-      SWEEP_MS_MOST,
-      Math.max(SWEEP_MS_LEAST, this.settings.deliveryTimeoutMs / 20),
+      SWEEP_MS_MAX,
+      Math.max(SWEEP_MS_MIN, this.settings.deliveryTimeoutMs / 20),
     )
     this.sweepTimer = this.cluster.ports.clock.after(everyMs, () => this.sweep())
   }
@@ -428,29 +433,31 @@ export class BatchingProducer implements Producer {
       for (const lane of topic.lanes) {
         if (lane === undefined) continue
         const { name } = topic.route.view
-        const trouble = this.sender.troubleOf(lane)
-        if (trouble !== undefined) topic.patience.failed(lane.queue.partition, trouble)
-        lane.queue.expire(nowMs, (batch) => this.late(name, batch.trouble ?? trouble, lane))
+        const trouble = this.sender.producerIdErrorOf(lane)
+        if (trouble !== undefined) topic.stallReporter.onFailure(lane.queue.partition, trouble)
+        lane.queue.expire(nowMs, (batch) =>
+          this.timeoutError(name, batch.lastError ?? trouble, lane),
+        )
         this.sender.ready(lane)
       }
     }
     for (const [name, { waiting, startedMs }] of this.lookups) {
       if (waiting.length > 0) this.lookupWarning.waiting(name, nowMs - startedMs)
-      while (waiting.length > 0 && (waiting[0] as Waiting).deadlineMs <= nowMs) {
-        const { outgoing, sizeBytes } = waiting.shift() as Waiting
-        this.fail(outgoing, sizeBytes, this.late(name))
+      while (waiting.length > 0 && (waiting[0] as WaitingRecord).deadlineMs <= nowMs) {
+        const { outgoing, sizeBytes } = waiting.shift() as WaitingRecord
+        this.fail(outgoing, sizeBytes, this.timeoutError(name))
       }
     }
     for (let next = this.waiting.peek(); next !== undefined; next = this.waiting.peek()) {
       if (next.deadlineMs > nowMs) break
-      next.outgoing.failed(this.late(next.record.topic))
+      next.outgoing.failed(this.timeoutError(next.record.topic))
       this.waiting.shift()
       this.generations.settle(next.outgoing.generation, 1)
       this.countDown(1)
     }
   }
 
-  private late(topic: string, trouble?: EastGuardError, lane?: Lane): EastGuardError {
+  private timeoutError(topic: string, trouble?: EastGuardError, lane?: Lane): EastGuardError {
     return deliveryTimeout(this.cluster, this.settings.deliveryTimeoutMs, topic, trouble, lane)
   }
 }

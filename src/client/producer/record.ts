@@ -3,7 +3,7 @@
 import { types } from 'node:util'
 import { utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { type RecordHeaderBytes, recordBytesMost, TIMESTAMP_MAX } from '../../model/batch/encode.ts'
+import { type RecordHeaderBytes, recordBytesMax, TIMESTAMP_MAX } from '../../model/batch/encode.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { ProducerRecord } from '../api.ts'
 import {
@@ -17,7 +17,7 @@ import {
   wholeArgument,
 } from '../arguments.ts'
 import { unknownName } from '../names.ts'
-import type { RecordBytes } from './outgoing.ts'
+import type { RecordBytes } from './pending-send.ts'
 
 const FIELDS: readonly (keyof ProducerRecord)[] = [
   'topic',
@@ -65,7 +65,7 @@ export function capture(record: RecordBytes): RecordBytes {
 
 /** Upper bound of the record's size in a batch; the buffer and the limits count this. */
 export function recordSize(record: RecordBytes): number {
-  return recordBytesMost(record.key, record.value, record.headers)
+  return recordBytesMax(record.key, record.value, record.headers)
 }
 
 /** Generators are refused: one that refills a buffer would overwrite its earlier records. */

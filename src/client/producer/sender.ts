@@ -18,12 +18,12 @@ import {
 } from '../../wire/native/produce.ts'
 import type { Cluster } from '../cluster.ts'
 import type { BrokerConnection } from '../connection.ts'
-import { outOfReach } from '../out-of-reach.ts'
+import { unreachableError } from '../out-of-reach.ts'
 import { routeTo, type TopicRoute } from '../route.ts'
 import type { StallReporter } from '../stall-reporter.ts'
 import { deadlineIn } from '../timing.ts'
 import type { ProducerBatch, ProducerIdentity } from './batch.ts'
-import { type Flight, InFlightRequests, type Part } from './in-flight-requests.ts'
+import { type InFlightRequest, InFlightRequests, type Part } from './in-flight-requests.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import { follow, hasMoved, type Redirected, type Target, targetOf } from './target.ts'
 
@@ -35,9 +35,9 @@ export interface ProducerTopic {
   refreshing: Promise<void> | undefined
   /** The topic was deleted, and possibly recreated under a new id. */
   gone: boolean
-  readonly patience: StallReporter
+  readonly stallReporter: StallReporter
   /** Lanes in back-off, each with its target when the back-off began. */
-  readonly resting: Map<Lane, { readonly target: Target; readonly timer: Timer }>
+  readonly backingOff: Map<Lane, { readonly target: Target; readonly timer: Timer }>
 }
 
 export interface Lane {
@@ -59,7 +59,7 @@ export interface Lane {
 
 export interface SenderHooks {
   /** Closes and queues the lane's open batch. */
-  seal(lane: Lane): void
+  closeBatch(lane: Lane): void
   /** Fails all pending batches of a deleted topic. */
   topicGone(topic: ProducerTopic, error: EastGuardError): void
 }
@@ -67,9 +67,9 @@ export interface SenderHooks {
 /** Size limit for combining batches in a request. A larger batch is sent alone. */
 const FRAME_BYTES_TARGET: number = 4 * 1024 * 1024
 /** Interval between route refreshes during a back-off. */
-const LOOK_MS = 250
+const ROUTE_POLL_MS = 250
 
-interface Draft extends Flight {
+interface Draft extends InFlightRequest {
   readonly connection: BrokerConnection
   readonly acks: Acks
   readonly parts: Part[]
@@ -83,7 +83,7 @@ export class Sender {
   private scheduled = false
   private identity: Promise<ProducerIdentity> | undefined
   /** The last error of the producer id request. */
-  private identityTrouble: EastGuardError | undefined
+  private producerIdError: EastGuardError | undefined
   private readonly flights: InFlightRequests
 
   constructor(cluster: Cluster, hooks: SenderHooks) {
@@ -91,9 +91,9 @@ export class Sender {
     this.hooks = hooks
     this.flights = new InFlightRequests(cluster.ports.clock, {
       refresh: (topic) => void this.refresh(topic),
-      again: ({ lane, batch }, maybeArrived) => {
+      requeue: ({ lane, batch }, maybeArrived) => {
         const error = new EastGuardError('CONNECTION_LOST', 'the partition leader has changed')
-        lane.queue.lost(batch, error, maybeArrived)
+        lane.queue.onNoResponse(batch, error, maybeArrived)
         this.ready(lane)
       },
     })
@@ -131,7 +131,7 @@ export class Sender {
 
   private takeFrom(lane: Lane): ProducerBatch | undefined {
     const { queue } = lane
-    if (queue.open?.due === true && queue.hasRoom) this.hooks.seal(lane)
+    if (queue.open?.due === true && queue.hasCapacity) this.hooks.closeBatch(lane)
     if (queue.needsIdentity) this.identify(lane)
     return queue.take()
   }
@@ -171,23 +171,23 @@ export class Sender {
     const acks = draft.acks === 'all' ? ACKS_ALL : Number(draft.acks)
     const frame = produceFrame(VERSION_MAX, 0, acks, requestTimeoutMs, slots)
     const reply = {
-      answered: (payload: Uint8Array) => this.answered(draft, payload),
-      failed: (error: EastGuardError, maybeArrived: boolean) =>
-        this.failed(draft, error, maybeArrived),
+      onResponse: (payload: Uint8Array) => this.onResponse(draft, payload),
+      onFailure: (error: EastGuardError, maybeArrived: boolean) =>
+        this.onFailure(draft, error, maybeArrived),
     }
     draft.sentAtMs = ports.clock.monotonic()
     // Register first, because `call` may fail synchronously.
     this.flights.add(draft)
-    const onWritten = draft.acks === '0' ? () => this.written(draft) : undefined
+    const onWritten = draft.acks === '0' ? () => this.onWritten(draft) : undefined
     draft.requestId = draft.connection.call(frame, requestTimeoutMs, reply, onWritten)
   }
 
-  private written(draft: Draft): void {
+  private onWritten(draft: Draft): void {
     this.flights.end(draft)
-    for (const part of draft.parts) this.stored(part, -1)
+    for (const part of draft.parts) this.onStored(part, -1)
   }
 
-  private answered(draft: Draft, payload: Uint8Array): void {
+  private onResponse(draft: Draft, payload: Uint8Array): void {
     this.flights.end(draft)
     let results: ReturnType<typeof readProduced>
     try {
@@ -201,26 +201,26 @@ export class Sender {
         cause instanceof EastGuardError
           ? cause
           : new EastGuardError('DECODE_FAILED', 'a produce response is malformed', { cause })
-      for (const part of draft.parts) this.refused(draft, part, error)
+      for (const part of draft.parts) this.onRejected(draft, part, error)
       return
     }
     for (const [i, result] of results.entries()) {
       const part = draft.parts[i] as Part
-      if (result.error === undefined) this.stored(part, result.baseOffset)
-      else this.refused(draft, part, errorOf(result))
+      if (result.error === undefined) this.onStored(part, result.baseOffset)
+      else this.onRejected(draft, part, errorOf(result))
     }
   }
 
-  private stored({ lane, batch, moved }: Part, baseOffset: number): void {
+  private onStored({ lane, batch, moved }: Part, baseOffset: number): void {
     if (moved) return
     lane.backoff.reset()
-    lane.topic.patience.well(lane.queue.partition)
+    lane.topic.stallReporter.onSuccess(lane.queue.partition)
     lane.hops = 0
-    lane.queue.stored(batch, baseOffset)
+    lane.queue.onStored(batch, baseOffset)
     this.ready(lane)
   }
 
-  private refused(
+  private onRejected(
     { connection }: Draft,
     { lane, batch, moved }: Part,
     error: EastGuardError,
@@ -228,53 +228,53 @@ export class Sender {
     if (moved || lane.topic.gone) return
     const notLeader = error.code === 'NOT_LEADER'
     const atOnce = notLeader && follow(lane, error, connection.address)
-    if (notLeader) this.cluster.denyRoute(lane.topic.route)
+    if (notLeader) this.cluster.onNotLeader(lane.topic.route)
     if (error.code !== 'STORAGE_FULL') void this.refresh(lane.topic)
-    if (lane.queue.refused(batch, unlessBehind(error)) && !atOnce) this.rest(lane, error)
+    if (lane.queue.onRejected(batch, retriableIfStale(error)) && !atOnce) this.backOff(lane, error)
     else this.ready(lane)
   }
 
-  private failed(draft: Draft, error: EastGuardError, maybeArrived: boolean): void {
+  private onFailure(draft: Draft, error: EastGuardError, maybeArrived: boolean): void {
     this.flights.end(draft)
     for (const { lane, batch, moved } of draft.parts) {
       if (moved || lane.topic.gone) continue
       lane.redirect = undefined
       void this.refresh(lane.topic)
-      if (lane.queue.lost(batch, error, maybeArrived)) this.rest(lane, error)
+      if (lane.queue.onNoResponse(batch, error, maybeArrived)) this.backOff(lane, error)
       else this.ready(lane)
     }
   }
 
   /** Starts a back-off. Failures of other in-flight batches do not extend it. */
-  private rest(lane: Lane, error: EastGuardError): void {
+  private backOff(lane: Lane, error: EastGuardError): void {
     const { queue } = lane
-    const { patience, route } = lane.topic
-    patience.failed(queue.partition, outOfReach(route, queue.partition, error))
-    if (queue.resting) return
-    queue.resting = true
+    const { stallReporter: patience, route } = lane.topic
+    patience.onFailure(queue.partition, unreachableError(route, queue.partition, error))
+    if (queue.backingOff) return
+    queue.backingOff = true
     const { address, segment } = targetOf(lane)
     // A redirect may not say which segment it is about.
     const known = Math.max(segment, routeTo(lane.topic.route, queue.partition).segment)
     // STORAGE_FULL needs no polling: the broker redirects if it loses leadership.
     const pollRoute = error.code !== 'STORAGE_FULL'
-    this.restFor(lane, { address, segment: known }, lane.backoff.next(), pollRoute)
+    this.backOffFor(lane, { address, segment: known }, lane.backoff.next(), pollRoute)
   }
 
   /** Waits out the back-off while polling the route. A leader change ends it early. */
-  private restFor(lane: Lane, target: Target, ms: number, pollRoute: boolean): void {
+  private backOffFor(lane: Lane, target: Target, ms: number, pollRoute: boolean): void {
     const { topic } = lane
-    const timer = this.cluster.ports.clock.after(Math.min(ms, LOOK_MS), () => {
+    const timer = this.cluster.ports.clock.after(Math.min(ms, ROUTE_POLL_MS), () => {
       if (pollRoute) void this.refresh(topic)
-      if (ms <= LOOK_MS) this.awake(lane)
-      else this.restFor(lane, target, ms - LOOK_MS, pollRoute)
+      if (ms <= ROUTE_POLL_MS) this.endBackoff(lane)
+      else this.backOffFor(lane, target, ms - ROUTE_POLL_MS, pollRoute)
     })
-    topic.resting.set(lane, { target, timer })
+    topic.backingOff.set(lane, { target, timer })
   }
 
-  private awake(lane: Lane): void {
-    lane.topic.resting.get(lane)?.timer.cancel()
-    lane.topic.resting.delete(lane)
-    lane.queue.resting = false
+  private endBackoff(lane: Lane): void {
+    lane.topic.backingOff.get(lane)?.timer.cancel()
+    lane.topic.backingOff.delete(lane)
+    lane.queue.backingOff = false
     this.ready(lane)
   }
 
@@ -290,11 +290,11 @@ export class Sender {
   private lookUp(topic: ProducerTopic): Promise<void> {
     const { view } = topic.route
     const deadline = deadlineIn(this.cluster.ports.clock, this.cluster.settings.requestTimeoutMs)
-    this.cluster.forgetRoute(topic.route)
+    this.cluster.markRouteStale(topic.route)
     return this.cluster
       .route(view.name, deadline, topic.route)
       .then((route) => {
-        if (route.view.topicId === view.topicId) this.rerouted(topic, route)
+        if (route.view.topicId === view.topicId) this.onRouteLoaded(topic, route)
         else {
           const message = `the topic '${view.name}' was deleted and recreated`
           this.hooks.topicGone(topic, new EastGuardError('UNKNOWN_TOPIC', message))
@@ -308,17 +308,17 @@ export class Sender {
       })
   }
 
-  private rerouted(topic: ProducerTopic, route: TopicRoute): void {
+  private onRouteLoaded(topic: ProducerTopic, route: TopicRoute): void {
     topic.route = route
     this.flights.reroute(topic)
-    for (const [lane, { target }] of topic.resting) {
-      if (hasMoved(targetOf(lane), target)) this.awake(lane)
+    for (const [lane, { target }] of topic.backingOff) {
+      if (hasMoved(targetOf(lane), target)) this.endBackoff(lane)
     }
   }
 
   /** The error that keeps the lane waiting for a producer id, if any. */
-  troubleOf(lane: Lane): EastGuardError | undefined {
-    return lane.identifying ? this.identityTrouble : undefined
+  producerIdErrorOf(lane: Lane): EastGuardError | undefined {
+    return lane.identifying ? this.producerIdError : undefined
   }
 
   private identify(lane: Lane): void {
@@ -329,9 +329,9 @@ export class Sender {
       const deadline = deadlineIn(this.cluster.ports.clock, this.cluster.settings.requestTimeoutMs)
       const what = 'getting a producer id'
       const note = (error: EastGuardError): void => {
-        this.identityTrouble = error
+        this.producerIdError = error
       }
-      this.identityTrouble = undefined
+      this.producerIdError = undefined
       this.identity = this.cluster.call(what, allocateProducerId, {}, deadline, undefined, note)
     }
     const asked = this.identity
@@ -345,7 +345,7 @@ export class Sender {
       (error: unknown) => {
         lane.identifying = false
         if (this.identity === asked) this.identity = undefined
-        if (error instanceof EastGuardError && error.retriable) this.rest(lane, error)
+        if (error instanceof EastGuardError && error.retriable) this.backOff(lane, error)
         else {
           const message = 'could not obtain a producer id'
           lane.queue.failAll(new EastGuardError('INTERNAL', message, { cause: error }))
@@ -363,7 +363,7 @@ function errorOf({ error, message, redirect }: ProduceResult): EastGuardError {
 }
 
 /** An unknown topic is retriable, as the broker may lag. The route refresh detects deletion. */
-function unlessBehind(error: EastGuardError): EastGuardError {
+function retriableIfStale(error: EastGuardError): EastGuardError {
   const { code, message } = error
   if (code !== 'UNKNOWN_TOPIC' && code !== 'UNKNOWN_PARTITION') return error
   return new EastGuardError(code, message, { retriable: true })

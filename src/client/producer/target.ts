@@ -26,7 +26,7 @@ export interface Redirected {
 }
 
 /** Redirects followed before backing off, which slows down redirect loops. */
-const HOPS_AT_ONCE = 3
+const HOPS_BEFORE_BACKOFF = 3
 
 export function targetOf({ topic, queue, redirect }: Lane): Target {
   const { segment, leader } = routeTo(topic.route, queue.partition)
@@ -55,7 +55,7 @@ export function follow(lane: Lane, error: EastGuardError, from: Address): boolea
   if (now.address !== undefined && to === addressName(now.address)) return true
   lane.redirect = { address, segment, insteadOf: lane.topic.route }
   lane.hops++
-  return lane.hops <= HOPS_AT_ONCE
+  return lane.hops <= HOPS_BEFORE_BACKOFF
 }
 
 function isOlder(segment: number, than: number): boolean {

@@ -28,8 +28,8 @@ export function topicOf(route: TopicRoute, settings: ProducerSettings, ports: Cl
     idempotent: acks === 'all' && settings.idempotent !== false,
     refreshing: undefined,
     gone: false,
-    patience: new StallReporter(ports.clock, ports.log, name, 'written'),
-    resting: new Map(),
+    stallReporter: new StallReporter(ports.clock, ports.log, name, 'written'),
+    backingOff: new Map(),
     lanes: [],
     sticky: Math.floor(ports.random.float() * policy.partitions),
   }

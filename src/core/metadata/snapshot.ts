@@ -44,9 +44,9 @@ const VERSION = 5
 const VERSION_OLDEST = 2
 const NODE_BYTES = 21
 const OPEN = -1
-const TOPIC_BYTES_LEAST = 100
-const RANGE_BYTES_LEAST = 24
-const SEGMENT_BYTES_LEAST = 37
+const TOPIC_BYTES_MIN = 100
+const RANGE_BYTES_MIN = 24
+const SEGMENT_BYTES_MIN = 37
 
 export function encodeSnapshot(state: MetadataState): Uint8Array {
   const w = new ByteWriter(4096)
@@ -68,7 +68,7 @@ export function decodeSnapshot(bytes: Uint8Array): MetadataState {
   state.appliedIndex = r.u53()
   state.nextProducerId = r.u53()
   readCluster(r, state)
-  const topics = r.count(TOPIC_BYTES_LEAST)
+  const topics = r.count(TOPIC_BYTES_MIN)
   for (let i = 0; i < topics; i++) putTopic(state, readTopic(r, version))
   r.done()
   const fault = state.topics.size === topics ? stateFault(state) : 'a topic id occurs twice'
@@ -120,7 +120,7 @@ function readTopic(r: ByteReader, snapshot: number): Topic {
   const nextRange = r.u32()
   const creationToken = r.text()
   const logStartOffsets = readOffsets(r)
-  const ranges = readList(r, RANGE_BYTES_LEAST, () => readRange(r, snapshot))
+  const ranges = readList(r, RANGE_BYTES_MIN, () => readRange(r, snapshot))
   return {
     name,
     topicId,
@@ -147,7 +147,7 @@ function readRange(r: ByteReader, snapshot: number): Range {
   const endPartition = r.u32()
   const parents = readNumbers(r)
   const children = readNumbers(r)
-  const segments = readList(r, SEGMENT_BYTES_LEAST, () => readSegment(r, snapshot))
+  const segments = readList(r, SEGMENT_BYTES_MIN, () => readSegment(r, snapshot))
   const state = children.length === 0 ? 'active' : 'sealed'
   return { range, state, firstPartition, endPartition, segments, parents, children }
 }

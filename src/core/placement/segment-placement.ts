@@ -22,7 +22,7 @@ export interface PlacedBroker {
   readonly led: number
 }
 
-interface Wish {
+interface PlacementRequest {
   readonly count: number
   readonly keep?: readonly NodeId[]
   readonly first?: NodeId | undefined
@@ -31,7 +31,10 @@ interface Wish {
 }
 
 /** Returns up to `count` replicas, leader first. */
-export function placeSegment(brokers: readonly PlacedBroker[], wish: Wish): readonly NodeId[] {
+export function placeSegment(
+  brokers: readonly PlacedBroker[],
+  wish: PlacementRequest,
+): readonly NodeId[] {
   const { count, keep = [], first, salt } = wish
   const chosen: PlacedBroker[] = []
   for (const node of first === undefined ? keep : [first, ...keep]) {
@@ -45,7 +48,7 @@ export function placeSegment(brokers: readonly PlacedBroker[], wish: Wish): read
   if (chosen.length === 0) return []
   const leader =
     chosen.find(({ node }) => node === first) ??
-    least(kept.length > 0 ? kept : chosen, (a, b) => a.led - b.led || byLot(a, b, salt))
+    least(kept.length > 0 ? kept : chosen, (a, b) => a.led - b.led || compareByHash(a, b, salt))
   return [leader, ...chosen.filter((one) => one !== leader)].map(({ node }) => node)
 }
 
@@ -63,7 +66,7 @@ function nextBest(
       shares(a, 'rack') - shares(b, 'rack') ||
       a.held - b.held ||
       a.led - b.led ||
-      byLot(a, b, salt),
+      compareByHash(a, b, salt),
   )
 }
 
@@ -71,10 +74,10 @@ function least<T>(some: readonly T[], compare: (a: T, b: T) => number): T {
   return some.reduce((best, one) => (compare(one, best) < 0 ? one : best))
 }
 
-function byLot(a: PlacedBroker, b: PlacedBroker, salt: string): number {
-  return lotOf(salt, a.node) - lotOf(salt, b.node) || (a.node < b.node ? -1 : 1)
+function compareByHash(a: PlacedBroker, b: PlacedBroker, salt: string): number {
+  return tieBreakHash(salt, a.node) - tieBreakHash(salt, b.node) || (a.node < b.node ? -1 : 1)
 }
 
-function lotOf(salt: string, node: NodeId): number {
+function tieBreakHash(salt: string, node: NodeId): number {
   return xxh32(utf8(`${salt}/${node}`))
 }

@@ -62,7 +62,7 @@ function removals(facts: ShardFacts): readonly ShardStep[] {
   removable.sort((a, b) => Number(facts.alive(a)) - Number(facts.alive(b)))
   const steps: ShardStep[] = []
   for (const node of removable) {
-    if (!affords(facts, node)) continue
+    if (!canRemove(facts, node)) continue
     if (node !== self) steps.push({ kind: 'remove', node })
     else steps.push(...handOvers(facts))
   }
@@ -70,7 +70,7 @@ function removals(facts: ShardFacts): readonly ShardStep[] {
 }
 
 /** Whether removal keeps a live quorum, and tolerance of one more (undetected) failure. */
-function affords(facts: ShardFacts, removed: NodeId): boolean {
+function canRemove(facts: ShardFacts, removed: NodeId): boolean {
   const { voters } = facts.members
   const left = voters.filter((node) => node !== removed)
   const spare = spareOf(facts, left)

@@ -15,7 +15,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
-import { atOnce, type Steps } from '../../base/steps.ts'
+import { runStepsSync, type Steps } from '../../base/steps.ts'
 import {
   baseSequence,
   NO_PRODUCER,
@@ -32,15 +32,15 @@ import type { Verdict } from './types.ts'
 const VERSION = 1
 const HEAD_BYTES = 30
 const PARTITION_BYTES = 8
-const PRODUCER_BYTES_LEAST = 24
-const PRODUCER_BYTES_MOST = PRODUCER_BYTES_LEAST + PRODUCER_WINDOW * 16
+const PRODUCER_BYTES_MIN = 24
+const PRODUCER_BYTES_MAX = PRODUCER_BYTES_MIN + PRODUCER_WINDOW * 16
 /** The largest possible encoded range state. */
 export const RANGE_STATE_BYTES_MAX: number =
-  HEAD_BYTES + PARTITION_BYTES * PARTITIONS_MAX + PRODUCER_BYTES_MOST * RANGE_PRODUCERS_MAX
+  HEAD_BYTES + PARTITION_BYTES * PARTITIONS_MAX + PRODUCER_BYTES_MAX * RANGE_PRODUCERS_MAX
 const PRODUCERS_PER_STEP = 1000
 const EPOCH_MAX = 0x7fff
 const SEQUENCE_MAX = 0x7fffffff
-const QUEUE_LEAST = 16
+const QUEUE_MIN = 16
 
 /** An entry that waits for its commit. */
 interface Pending {
@@ -64,7 +64,7 @@ export class RangeState {
   /** The greatest log time of a committed entry. */
   private committedTime = 0
   /** A ring whose length is a power of two; the oldest entry stands at `head`. */
-  private queue: Pending[] = Array.from({ length: QUEUE_LEAST }, newPending)
+  private queue: Pending[] = Array.from({ length: QUEUE_MIN }, newPending)
   private head = 0
   private waiting = 0
   /** The number of the oldest pending entry, or of the next one when none is. */
@@ -210,20 +210,20 @@ export class RangeState {
     return (hash >>> 0).toString(16).padStart(8, '0')
   }
 
-  get encodedBytesMost(): number {
+  get encodedBytesMax(): number {
     const { next, producers } = this
-    return HEAD_BYTES + PARTITION_BYTES * next.length + PRODUCER_BYTES_MOST * producers.size
+    return HEAD_BYTES + PARTITION_BYTES * next.length + PRODUCER_BYTES_MAX * producers.size
   }
 
   /** Encodes the committed state. Pending entries are excluded. */
   encode(): Uint8Array {
-    return atOnce(this.encoding())
+    return runStepsSync(this.encoding())
   }
 
   /** Encodes in steps. Discard the result if the digest changed meanwhile. */
   *encoding(): Steps<Uint8Array> {
     // Allocate the maximum size, because growing the buffer would make one step slow.
-    const w = new ByteWriter(this.encodedBytesMost)
+    const w = new ByteWriter(this.encodedBytesMax)
     w.u16(VERSION).u32(this.firstPartition).u32(this.next.length)
     w.i64(this.greatestExpired).i64(this.committedTime)
     for (const offset of this.committed) w.i64(offset)
@@ -238,7 +238,7 @@ export class RangeState {
 
   /** Throws Truncated. The next segment's entries are expected from 0 on. */
   static decode(bytes: Uint8Array, expiryMs: number): RangeState {
-    return atOnce(RangeState.decoding(bytes, expiryMs))
+    return runStepsSync(RangeState.decoding(bytes, expiryMs))
   }
 
   static *decoding(bytes: Uint8Array, expiryMs: number): Steps<RangeState> {
@@ -248,14 +248,14 @@ export class RangeState {
     const firstPartition = r.u32()
     const partitions = r.u32()
     const expired = r.i64()
-    const time = whole(r)
+    const time = readNonNegative(r)
     if (partitions < 1 || partitions * PARTITION_BYTES > r.left) {
       throw new Truncated(`${partitions} partitions announced, ${r.left} bytes left`)
     }
-    const offsets = Array.from({ length: partitions }, () => whole(r))
+    const offsets = Array.from({ length: partitions }, () => readNonNegative(r))
     const state = new RangeState(firstPartition, offsets, expiryMs)
     state.passed(expired, time)
-    const producers = r.count(PRODUCER_BYTES_LEAST)
+    const producers = r.count(PRODUCER_BYTES_MIN)
     for (let read = 1; read <= producers; read++) {
       readProducer(r, state.producers, partitions)
       if (read % PRODUCERS_PER_STEP === 0) yield
@@ -333,10 +333,10 @@ function writeProducer(w: ByteWriter, producer: Producer): void {
 
 function readProducer(r: ByteReader, table: ProducerTable, partitions: number): void {
   const partition = r.u32()
-  const id = whole(r)
+  const id = readNonNegative(r)
   const epoch = r.u16()
   const wrapped = r.bool()
-  const lastTimeMs = whole(r)
+  const lastTimeMs = readNonNegative(r)
   const batches = r.u8()
   const known = partition >= partitions || table.has(partition, id)
   if (epoch > EPOCH_MAX || batches < 1 || batches > PRODUCER_WINDOW || known) {
@@ -348,12 +348,12 @@ function readProducer(r: ByteReader, table: ProducerTable, partitions: number): 
     const last = r.u32()
     if (first > SEQUENCE_MAX || last > SEQUENCE_MAX)
       throw new Truncated('a producer sequence is out of range')
-    window.push(first, last, whole(r))
+    window.push(first, last, readNonNegative(r))
   }
   table.restore(partition, id, epoch, wrapped, lastTimeMs, window)
 }
 
-function whole(r: ByteReader): number {
+function readNonNegative(r: ByteReader): number {
   const value = r.i64()
   if (value < 0) throw new Truncated(`${value} is negative`)
   return value

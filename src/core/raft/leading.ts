@@ -22,7 +22,7 @@ import type {
   SnapshotAnswer,
 } from '../../model/raft.ts'
 import { entryBytes, type RaftLog } from './log.ts'
-import { changed, isMember, isVoter, quorumValue } from './members.ts'
+import { applyMembersChange, isMember, isVoter, quorumValue } from './members.ts'
 import { Progress } from './progress.ts'
 import type { MembersChange, RaftOptions, ReadAnswer } from './types.ts'
 
@@ -31,7 +31,7 @@ const ROUNDS_RECENT = 3
 const LEASE_SHARE = 0.85
 
 /** The parts of a Raft member that the leader role uses. */
-export interface LeadingHost {
+export interface RaftLeaderHost {
   readonly options: RaftOptions
   readonly log: RaftLog
   /** In ms, on this member's clock. */
@@ -53,8 +53,8 @@ interface PendingRead {
   readonly round: number
 }
 
-export class Leading {
-  private readonly host: LeadingHost
+export class RaftLeader {
+  private readonly host: RaftLeaderHost
   private readonly peers = new Map<NodeId, Progress>()
   /** The index of the empty entry that began this term. */
   private readonly termIndex: number
@@ -66,13 +66,13 @@ export class Leading {
   private transfer: { readonly to: NodeId; readonly due: number } | undefined
   private uncommittedBytes = 0
 
-  constructor(host: LeadingHost) {
+  constructor(host: RaftLeaderHost) {
     this.host = host
     this.rounds = [[0, host.now]]
     this.heartbeatDue = host.now
     this.updatePeers()
     this.termIndex = this.append({ kind: 'empty' })
-    this.feedAll()
+    this.replicateToAll()
     this.tick()
   }
 
@@ -104,7 +104,7 @@ export class Leading {
       }
     }
     const index = this.append(payload)
-    this.feedAll()
+    this.replicateToAll()
     return index
   }
 
@@ -113,7 +113,7 @@ export class Leading {
     // Commit in this term first, or a change from an older term could form a disjoint quorum.
     if (!this.termBegun) return 'term-not-begun'
     if (log.membersIndex > commit) return 'change-under-way'
-    const members = changed(log.members, change)
+    const members = applyMembersChange(log.members, change)
     if (members === undefined) return 'no-such-member'
     if (change.kind === 'promote' && !this.mayPromote(change.node)) return 'not-caught-up'
     return this.propose({ kind: 'members', id, members })
@@ -122,12 +122,12 @@ export class Leading {
   /** Two voters tolerate no failure, so a sole voter waits until two learners have caught up. */
   private mayPromote(node: NodeId): boolean {
     const { voters, learners } = this.host.log.members
-    if (!this.caughtUp(node)) return false
-    return voters.length > 1 || learners.some((other) => other !== node && this.caughtUp(other))
+    if (!this.hasCaughtUp(node)) return false
+    return voters.length > 1 || learners.some((other) => other !== node && this.hasCaughtUp(other))
   }
 
   /** Whether the peer has all committed entries and answered the last confirmed round. */
-  caughtUp(node: NodeId): boolean {
+  hasCaughtUp(node: NodeId): boolean {
     const progress = this.peers.get(node)
     if (progress === undefined || progress.match < this.host.commit) return false
     const oldest = this.rounds[0]?.[0] ?? 0
@@ -150,7 +150,7 @@ export class Leading {
     const { now, options } = this.host
     const { electionTimeoutMs, heartbeatMs } = options
     if (this.transfer !== undefined && now >= this.transfer.due) this.transfer = undefined
-    if (now - this.quorumRoundBegan() >= electionTimeoutMs && !this.alone()) {
+    if (now - this.quorumRoundBegan() >= electionTimeoutMs && !this.isSoleVoter()) {
       this.host.stepDown()
       return
     }
@@ -175,7 +175,7 @@ export class Leading {
     this.roundAnswered()
   }
 
-  private alone(): boolean {
+  private isSoleVoter(): boolean {
     const { voters } = this.host.log.members
     return voters.length === 1 && voters[0] === this.host.options.id
   }
@@ -214,7 +214,7 @@ export class Leading {
   holdsLease(now: number): boolean {
     const { log, options } = this.host
     if (this.transfer !== undefined) return false
-    if (this.alone()) return true
+    if (this.isSoleVoter()) return true
     // A leader being removed has no lease: a sole remaining voter can elect itself at once.
     if (!isVoter(log.members, options.id)) return false
     const lease = options.electionTimeoutMs * LEASE_SHARE
@@ -243,32 +243,32 @@ export class Leading {
   onAppendAnswer({ from, round, result }: AppendAnswer): void {
     const progress = this.peers.get(from)
     if (progress === undefined) return
-    progress.answered(round)
+    progress.onRoundAnswered(round)
     if (!result.ok) {
       const { log } = this.host
       const agreement = log.agreement(result.hintIndex, result.hintTerm)
-      progress.refused(result.prevIndex, agreement)
+      progress.onRejected(result.prevIndex, agreement)
     } else if (result.match !== undefined) {
-      progress.accepted(result.match)
+      progress.onAccepted(result.match)
       this.advance()
       // This response may arrive after other followers have already formed the quorum.
-      this.tellCommit(from, progress)
+      this.sendCommit(from, progress)
     }
     this.roundAnswered()
-    this.feed(from, progress)
+    this.replicateTo(from, progress)
     this.transferWhenReady()
   }
 
   onSnapshotAnswer({ from, index, offset, round }: SnapshotAnswer): void {
     const progress = this.peers.get(from)
     if (progress === undefined) return
-    progress.answered(round)
+    progress.onRoundAnswered(round)
     this.roundAnswered()
     if (progress.snapshot?.index === index) {
       progress.snapshotOffset = offset
       progress.waiting = false
     }
-    this.feed(from, progress)
+    this.replicateTo(from, progress)
   }
 
   /** Advances the commit index. The leader's own entries count only once durable. */
@@ -285,22 +285,22 @@ export class Leading {
     }
     this.host.commitTo(index)
     this.answerReads()
-    for (const [node, progress] of this.peers) this.tellCommit(node, progress)
+    for (const [node, progress] of this.peers) this.sendCommit(node, progress)
   }
 
   /** Sends the commit index to an idle follower. Others get it with their next append. */
-  private tellCommit(to: NodeId, progress: Progress): void {
+  private sendCommit(to: NodeId, progress: Progress): void {
     if (progress.state !== 'replicate' || progress.match < this.host.log.lastIndex) return
-    if (progress.toldCommit >= Math.min(this.host.commit, progress.match)) return
+    if (progress.sentCommit >= Math.min(this.host.commit, progress.match)) return
     this.sendAppend(to, progress)
   }
 
-  private feedAll(): void {
-    for (const [node, progress] of this.peers) this.feed(node, progress)
+  private replicateToAll(): void {
+    for (const [node, progress] of this.peers) this.replicateTo(node, progress)
   }
 
   /** Sends pending entries or snapshot parts, as far as flow control allows. */
-  private feed(to: NodeId, progress: Progress): void {
+  private replicateTo(to: NodeId, progress: Progress): void {
     const { log, options } = this.host
     while (progress.maySend(options.appendsInFlightMax)) {
       if (progress.state === 'snapshot') {
@@ -336,8 +336,8 @@ export class Leading {
       round,
     })
     const last = prevIndex + entries.length
-    progress.toldCommit = Math.min(commit, last)
-    progress.sent(last, round)
+    progress.sentCommit = Math.min(commit, last)
+    progress.onSent(last, round)
   }
 
   private sendSnapshotPart(to: NodeId, progress: Progress): void {
@@ -358,7 +358,7 @@ export class Leading {
       bytes,
       round: this.round,
     })
-    progress.sent(0, this.round)
+    progress.onSent(0, this.round)
   }
 
   // Leadership transfer.
@@ -367,7 +367,7 @@ export class Leading {
    * Transfers leadership once the target has the whole log, refusing proposals meanwhile. Aborts
    * after an election time-out, which repeated calls do not extend.
    */
-  handOver(to: NodeId): Refusal | undefined {
+  transferLeadership(to: NodeId): Refusal | undefined {
     const { log, options, now } = this.host
     if (to === options.id || !isVoter(log.members, to)) return 'no-such-member'
     this.transfer ??= { to, due: now + options.electionTimeoutMs }

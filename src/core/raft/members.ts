@@ -28,7 +28,10 @@ export function hasQuorum(members: Members, holds: (voter: NodeId) => boolean): 
 }
 
 /** Applies a change. Undefined if the node has the wrong role or is the last voter. */
-export function changed({ voters, learners }: Members, change: MembersChange): Members | undefined {
+export function applyMembersChange(
+  { voters, learners }: Members,
+  change: MembersChange,
+): Members | undefined {
   const { kind, node } = change
   const others = (nodes: readonly NodeId[]): NodeId[] => nodes.filter((other) => other !== node)
   switch (kind) {

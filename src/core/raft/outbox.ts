@@ -48,7 +48,7 @@ export class RaftOutbox {
   }
 
   /** Records that the log was truncated from `index` on. */
-  cutOff(index: number): void {
+  truncate(index: number): void {
     this.truncatedFrom = Math.min(this.truncatedFrom ?? index, index)
     if (this.unpersistedFrom !== undefined && this.unpersistedFrom >= index) {
       this.unpersistedFrom = undefined

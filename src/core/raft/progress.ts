@@ -24,7 +24,7 @@ export class Progress {
   /** The newest heartbeat round that the follower has answered. */
   round = 0
   /** The commit index last sent in an append, capped at that append's last entry. */
-  toldCommit = 0
+  sentCommit = 0
   /** The round in which the last append or snapshot part was sent. */
   private sentInRound = 0
 
@@ -38,7 +38,7 @@ export class Progress {
   }
 
   /** Records a sent append ending at `last`. For an empty append, `last` is below `next`. */
-  sent(last: number, round: number): void {
+  onSent(last: number, round: number): void {
     this.sentInRound = round
     if (this.state === 'replicate') {
       if (last >= this.next) this.inFlight.push(last)
@@ -46,7 +46,7 @@ export class Progress {
     } else this.waiting = true
   }
 
-  accepted(match: number): void {
+  onAccepted(match: number): void {
     while (this.inFlight.length > 0 && (this.inFlight[0] as number) <= match) this.inFlight.shift()
     this.match = Math.max(this.match, match)
     this.next = Math.max(this.next, this.match + 1)
@@ -56,21 +56,21 @@ export class Progress {
       // The probe's position may be ahead of the confirmed match index.
       this.next = this.match + 1
     }
-    if (this.state === 'snapshot' && this.match >= (this.snapshot?.index ?? 0)) this.probe()
+    if (this.state === 'snapshot' && this.match >= (this.snapshot?.index ?? 0)) this.becomeProbe()
   }
 
   /** Handles a rejection at `prevIndex` by backing up to `agreement`. Ignores stale ones. */
-  refused(prevIndex: number, agreement: number): void {
+  onRejected(prevIndex: number, agreement: number): void {
     if (this.state === 'snapshot' || prevIndex < this.match) return
     if (this.state === 'probe' && prevIndex !== this.next - 1) return
     // `match` can be too high if the follower was removed, deleted its log and was added again.
     if (prevIndex === this.match) this.match = Math.min(this.match, agreement)
-    this.probe()
+    this.becomeProbe()
     this.next = Math.max(this.match + 1, Math.min(prevIndex, agreement + 1))
   }
 
   /** Treats in-flight messages as lost and resumes after `match`. */
-  probe(): void {
+  becomeProbe(): void {
     this.state = 'probe'
     this.next = this.match + 1
     this.inFlight.length = 0
@@ -79,7 +79,7 @@ export class Progress {
   }
 
   beginSnapshot(snapshot: Snapshot): void {
-    this.probe()
+    this.becomeProbe()
     this.state = 'snapshot'
     this.snapshot = snapshot
     this.snapshotOffset = 0
@@ -89,12 +89,12 @@ export class Progress {
    * Records a response to a round. An append still unacknowledged several rounds later is resent:
    * either it was lost, or the follower's disk is slow and a duplicate is cheap.
    */
-  answered(round: number): void {
+  onRoundAnswered(round: number): void {
     if (round <= this.round) return
     this.round = round
     const open = this.inFlight.length > 0 || this.waiting
     if (!open || round < this.sentInRound + ROUNDS_UNTIL_LOST) return
-    if (this.state === 'replicate') this.probe()
+    if (this.state === 'replicate') this.becomeProbe()
     else this.waiting = false
   }
 }

@@ -31,7 +31,7 @@ import type {
   VoteAnswer,
   VoteRequest,
 } from '../../model/raft.ts'
-import { Leading, type LeadingHost } from './leading.ts'
+import { RaftLeader, type RaftLeaderHost } from './leading.ts'
 import { RaftLog } from './log.ts'
 import { hasQuorum, isVoter } from './members.ts'
 import { RaftOutbox } from './outbox.ts'
@@ -58,7 +58,7 @@ interface PartialSnapshot {
   bytes: number
 }
 
-export class Raft implements LeadingHost {
+export class Raft implements RaftLeaderHost {
   readonly options: RaftOptions
   readonly log: RaftLog
   now: number
@@ -68,7 +68,7 @@ export class Raft implements LeadingHost {
   commit: number
   synced: number
   private vote: NodeId | undefined
-  private leading: Leading | undefined
+  private leading: RaftLeader | undefined
   private applied: number
   private electionDue = 0
   /** Time of the last leader contact or of start-up. Votes are refused for a time-out after it. */
@@ -87,9 +87,9 @@ export class Raft implements LeadingHost {
     this.applied = this.commit
     this.now = now
     this.heardAt = now
-    this.waitForLeader()
+    this.resetElectionTimer()
     // A sole voter can elect itself immediately.
-    if (this.isLone()) this.electionDue = now
+    if (this.isSoleVoter()) this.electionDue = now
   }
 
   get id(): NodeId {
@@ -108,7 +108,7 @@ export class Raft implements LeadingHost {
 
   /** Whether the node is responsive and has all committed entries; false on a follower. */
   hasCaughtUp(node: NodeId): boolean {
-    return this.leading?.caughtUp(node) ?? false
+    return this.leading?.hasCaughtUp(node) ?? false
   }
 
   /** Whether this member leads and no other can be elected at `now`. */
@@ -135,7 +135,7 @@ export class Raft implements LeadingHost {
       else {
         // This member may have been removed without notice, so drop its stale leader hint.
         this.leader = undefined
-        this.waitForLeader()
+        this.resetElectionTimer()
       }
     }
   }
@@ -144,13 +144,13 @@ export class Raft implements LeadingHost {
     this.now = now
     if (message.kind === 'vote') return this.onVote(message)
     if (message.kind === 'vote-answer') return this.onVoteAnswer(message)
-    if (message.term > this.term) this.follow(message.term, undefined)
+    if (message.term > this.term) this.becomeFollower(message.term, undefined)
     switch (message.kind) {
       case 'append':
       case 'heartbeat':
       case 'snapshot':
-        if (message.term < this.term) return this.tellTerm(message)
-        this.heard(message.from)
+        if (message.term < this.term) return this.sendCurrentTerm(message)
+        this.onLeaderContact(message.from)
         if (message.kind === 'append') this.onAppend(message)
         else if (message.kind === 'snapshot') this.onSnapshotPart(message)
         else this.onHeartbeat(message)
@@ -186,10 +186,10 @@ export class Raft implements LeadingHost {
     else this.leading.read(id)
   }
 
-  handOver(to: NodeId, now: number): Refusal | undefined {
+  transferLeadership(to: NodeId, now: number): Refusal | undefined {
     this.now = now
     if (this.leading === undefined) return 'not-leader'
-    return this.leading.handOver(to)
+    return this.leading.transferLeadership(to)
   }
 
   /** Compacts the log, given the state machine's snapshot at the applied `index`. */
@@ -261,12 +261,12 @@ export class Raft implements LeadingHost {
   }
 
   stepDown(): void {
-    this.follow(this.term, undefined)
+    this.becomeFollower(this.term, undefined)
   }
 
   // Roles and terms.
 
-  private follow(term: number, leader: NodeId | undefined): void {
+  private becomeFollower(term: number, leader: NodeId | undefined): void {
     if (term > this.term) {
       this.term = term
       this.vote = undefined
@@ -277,22 +277,22 @@ export class Raft implements LeadingHost {
     this.role = 'follower'
     this.leader = leader
     this.incoming = undefined
-    this.waitForLeader()
+    this.resetElectionTimer()
   }
 
-  private waitForLeader(): void {
+  private resetElectionTimer(): void {
     const { electionTimeoutMs, chance } = this.options
     this.electionDue = this.now + electionTimeoutMs * (1 + ELECTION_SPREAD * chance())
   }
 
-  private heard(leader: NodeId): void {
+  private onLeaderContact(leader: NodeId): void {
     assert(this.leading === undefined, 'a term has one leader')
-    if (this.role !== 'follower' || this.leader !== leader) this.follow(this.term, leader)
+    if (this.role !== 'follower' || this.leader !== leader) this.becomeFollower(this.term, leader)
     this.heardAt = this.now
-    this.waitForLeader()
+    this.resetElectionTimer()
   }
 
-  private isLone(): boolean {
+  private isSoleVoter(): boolean {
     const { voters } = this.members
     return voters.length === 1 && voters[0] === this.id
   }
@@ -312,13 +312,13 @@ export class Raft implements LeadingHost {
     this.leader = undefined
     this.role = role
     this.votes = new Map([[this.id, true]])
-    this.waitForLeader()
+    this.resetElectionTimer()
     if (role === 'candidate') {
       this.term++
       this.vote = this.id
       this.outbox.changeHardState()
     }
-    if (this.won()) return
+    if (this.tallyVotes()) return
     const pre = role === 'pre-candidate'
     for (const to of this.members.voters) {
       if (to === this.id) continue
@@ -338,36 +338,36 @@ export class Raft implements LeadingHost {
   }
 
   /** Advances to the next role and returns true if a quorum has granted its vote. */
-  private won(): boolean {
+  private tallyVotes(): boolean {
     if (!hasQuorum(this.members, (voter) => this.votes.get(voter) === true)) return false
     if (this.role === 'pre-candidate') this.campaign('candidate', false)
     else {
       this.role = 'leader'
       this.leader = this.id
-      this.leading = new Leading(this)
+      this.leading = new RaftLeader(this)
     }
     return true
   }
 
   /** Leader stickiness: whether to refuse votes because a leader's lease may be valid. */
-  private holdsTo(): boolean {
+  private isInLeaderLease(): boolean {
     if (this.leading !== undefined) return true
-    return this.now - this.heardAt < this.options.electionTimeoutMs && !this.isLone()
+    return this.now - this.heardAt < this.options.electionTimeoutMs && !this.isSoleVoter()
   }
 
   private onVote(message: VoteRequest): void {
     const { from, pre, term, transfer, lastIndex, lastTerm } = message
-    if (!transfer && term > this.term && this.holdsTo()) return
-    if (!pre && term > this.term) this.follow(term, undefined)
+    if (!transfer && term > this.term && this.isInLeaderLease()) return
+    if (!pre && term > this.term) this.becomeFollower(term, undefined)
     const upToDate = this.log.isUpToDate({ index: lastIndex, term: lastTerm })
     const free = pre ? term > this.term : this.vote === undefined || this.vote === from
     // Even without a vote in this term, an older leader's lease may still bind this member.
-    const bound = this.leader !== undefined || (!transfer && this.holdsTo())
+    const bound = this.leader !== undefined || (!transfer && this.isInLeaderLease())
     const granted = term >= this.term && free && upToDate && (pre || !bound)
     if (granted && !pre) {
       if (this.vote !== from) this.outbox.changeHardState()
       this.vote = from
-      this.waitForLeader()
+      this.resetElectionTimer()
     }
     this.outbox.sendAfterSync({
       kind: 'vote-answer',
@@ -380,14 +380,14 @@ export class Raft implements LeadingHost {
   }
 
   private onVoteAnswer({ from, pre, term, granted }: VoteAnswer): void {
-    if (!granted && term > this.term) return this.follow(term, undefined)
+    if (!granted && term > this.term) return this.becomeFollower(term, undefined)
     const asked = pre ? this.role === 'pre-candidate' : this.role === 'candidate'
     // Ignore votes from earlier elections.
     if (!asked || (granted && term !== (pre ? this.term + 1 : this.term))) return
     this.votes.set(from, granted)
-    if (this.won()) return
+    if (this.tallyVotes()) return
     const refused = hasQuorum(this.members, (voter) => this.votes.get(voter) === false)
-    if (refused) this.follow(this.term, undefined)
+    if (refused) this.becomeFollower(this.term, undefined)
   }
 
   // A follower's log.
@@ -418,7 +418,7 @@ export class Raft implements LeadingHost {
     for (const entry of entries) {
       const known = log.term(entry.index)
       if (known === entry.term) continue
-      if (known !== undefined) this.cutOff(entry.index)
+      if (known !== undefined) this.truncate(entry.index)
       log.append(entry)
       this.persist(entry.index)
     }
@@ -427,10 +427,10 @@ export class Raft implements LeadingHost {
     this.answerAfterSync(from, round, { ok: true, match })
   }
 
-  private cutOff(index: number): void {
+  private truncate(index: number): void {
     assert(index > this.commit, 'committed entries are never replaced')
     this.log.truncate(index)
-    this.outbox.cutOff(index)
+    this.outbox.truncate(index)
     this.synced = Math.min(this.synced, index - 1)
   }
 
@@ -491,7 +491,7 @@ export class Raft implements LeadingHost {
   }
 
   /** Sends the current term to a stale leader so that it steps down. */
-  private tellTerm({ from }: Message): void {
+  private sendCurrentTerm({ from }: Message): void {
     this.answer(from, 0, { ok: true })
   }
 }

@@ -4,21 +4,21 @@
 import type { NodeId } from '../../model/ids.ts'
 
 /** Longer than SWIM takes to declare a broker dead. */
-const LEAST_MS = 7000
-const MOST_MS = 10_000
+const MIN_MS = 7000
+const MAX_MS = 10_000
 const FORGET_MS = 60_000
 
 export class BrokerBackoff {
   private readonly failures = new Map<NodeId, { times: number; untilMs: number }>()
 
-  failed(node: NodeId, nowMs: number): void {
+  recordFailure(node: NodeId, nowMs: number): void {
     const times = (this.failures.get(node)?.times ?? 0) + 1
     this.failures.delete(node)
-    this.failures.set(node, { times, untilMs: nowMs + pauseMs(times, LEAST_MS) })
+    this.failures.set(node, { times, untilMs: nowMs + backoffDelayMs(times, MIN_MS) })
   }
 
   /** Clears the broker's failure history. */
-  forgive(node: NodeId): void {
+  reset(node: NodeId): void {
     this.failures.delete(node)
   }
 
@@ -27,7 +27,7 @@ export class BrokerBackoff {
   }
 
   /** Returns the excluded brokers, oldest failure first. */
-  at(nowMs: number): Set<NodeId> {
+  excludedAt(nowMs: number): Set<NodeId> {
     const now = new Set<NodeId>()
     for (const [node, { untilMs }] of this.failures) {
       if (untilMs > nowMs) now.add(node)
@@ -38,6 +38,6 @@ export class BrokerBackoff {
 }
 
 /** Back-off delay that doubles with every failure, up to ten seconds. */
-export function pauseMs(failures: number, leastMs: number): number {
-  return Math.min(MOST_MS, leastMs * 2 ** Math.min(failures - 1, 20))
+export function backoffDelayMs(failures: number, leastMs: number): number {
+  return Math.min(MAX_MS, leastMs * 2 ** Math.min(failures - 1, 20))
 }

@@ -36,7 +36,7 @@ export class Fencing {
   }
 
   /** Records a response. Returns false if the sender is not a replica. */
-  answered(from: NodeId, answer: FenceAnswer, nowMs: number): boolean {
+  onAnswer(from: NodeId, answer: FenceAnswer, nowMs: number): boolean {
     if (!this.replicas.includes(from)) return false
     const earlier = this.answers.get(from)
     // A replica's end only grows within a boot, so a lower one is a reordered response.
@@ -50,7 +50,7 @@ export class Fencing {
   }
 
   /** Discards a response from an earlier boot of the broker. */
-  bootIs(node: NodeId, boot: number): void {
+  setBoot(node: NodeId, boot: number): void {
     const held = this.answers.get(node)
     if (held === undefined || held.answer.boot >= boot) return
     this.answers.delete(node)
@@ -72,7 +72,7 @@ export class Fencing {
   }
 
   /** Whether all expected replicas responded, or the wait since the first sure one is over. */
-  waited(expected: (node: NodeId) => boolean, nowMs: number, timing: SegmentTiming): boolean {
+  isWaitOver(expected: (node: NodeId) => boolean, nowMs: number, timing: SegmentTiming): boolean {
     if (this.replicas.every((node) => this.answers.has(node) || !expected(node))) return true
     const sure = [...this.answers.values()].filter((one) => one.answer.unsure === undefined)
     const first = Math.min(...sure.map((one) => one.firstMs))
@@ -102,7 +102,7 @@ export class Fencing {
   }
 
   /** Describes each replica's response for the log. */
-  told(): Readonly<Record<string, string>> {
+  describeAnswers(): Readonly<Record<string, string>> {
     const told: Record<string, string> = {}
     for (const node of this.replicas) {
       const answer = this.answers.get(node)?.answer

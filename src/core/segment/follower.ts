@@ -83,7 +83,7 @@ export class SegmentFollower {
   }
 
   /** Records that a checked entry was queued in the WAL. */
-  took(): void {
+  onAppended(): void {
     assert(
       !this.fenced && this.sealedAt === undefined,
       'no entry is accepted after a fence or a seal',
@@ -91,7 +91,7 @@ export class SegmentFollower {
     this.next++
   }
 
-  durable(end: number): void {
+  onDurable(end: number): void {
     // An in-flight sync may complete after the seal and cover entries that the seal truncated.
     const kept = Math.min(end, this.sealedAt ?? end)
     assert(kept <= this.next, `${kept} entries are durable of ${this.next} taken`)
@@ -99,7 +99,7 @@ export class SegmentFollower {
   }
 
   /** Records the leader's high watermark. */
-  heard(highWatermark: number): void {
+  onHighWatermark(highWatermark: number): void {
     if (this.fenced) return
     this.heardHighWatermark = Math.max(this.heardHighWatermark, highWatermark)
   }
@@ -110,9 +110,9 @@ export class SegmentFollower {
   }
 
   /** Records that the fence and all entries before it are synced. */
-  fenceDurable(): void {
+  onFenceDurable(): void {
     assert(this.fencedAt !== undefined, 'a fence is queued before it becomes durable')
-    this.durable(this.fencedAt)
+    this.onDurable(this.fencedAt)
     this.fenceIsDurable = true
   }
 

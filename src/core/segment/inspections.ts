@@ -6,7 +6,7 @@
 // while another replica is still reading; otherwise they might never all be fresh together.
 
 import type { NodeId } from '../../model/ids.ts'
-import { pauseMs } from './broker-backoff.ts'
+import { backoffDelayMs } from './broker-backoff.ts'
 import type { InspectAnswer, SegmentTiming } from './types.ts'
 
 /** How long a reported digest remains valid as proof. */
@@ -50,7 +50,7 @@ export class Inspections {
   }
 
   /** Discards responses from a previous boot of the broker. */
-  bootIs(node: NodeId, boot: number | undefined): void {
+  setBoot(node: NodeId, boot: number | undefined): void {
     if (boot === undefined) return
     const held = this.of(node)
     if (held.boot === boot) return
@@ -61,9 +61,9 @@ export class Inspections {
   }
 
   /** Records a response. Returns whether the replica's state changed. */
-  answered(node: NodeId, answer: InspectAnswer, nowMs: number): boolean {
+  onAnswer(node: NodeId, answer: InspectAnswer, nowMs: number): boolean {
     const held = this.of(node)
-    if (movesOn(held, answer)) {
+    if (showsProgress(held, answer)) {
       held.movedMs = nowMs
       this.progressMs = nowMs
     }
@@ -99,7 +99,7 @@ export class Inspections {
     return nodes.filter((node) => {
       const held = this.of(node)
       if (nowMs < held.nextMs) return false
-      if (rests(held)) {
+      if (isCompleteAndIdle(held)) {
         const old = this.needed.includes(node) && this.asOfMs - held.answeredMs >= ASK_AGAIN_MS
         if (!old && !doubted.includes(node)) return false
         held.movedMs = nowMs
@@ -140,24 +140,24 @@ export class Inspections {
   }
 
   /** Whether all needed proofs are recent. A proof always ages while a request is unanswered. */
-  fresh(nowMs: number): boolean {
+  hasFreshProofs(nowMs: number): boolean {
     return this.needed.every((node) => {
       const held = this.of(node)
-      return (rests(held) ? this.asOfMs : nowMs) - held.answeredMs < PROOF_MS
+      return (isCompleteAndIdle(held) ? this.asOfMs : nowMs) - held.answeredMs < PROOF_MS
     })
   }
 
   /** Whether an incomplete or unresponsive replica has made no progress for `forMs`. */
-  stalled(node: NodeId, nowMs: number, forMs: number): boolean {
+  isStalled(node: NodeId, nowMs: number, forMs: number): boolean {
     const held = this.byNode.get(node)
-    if (held?.movedMs === undefined || rests(held)) return false
+    if (held?.movedMs === undefined || isCompleteAndIdle(held)) return false
     return nowMs - held.movedMs >= forMs
   }
 
   /** The polling interval, short enough to see progress before a replica counts as stalled. */
   private pause({ asked }: Inspection): number {
     const { retryMs, repairDelayMs } = this.timing
-    return Math.min(pauseMs(asked + 1, retryMs), Math.max(retryMs, repairDelayMs / 2))
+    return Math.min(backoffDelayMs(asked + 1, retryMs), Math.max(retryMs, repairDelayMs / 2))
   }
 
   private of(node: NodeId): Inspection {
@@ -180,11 +180,11 @@ export class Inspections {
 }
 
 /** Whether the replica is complete and has no request outstanding. */
-function rests({ answer, asked }: Inspection): boolean {
+function isCompleteAndIdle({ answer, asked }: Inspection): boolean {
   return answer?.kind === 'whole' && asked === 0
 }
 
-function movesOn(held: Inspection, answer: InspectAnswer): boolean {
+function showsProgress(held: Inspection, answer: InspectAnswer): boolean {
   if (answer.kind === 'reading') return answer.digested > held.digested
   if (answer.kind !== 'part') return false
   if ((answer.ahead ?? 0) > held.ahead) return true

@@ -17,7 +17,7 @@ export class LeaderFaultDetector {
   private leader: NodeId | undefined
   private count = 0
 
-  ended({ leader, given, openedMs }: OpenSegment, nowMs: number): void {
+  onSegmentEnded({ leader, given, openedMs }: OpenSegment, nowMs: number): void {
     if (given === undefined || given.end.failed.length === 0) {
       this.leader = undefined
       return
@@ -27,7 +27,7 @@ export class LeaderFaultDetector {
     this.leader = leader
   }
 
-  distrusts({ leader, given, replicas }: OpenSegment, candidates: Candidates): boolean {
+  isLeaderAtFault({ leader, given, replicas }: OpenSegment, candidates: Candidates): boolean {
     const failed = given?.end.failed ?? []
     if (failed.length === 0) return false
     const living = failed.some(({ node }) => candidates.alive(node))

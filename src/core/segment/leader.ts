@@ -25,11 +25,11 @@ import type { EndReason, FailedReplica, LeadersEnd, SegmentTiming } from './type
 export type LeaderMode = 'open' | 'closing' | 'holding' | 'frozen' | 'fenced' | 'ended'
 
 /** The segment's committed state, from a linearizable read or an applied metadata entry. */
-export type SegmentNews =
+export type CommittedSegmentState =
   | { readonly state: 'open'; readonly attempt: number }
   | { readonly state: 'sealed'; readonly endEntry: number }
 
-interface Following {
+interface FollowerProgress {
   readonly node: NodeId
   acked: number
   /** Start of the current wait for this follower's next acknowledgement. */
@@ -55,11 +55,11 @@ export class SegmentLeader {
   /** The roll timed out, so the broker should keep requesting CancelEnd. */
   wantsCancel = false
   /** A reported end may still commit. */
-  private endIsOut = false
+  private isEndPending = false
   private attempt: number
   private why: EndReason = 'policy'
   private frozenSinceMs: number | undefined
-  private readonly following: readonly Following[]
+  private readonly following: readonly FollowerProgress[]
   private readonly timing: SegmentTiming
 
   constructor({ followers, attempt, timing }: SegmentLeaderOptions) {
@@ -77,7 +77,7 @@ export class SegmentLeader {
 
   /** Whether a seal may have committed, even if this broker has not applied it yet. */
   get mayBeSealed(): boolean {
-    return this.endIsOut || this.mode === 'fenced' || this.mode === 'ended'
+    return this.isEndPending || this.mode === 'fenced' || this.mode === 'ended'
   }
 
   /** The follower's last accepted acknowledgement. */
@@ -92,7 +92,7 @@ export class SegmentLeader {
   // Appends and acknowledgements.
 
   /** Records that one entry was queued for the WAL and the followers. */
-  appended(nowMs: number): void {
+  onAppended(nowMs: number): void {
     assert(this.mayAppend, `a leader appends only to a segment that is open, not ${this.mode}`)
     for (const follower of this.following) {
       if (follower.acked === this.end) follower.behindSinceMs = nowMs
@@ -100,36 +100,36 @@ export class SegmentLeader {
     this.end++
   }
 
-  durable(end: number): void {
+  onDurable(end: number): void {
     assert(end <= this.end, `${end} entries are durable of ${this.end} appended`)
     if (end <= this.durableEnd) return
     this.durableEnd = end
-    this.moved()
+    this.advance()
   }
 
-  acked(node: NodeId, end: number, nowMs: number): void {
+  onAck(node: NodeId, end: number, nowMs: number): void {
     const follower = this.followerOf(node)
     if (follower.failure !== undefined || end <= follower.acked) return
     if (end > this.end) {
       const why = `it acknowledged ${end} entries, but only ${this.end} exist`
-      return this.failed(node, why)
+      return this.onFollowerFailed(node, why)
     }
     follower.acked = end
     follower.behindSinceMs = nowMs
-    this.moved()
+    this.advance()
   }
 
   // Ending the segment.
 
   /** Marks a follower as failed: it refused an entry, restarted or timed out. */
-  failed(node: NodeId, why: string): void {
+  onFollowerFailed(node: NodeId, why: string): void {
     const follower = this.followerOf(node)
     follower.failure ??= { node, why }
     if (this.mode === 'open' || this.mode === 'closing') {
       this.mode = 'holding'
       this.why = 'follower-failed'
     }
-    this.moved()
+    this.advance()
   }
 
   /** Starts a planned roll once in-flight entries commit. Does nothing unless open. */
@@ -137,7 +137,7 @@ export class SegmentLeader {
     if (this.mode !== 'open') return
     this.mode = 'closing'
     this.why = why
-    this.moved()
+    this.advance()
   }
 
   /** Returns the number of entries before the fence, which bounds the high watermark. */
@@ -150,12 +150,12 @@ export class SegmentLeader {
   }
 
   /** Pass only committed metadata: a coordinator's response may come from a deposed one. */
-  learned(news: SegmentNews): void {
+  onMetadataChanged(news: CommittedSegmentState): void {
     if (this.mode === 'ended') return
-    if (news.state === 'sealed') return this.sealed(news.endEntry)
+    if (news.state === 'sealed') return this.onSealed(news.endEntry)
     if (news.attempt <= this.attempt) return
     this.attempt = news.attempt
-    if (this.mode === 'frozen') this.goOn()
+    if (this.mode === 'frozen') this.unfreeze()
   }
 
   /**
@@ -178,60 +178,60 @@ export class SegmentLeader {
       follower.behindSinceMs = Math.min(nowMs, follower.behindSinceMs + stalledMs)
       const silentMs = nowMs - follower.behindSinceMs
       if (silentMs < timing.replicaAckTimeoutMs) continue
-      this.failed(node, `it has acknowledged nothing for ${Math.round(silentMs)} ms`)
+      this.onFollowerFailed(node, `it has acknowledged nothing for ${Math.round(silentMs)} ms`)
     }
   }
 
   /** Restarts the roll time-out at `untilMs` because the snapshot is still being sent. */
-  handsOn(untilMs: number): void {
+  extendRollTimeout(untilMs: number): void {
     this.frozenSinceMs = untilMs
   }
 
   // Helpers.
 
-  private followerOf(node: NodeId): Following {
+  private followerOf(node: NodeId): FollowerProgress {
     const follower = this.following.find((one) => one.node === node)
     assert(follower !== undefined, `${node} is a follower of the segment`)
     return follower
   }
 
   /** Advances the high watermark, and freezes the leader if a pending roll is ready. */
-  private moved(): void {
+  private advance(): void {
     const { mode } = this
     // A reported end may still commit unchanged, even after a fence.
-    if (this.endIsOut || mode === 'ended') return
+    if (this.isEndPending || mode === 'ended') return
     let everywhere = this.durableEnd
     for (const { acked } of this.following) everywhere = Math.min(everywhere, acked)
     this.highWatermark = Math.max(this.highWatermark, everywhere)
-    if (mode === 'closing' && this.highWatermark === this.end) this.give()
-    else if (mode === 'holding' && this.unnamedHaveAll()) this.give()
+    if (mode === 'closing' && this.highWatermark === this.end) this.freeze()
+    else if (mode === 'holding' && this.isDurableOnHealthyReplicas()) this.freeze()
   }
 
-  private unnamedHaveAll(): boolean {
+  private isDurableOnHealthyReplicas(): boolean {
     if (this.durableEnd < this.end) return false
     return this.following.every(({ acked, failure }) => failure !== undefined || acked === this.end)
   }
 
-  private give(): void {
+  private freeze(): void {
     const { attempt, end, highWatermark, failedReplicas: failed, why } = this
     this.mode = 'frozen'
     this.given = { attempt, end, highWatermark, failed, why }
-    this.endIsOut = true
+    this.isEndPending = true
     this.frozenSinceMs = undefined
   }
 
   /** Unfreezes the leader after its end was cancelled. */
-  private goOn(): void {
+  private unfreeze(): void {
     this.given = undefined
-    this.endIsOut = false
+    this.isEndPending = false
     this.wantsCancel = false
     const failed = this.failedReplicas.length > 0
     if (failed) this.why = 'follower-failed'
     this.mode = failed ? 'holding' : 'open'
-    this.moved()
+    this.advance()
   }
 
-  private sealed(endEntry: number): void {
+  private onSealed(endEntry: number): void {
     assert(endEntry <= this.end, `a segment of ${this.end} entries is sealed at ${endEntry}`)
     this.mode = 'ended'
     this.given = undefined

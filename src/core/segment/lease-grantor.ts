@@ -9,7 +9,7 @@
 import type { NodeId } from '../../model/ids.ts'
 import type { SegmentTiming } from './types.ts'
 
-export interface LeaseAsk {
+export interface LeaseGrantRequest {
   readonly from: NodeId
   readonly boot: number
   readonly oldestSyncMs: number
@@ -34,15 +34,15 @@ export class LeaseGrantor {
   }
 
   /** Starts granting for a shard, treating all leases as confirmed at the election. */
-  leads(shard: number, electedAtMs: number): void {
+  onElected(shard: number, electedAtMs: number): void {
     this.shards.set(shard, { electedAtMs, last: new Map() })
   }
 
-  leadsNoMore(shard: number): void {
+  onLeadershipLost(shard: number): void {
     this.shards.delete(shard)
   }
 
-  request({ from, boot, oldestSyncMs, shards }: LeaseAsk, nowMs: number): LeaseVerdict {
+  request({ from, boot, oldestSyncMs, shards }: LeaseGrantRequest, nowMs: number): LeaseVerdict {
     const stuck = oldestSyncMs > this.timing.replicaAckTimeoutMs
     const known = this.boots.get(from)
     if (known !== undefined && boot < known) return { shards: [], stuck: false }

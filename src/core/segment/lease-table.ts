@@ -43,7 +43,7 @@ export class LeaseTable {
   }
 
   /** Records a request. `seq` must increase, including across restarts. */
-  requested(seq: number, nowMs: number): void {
+  onRequestSent(seq: number, nowMs: number): void {
     this.sent.set(seq, nowMs)
     for (const [old, sentMs] of this.sent) {
       if (nowMs - sentMs < this.ttlMs) break
@@ -51,7 +51,7 @@ export class LeaseTable {
     }
   }
 
-  answered(seq: number, shards: readonly ShardAt[], withheld: readonly SegmentKey[]): void {
+  onAnswer(seq: number, shards: readonly ShardAt[], withheld: readonly SegmentKey[]): void {
     const sentMs = this.sent.get(seq)
     if (sentMs === undefined) return
     const keys = withheld.length === 0 ? NONE : new Set(withheld.map(keyText))
@@ -76,7 +76,7 @@ export class LeaseTable {
   }
 
   /** Whether the segment's leader may accept writes, given the shard's local applied index. */
-  leased(shard: number, key: SegmentKey, appliedIndex: number, nowMs: number): boolean {
+  hasLease(shard: number, key: SegmentKey, appliedIndex: number, nowMs: number): boolean {
     const lease = this.leases.get(shard)
     if (lease === undefined) return false
     for (let i = lease.answers.length - 1; i >= 0; i--) {

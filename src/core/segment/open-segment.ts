@@ -11,9 +11,9 @@ const GIVEN_FRESH_MS = 1000
 /** After this many failed stagings, another holder is preferred. */
 const HOLDER_FAILURES = 2
 /** Back-off after a failed staging on brokers with full disks. */
-const CRAMP_AGAIN_MS = 10_000
+const FULL_DISK_RETRY_MS = 10_000
 
-interface Given {
+interface ReportedEnd {
   readonly end: LeadersEnd
   heardMs: number
 }
@@ -28,12 +28,12 @@ export interface FoundEnd {
 }
 
 /** Why a leader is fenced: the end reason and a description for the log. */
-export interface Gone {
+export interface FenceReason {
   readonly why: EndReason
   readonly cause: string
 }
 
-export function leaderFailed(cause: string): Gone {
+export function leaderFailed(cause: string): FenceReason {
   return { why: 'leader-failed', cause }
 }
 
@@ -45,7 +45,7 @@ export class OpenSegment {
   /** Replicas that reported that they cannot continue the segment. */
   readonly unfits: Map<NodeId, EndReason> = new Map()
   /** The end that the leader reported under the current attempt. */
-  given: Given | undefined
+  given: ReportedEnd | undefined
   fencing: Fencing | undefined
   /** The end forced by an operator. Used only while no safe end exists. */
   forcedEnd: number | undefined
@@ -62,7 +62,7 @@ export class OpenSegment {
   /** The wait for fence responses is over and they yield no safe end. */
   stuck = false
   private readonly holderFailures = new Map<NodeId, number>()
-  private crampAfterMs = 0
+  private fullDiskRetryAtMs = 0
 
   constructor(
     { segment }: ReconcilerView,
@@ -81,12 +81,12 @@ export class OpenSegment {
   // ---- Events
 
   /** Records a broker's boot count. Returns false if it is stale. */
-  see(node: NodeId, boot: number | undefined): boolean {
+  observeBoot(node: NodeId, boot: number | undefined): boolean {
     if (boot === undefined) return true
     const known = this.boots.get(node)
     if (known !== undefined && boot < known) return false
     this.boots.set(node, boot)
-    this.fencing?.bootIs(node, boot)
+    this.fencing?.setBoot(node, boot)
     const restarted = this.leaderBoot !== undefined && boot > this.leaderBoot
     if (node === this.leader && restarted) {
       // The leader may have lost entries in the restart, so discard the end that it reported.
@@ -97,8 +97,8 @@ export class OpenSegment {
   }
 
   /** Records the leader's end. Returns true for the first valid report of this attempt. */
-  gave(boot: number, end: LeadersEnd, nowMs: number): boolean {
-    if (!this.see(this.leader, boot)) return false
+  onLeaderEnd(boot: number, end: LeadersEnd, nowMs: number): boolean {
+    if (!this.observeBoot(this.leader, boot)) return false
     this.leaderBoot ??= boot
     if (this.leaderStopped || end.attempt !== this.attempt) return false
     this.highWatermark = Math.max(this.highWatermark, end.highWatermark)
@@ -108,27 +108,27 @@ export class OpenSegment {
     return news
   }
 
-  unfit(from: NodeId, boot: number, why: EndReason): void {
-    if (!this.replicas.includes(from) || !this.see(from, boot)) return
+  onReplicaUnfit(from: NodeId, boot: number, why: EndReason): void {
+    if (!this.replicas.includes(from) || !this.observeBoot(from, boot)) return
     this.unfits.set(from, why)
     // Both reasons imply a local fence. A leader with a stuck or damaged disk may still lead.
     if (from === this.leader && (why === 'restarted' || why === 'fenced')) this.leaderStopped = true
   }
 
-  confirmed(boot: number | undefined, nowMs: number): void {
+  onLeaseConfirmed(boot: number | undefined, nowMs: number): void {
     this.confirmedMs = Math.max(this.confirmedMs, nowMs)
-    if (boot !== undefined && this.see(this.leader, boot)) this.leaderBoot ??= boot
+    if (boot !== undefined && this.observeBoot(this.leader, boot)) this.leaderBoot ??= boot
   }
 
-  fenceAnswered(from: NodeId, answer: FenceAnswer, nowMs: number): void {
-    if (this.fencing === undefined || !this.see(from, answer.boot)) return
-    if (!this.fencing.answered(from, answer, nowMs)) return
+  onFenceAnswer(from: NodeId, answer: FenceAnswer, nowMs: number): void {
+    if (this.fencing === undefined || !this.observeBoot(from, answer.boot)) return
+    if (!this.fencing.onAnswer(from, answer, nowMs)) return
     this.highWatermark = Math.max(this.highWatermark, answer.highWatermark)
     if (from === this.leader) this.leaderStopped = true
   }
 
   /** CancelEnd was applied: an end under an attempt before this one can never commit. */
-  attemptIs(attempt: number): void {
+  setAttempt(attempt: number): void {
     this.attempt = attempt
     this.given = undefined
   }
@@ -138,19 +138,19 @@ export class OpenSegment {
     this.fencing = new Fencing(this.replicas, nowMs)
   }
 
-  holderFailed(node: NodeId): void {
+  onHolderFailed(node: NodeId): void {
     this.holderFailures.set(node, (this.holderFailures.get(node) ?? 0) + 1)
   }
 
   /** Backs off after a failed staging on full disks, without blaming any broker. */
-  crampFailed(nowMs: number): void {
-    this.crampAfterMs = nowMs + CRAMP_AGAIN_MS
+  onFullDiskStagingFailed(nowMs: number): void {
+    this.fullDiskRetryAtMs = nowMs + FULL_DISK_RETRY_MS
   }
 
   // ---- Queries
 
-  mayCramp(nowMs: number): boolean {
-    return nowMs >= this.crampAfterMs
+  canUseFullDisks(nowMs: number): boolean {
+    return nowMs >= this.fullDiskRetryAtMs
   }
 
   /** The leader's end, if it was reported recently. */
@@ -160,7 +160,7 @@ export class OpenSegment {
   }
 
   /** Whether the broker has failed as holder often enough to prefer another. */
-  setAside(node: NodeId): boolean {
+  isUnreliableHolder(node: NodeId): boolean {
     return (this.holderFailures.get(node) ?? 0) >= HOLDER_FAILURES
   }
 
@@ -192,14 +192,14 @@ export class OpenSegment {
     timing: SegmentTiming,
   ): FoundEnd | 'unavailable' | undefined {
     const given = this.freshlyGiven(nowMs)
-    if (given !== undefined && !this.setAside(this.leader)) {
+    if (given !== undefined && !this.isUnreliableHolder(this.leader)) {
       return { end: given.end, holders: [this.leader], why: given.why, given: true }
     }
     const { fencing } = this
     if (fencing === undefined) return undefined
     const alive = (node: NodeId): boolean => candidates.alive(node)
     // Ignore a holder that keeps failing to stage if another replica has enough entries.
-    const useful = fencing.end((node) => alive(node) && !this.setAside(node))
+    const useful = fencing.end((node) => alive(node) && !this.isUnreliableHolder(node))
     const found = this.suffices(useful) ? useful : this.sureEnd(candidates)
     const forced = this.suffices(found) ? undefined : this.forced(fencing, alive)
     if (forced !== undefined) return forced
@@ -210,7 +210,7 @@ export class OpenSegment {
     // Do not wait for a leader that has already been silent for a whole lease period.
     const silent = nowMs - this.confirmedMs >= timing.leaseGraceMs
     const expected = (node: NodeId): boolean => alive(node) && !(silent && node === this.leader)
-    if (!fencing.waited(expected, nowMs, timing)) return undefined
+    if (!fencing.isWaitOver(expected, nowMs, timing)) return undefined
     return { ...found, why: this.fencedWhy, given: false }
   }
 
@@ -223,13 +223,17 @@ export class OpenSegment {
   }
 
   /** Whether the leader can no longer accept writes, so that a successor may open. */
-  cleared(nowMs: number, { leaseGraceMs }: SegmentTiming): boolean {
+  canOpenSuccessor(nowMs: number, { leaseGraceMs }: SegmentTiming): boolean {
     if (this.given !== undefined) return true
     return this.leaderStopped || nowMs - this.confirmedMs >= leaseGraceMs
   }
 
   /** Returns why the leader is considered failed, or undefined. */
-  leaderGone(candidates: Candidates, nowMs: number, timing: SegmentTiming): Gone | undefined {
+  fenceReason(
+    candidates: Candidates,
+    nowMs: number,
+    timing: SegmentTiming,
+  ): FenceReason | undefined {
     const unfit = this.unfits.get(this.leader)
     if (unfit !== undefined) return { why: unfit, cause: unfit }
     if (this.leaderStopped) return { why: 'restarted', cause: 'restarted' }
@@ -237,7 +241,7 @@ export class OpenSegment {
       if (nowMs - this.given.heardMs >= timing.frozenTimeoutMs) {
         return leaderFailed('it stopped responding during a roll')
       }
-      if (this.setAside(this.leader)) return leaderFailed('it cannot stage a successor')
+      if (this.isUnreliableHolder(this.leader)) return leaderFailed('it cannot stage a successor')
     }
     if (this.freshlyGiven(nowMs) !== undefined) return undefined
     const silentMs = nowMs - this.confirmedMs

@@ -5,27 +5,27 @@ import type { BrokerBackoff } from './broker-backoff.ts'
 import type { LeaderFaultDetector } from './leader-fault-detector.ts'
 import type { OpenSegment } from './open-segment.ts'
 import type { Candidates, ReconcilerView } from './reconciler-types.ts'
-import { isDamaged, type Report, tellUnavailable } from './report.ts'
+import { isDamaged, type ReconcilerLog, reportUnavailable } from './report.ts'
 import { type Plan, planSuccessor } from './successor.ts'
 import type { SegmentTiming } from './types.ts'
 
-interface Known {
+interface PlanningInput {
   readonly view: ReconcilerView
   readonly open: OpenSegment
   readonly candidates: Candidates
   readonly avoided: BrokerBackoff
   readonly blame: LeaderFaultDetector
-  readonly report: Report
+  readonly report: ReconcilerLog
   readonly timing: SegmentTiming
 }
 
 /** Returns undefined while no safe end is known. */
-export function planEnd(known: Known, nowMs: number): Plan | undefined {
+export function planEnd(known: PlanningInput, nowMs: number): Plan | undefined {
   const { view, open, candidates, blame, report } = known
   const found = open.findEnd(candidates, nowMs, known.timing)
   if (found === undefined) return undefined
   if (found === 'unavailable') {
-    tellUnavailable(report, open)
+    reportUnavailable(report, open)
     return undefined
   }
   if (isDamaged(report, open, found)) {
@@ -38,20 +38,24 @@ export function planEnd(known: Known, nowMs: number): Plan | undefined {
     ...found,
     tailFrom: Math.min(open.highWatermark, found.end),
     without: unreliable(known, found.given, nowMs),
-    distrusted: found.given && blame.distrusts(open, candidates),
-    mayCramp: open.mayCramp(nowMs),
-    failedHolder: (node) => open.setAside(node),
+    distrusted: found.given && blame.isLeaderAtFault(open, candidates),
+    canUseFullDisks: open.canUseFullDisks(nowMs),
+    failedHolder: (node) => open.isUnreliableHolder(node),
   })
 }
 
 /** Brokers to exclude: those that failed recently or have not answered the fence. */
-function unreliable({ avoided, open }: Known, given: boolean, nowMs: number): ReadonlySet<NodeId> {
-  const without = avoided.at(nowMs)
+function unreliable(
+  { avoided, open }: PlanningInput,
+  given: boolean,
+  nowMs: number,
+): ReadonlySet<NodeId> {
+  const without = avoided.excludedAt(nowMs)
   const { fencing, replicas } = open
   if (given || fencing === undefined) return without
   for (const node of replicas) {
     if (fencing.has(node) || without.has(node)) continue
-    avoided.failed(node, nowMs)
+    avoided.recordFailure(node, nowMs)
     without.add(node)
   }
   return without

@@ -20,9 +20,9 @@
 // discarded.
 
 import type { NodeId } from '../../model/ids.ts'
-import { BrokerBackoff, pauseMs } from './broker-backoff.ts'
+import { BrokerBackoff, backoffDelayMs } from './broker-backoff.ts'
 import { LeaderFaultDetector } from './leader-fault-detector.ts'
-import { type Gone, leaderFailed, OpenSegment } from './open-segment.ts'
+import { type FenceReason, leaderFailed, OpenSegment } from './open-segment.ts'
 import { planEnd } from './planning.ts'
 import { Proposal } from './proposing.ts'
 import type {
@@ -33,8 +33,8 @@ import type {
   ReconcilerView,
   RollEffect,
 } from './reconciler-types.ts'
-import { isDamaged, Report, tellForced } from './report.ts'
-import { type AskReason, RollRequester, reasonToAsk } from './roll-requester.ts'
+import { isDamaged, ReconcilerLog, reportForcedEnd } from './report.ts'
+import { findRollReason, type RollReason, RollRequester } from './roll-requester.ts'
 import { Staging } from './staging.ts'
 import type { Plan } from './successor.ts'
 import type {
@@ -46,10 +46,10 @@ import type {
   StageReport,
 } from './types.ts'
 
-const RETRY_LEAST_MS = 100
+const RETRY_MIN_MS = 100
 const REFUSE_AGAIN_MS = 500
 
-export interface RangeCareOptions {
+export interface RangeReconcilerOptions {
   readonly view: ReconcilerView
   readonly timing: SegmentTiming
   /** When the leader's lease was last confirmed, according to the LeaseGrantor. */
@@ -66,21 +66,21 @@ export interface RangeCareOptions {
 export class RangeReconciler {
   private view: ReconcilerView
   private readonly timing: SegmentTiming
-  private readonly options: RangeCareOptions
+  private readonly options: RangeReconcilerOptions
   private candidates: Candidates | undefined
   private readonly boots = new Map<NodeId, number>()
   private readonly avoided = new BrokerBackoff()
-  private readonly report: Report
+  private readonly report: ReconcilerLog
 
   // Per-segment state, reset when the next segment opens.
   private open: OpenSegment
   private staging: Staging | undefined
   private proposal: Proposal | undefined
   private refusedMs: number | undefined
-  private asking = new RollRequester()
+  private rollRequester = new RollRequester()
   private failures = 0
   /** Number of stagings of this segment that timed out. */
-  private silences = 0
+  private stagingTimeouts = 0
   private nextTryMs = 0
   /** The roll is blocked until more brokers are available. */
   private stuck = false
@@ -88,16 +88,16 @@ export class RangeReconciler {
   private readonly blame = new LeaderFaultDetector()
   private quiet = false
 
-  constructor(options: RangeCareOptions) {
+  constructor(options: RangeReconcilerOptions) {
     this.options = options
     this.view = options.view
     this.timing = options.timing
-    this.report = new Report(() => this.about())
+    this.report = new ReconcilerLog(() => this.logFields())
     this.open = new OpenSegment(options.view, this.boots, options.confirmedMs)
   }
 
   /** Whether the segment's lease is withheld because a fence was sent. */
-  get withholds(): boolean {
+  get isLeaseWithheld(): boolean {
     return this.open.fencing !== undefined
   }
 
@@ -107,16 +107,21 @@ export class RangeReconciler {
   }
 
   /** Whether a roll is in progress and counts against the concurrency limit. */
-  get ends(): boolean {
-    if (this.staging !== undefined || this.proposal !== undefined || this.asking.asks) return true
-    return (this.withholds || this.open.given !== undefined) && !this.stuck
+  get isRolling(): boolean {
+    if (
+      this.staging !== undefined ||
+      this.proposal !== undefined ||
+      this.rollRequester.isRequesting
+    )
+      return true
+    return (this.isLeaseWithheld || this.open.given !== undefined) && !this.stuck
   }
 
   /**
    * Whether a staging counts against the concurrency limit. A long transfer that is still
    * progressing does not, so that it cannot block other ranges.
    */
-  get stages(): boolean {
+  get isStaging(): boolean {
     const { staging, timing } = this
     if (staging === undefined || staging.staged !== undefined) return false
     return staging.movedMs - staging.sinceMs < timing.stageTimeoutMs
@@ -130,57 +135,59 @@ export class RangeReconciler {
   // ---- Events
 
   /** Updates the range from the locally applied metadata. */
-  applied(view: ReconcilerView, nowMs: number): void {
+  onMetadataApplied(view: ReconcilerView, nowMs: number): void {
     this.quiet = false
     const before = this.view
     this.view = view
-    if (view.segment.segment !== before.segment.segment) this.opened(nowMs)
-    else if (view.segment.attempt !== before.segment.attempt) this.cancelled(nowMs)
+    if (view.segment.segment !== before.segment.segment) this.onSegmentOpened(nowMs)
+    else if (view.segment.attempt !== before.segment.attempt) this.onEndCancelled(nowMs)
   }
 
-  brokers(candidates: Candidates): void {
+  updateBrokers(candidates: Candidates): void {
     this.quiet = false
     this.candidates = candidates
-    for (const node of this.open.replicas) this.open.see(node, candidates.boot(node))
-    for (const node of this.staging?.members() ?? []) this.open.see(node, candidates.boot(node))
+    for (const node of this.open.replicas) this.open.observeBoot(node, candidates.boot(node))
+    for (const node of this.staging?.members() ?? [])
+      this.open.observeBoot(node, candidates.boot(node))
   }
 
   /** Records the segment end reported by a frozen leader. */
-  gave(from: NodeId, boot: number, end: LeadersEnd, nowMs: number): void {
+  onLeaderEnd(from: NodeId, boot: number, end: LeadersEnd, nowMs: number): void {
     this.quiet = false
     const { open } = this
-    if (from !== open.leader || !open.gave(boot, end, nowMs)) return
-    this.asking.done()
+    if (from !== open.leader || !open.onLeaderEnd(boot, end, nowMs)) return
+    this.rollRequester.done()
     for (const { node } of end.failed) {
       const unfit = open.unfits.get(node)
       // A restarted or fenced follower is healthy and may hold the next segment.
-      if (unfit !== 'restarted' && unfit !== 'fenced') this.avoided.failed(node, nowMs)
+      if (unfit !== 'restarted' && unfit !== 'fenced') this.avoided.recordFailure(node, nowMs)
     }
     const text = `segment leader requested a roll: ${end.why}`
-    this.report.say('info', text, { end: end.end, failed: end.failed })
+    this.report.log('info', text, { end: end.end, failed: end.failed })
   }
 
   /** Records a replica's own report that it cannot continue the open segment. */
-  unfit(from: NodeId, boot: number, why: EndReason): void {
+  onReplicaUnfit(from: NodeId, boot: number, why: EndReason): void {
     this.quiet = false
-    this.open.unfit(from, boot, why)
+    this.open.onReplicaUnfit(from, boot, why)
   }
 
   /** Records that the lease was confirmed to this boot of the leader. */
-  confirmed(leader: NodeId, nowMs: number, boot?: number): void {
-    if (leader === this.open.leader && !this.withholds) this.open.confirmed(boot, nowMs)
+  onLeaseConfirmed(leader: NodeId, nowMs: number, boot?: number): void {
+    if (leader === this.open.leader && !this.isLeaseWithheld)
+      this.open.onLeaseConfirmed(boot, nowMs)
   }
 
-  fenceAnswered(from: NodeId, answer: FenceAnswer, nowMs: number): void {
-    this.open.fenceAnswered(from, answer, nowMs)
+  onFenceAnswer(from: NodeId, answer: FenceAnswer, nowMs: number): void {
+    this.open.onFenceAnswer(from, answer, nowMs)
   }
 
-  staged(from: NodeId, token: string, report: StageReport, nowMs: number): void {
+  onStageReport(from: NodeId, token: string, report: StageReport, nowMs: number): void {
     const { staging } = this
     if (staging === undefined || staging.token !== token || staging.plan.holder !== from) return
     if (staging.staged !== undefined || this.proposal !== undefined) return
-    if ('moved' in report) staging.movesOn(report.moved, nowMs)
-    else if ('failed' in report) this.stagingFailed(report.failed, nowMs)
+    if ('moved' in report) staging.onProgress(report.moved, nowMs)
+    else if ('failed' in report) this.onStagingFailed(report.failed, nowMs)
     else {
       staging.staged = report
       this.options.stagingTook?.(nowMs - staging.sinceMs)
@@ -188,16 +195,20 @@ export class RangeReconciler {
   }
 
   /** Records the outcome of proposing `effect`. Outcomes of older proposals are ignored. */
-  proposed(outcome: ProposalOutcome, nowMs: number, effect?: RollEffect | CancelEffect): void {
+  onProposalOutcome(
+    outcome: ProposalOutcome,
+    nowMs: number,
+    effect?: RollEffect | CancelEffect,
+  ): void {
     if (this.proposal === undefined) return
     if (effect !== undefined && effect !== this.proposal.effect) return
     if (outcome !== 'refused') {
-      this.proposal.settled(outcome, nowMs)
+      this.proposal.onOutcome(outcome, nowMs)
       return
     }
     this.proposal = undefined
     this.staging = undefined
-    this.failed(nowMs)
+    this.scheduleRetry(nowMs)
   }
 
   /** The replica state shown before a force-end; undefined if none is needed. */
@@ -212,7 +223,7 @@ export class RangeReconciler {
     const held = known.answers.some((one) => one.end >= end)
     if (!held) return `no reachable replica has ${end} entries`
     this.open.forcedEnd = end
-    tellForced(this.report, this.open, end)
+    reportForcedEnd(this.report, this.open, end)
     return undefined
   }
 
@@ -222,70 +233,72 @@ export class RangeReconciler {
     const out: ReconcilerEffect[] = [...this.report.take()]
     const { candidates } = this
     if (candidates === undefined) return out
-    this.brokers(candidates)
-    const gone = this.withholds ? undefined : this.open.leaderGone(candidates, nowMs, this.timing)
+    this.updateBrokers(candidates)
+    const gone = this.isLeaseWithheld
+      ? undefined
+      : this.open.fenceReason(candidates, nowMs, this.timing)
     if (gone !== undefined) this.fence(gone, nowMs)
     const to = this.open.fencing?.due(nowMs, this.timing) ?? []
     if (to.length > 0) out.push({ kind: 'fence', to })
     if (this.proposal !== undefined) this.repeat(this.proposal, candidates, nowMs, out)
-    else if (this.staging !== undefined) this.carryOn(this.staging, candidates, nowMs, out)
-    else if (this.open.given !== undefined || this.withholds) {
-      this.end(candidates, nowMs, out)
+    else if (this.staging !== undefined) this.advanceStaging(this.staging, candidates, nowMs, out)
+    else if (this.open.given !== undefined || this.isLeaseWithheld) {
+      this.planRoll(candidates, nowMs, out)
     } else this.watch(candidates, nowMs, out)
     out.push(...this.report.take())
     return out
   }
 
-  private fence({ why, cause }: Gone, nowMs: number): void {
+  private fence({ why, cause }: FenceReason, nowMs: number): void {
     const { leader, replicas } = this.open
-    if (this.open.setAside(leader)) {
+    if (this.open.isUnreliableHolder(leader)) {
       // A leader that cannot stage to any broker is itself at fault, so clear the back-off of its
       // followers. Those that really failed will not answer the fence.
-      for (const node of replicas) this.avoided.forgive(node)
-      this.avoided.failed(leader, nowMs)
+      for (const node of replicas) this.avoided.reset(node)
+      this.avoided.recordFailure(leader, nowMs)
     }
     this.open.fence(why, nowMs)
-    this.asking.done()
+    this.rollRequester.done()
     const text = `fencing a segment because its leader failed: ${cause}`
     // Every range is fenced after its leader restarts, so that case is not a warning.
-    this.report.say(why === 'restarted' ? 'info' : 'warn', text, { leader, replicas })
+    this.report.log(why === 'restarted' ? 'info' : 'warn', text, { leader, replicas })
   }
 
   /** Asks the leader for a roll if the segment needs one. */
   private watch(candidates: Candidates, nowMs: number, out: ReconcilerEffect[]): void {
     const { view, avoided, timing } = this
     const { unfits } = this.open
-    const found = reasonToAsk({ view, candidates, unfits, without: avoided.at(nowMs) })
+    const found = findRollReason({ view, candidates, unfits, without: avoided.excludedAt(nowMs) })
     this.report.trouble = found.trouble
     const { mayAsk = () => true } = this.options
-    const ask = this.asking.next(found, nowMs, timing, mayAsk)
+    const ask = this.rollRequester.next(found, nowMs, timing, mayAsk)
     this.quiet = found.calm
     if (ask === undefined) return
     if (ask === 'unanswered') {
-      this.unanswered(found.reason, nowMs)
+      this.onRollRequestTimeout(found.reason, nowMs)
       return
     }
     out.push({ kind: 'ask-end', to: this.open.leader, attempt: view.segment.attempt, why: ask })
   }
 
-  private unanswered(reason: AskReason | undefined, nowMs: number): void {
+  private onRollRequestTimeout(reason: RollReason | undefined, nowMs: number): void {
     const text = 'roll request to the segment leader timed out'
-    this.report.say('warn', text, { leader: this.open.leader, why: reason?.why })
+    this.report.log('warn', text, { leader: this.open.leader, why: reason?.why })
     if (reason?.urgent === true) this.fence(leaderFailed('the roll request timed out'), nowMs)
   }
 
   /** Plans the successor once the leader has reported an end or fencing has begun. */
-  private end(candidates: Candidates, nowMs: number, out: ReconcilerEffect[]): void {
+  private planRoll(candidates: Candidates, nowMs: number, out: ReconcilerEffect[]): void {
     if (nowMs < this.nextTryMs) return
     const { view, open, avoided, blame, report, timing } = this
     const plan = planEnd({ view, open, avoided, blame, report, timing, candidates }, nowMs)
     this.stuck = plan === undefined ? open.stuck : 'tooFew' in plan
     if (plan === undefined) return
-    if ('tooFew' in plan) this.tooFew(plan.tooFew, candidates, nowMs, out)
+    if ('tooFew' in plan) this.onTooFewBrokers(plan.tooFew, candidates, nowMs, out)
     else if (this.options.mayStage?.() !== false) this.stage(plan, candidates, nowMs, out)
   }
 
-  private tooFew(
+  private onTooFewBrokers(
     healthy: number,
     candidates: Candidates,
     nowMs: number,
@@ -297,8 +310,8 @@ export class RangeReconciler {
     // A shortage caused by graceful shutdowns is intended, so it is only a warning.
     const meant = healthy + stopped >= min
     const text = meant ? `${few}, while ${stopped} of its brokers are stopping or stopped` : few
-    this.report.shortage(meant ? 'warn' : 'error', text)
-    if (!this.withholds && this.open.given?.end.failed.length === 0) {
+    this.report.reportSharedFault(meant ? 'warn' : 'error', text)
+    if (!this.isLeaseWithheld && this.open.given?.end.failed.length === 0) {
       // All replicas are healthy, so the current segment can stay open.
       this.propose({ kind: 'cancel', attempt: this.open.given.end.attempt }, nowMs, out)
       return
@@ -318,38 +331,38 @@ export class RangeReconciler {
     const { attempt } = this.view.segment
     this.staging = new Staging({ ...plan, attempt }, this.options.token(), nowMs)
     for (const node of this.staging.members()) {
-      this.open.see(node, candidates.boot(node))
+      this.open.observeBoot(node, candidates.boot(node))
       const boot = this.boots.get(node)
-      if (boot !== undefined) this.staging.bootOf(node, boot)
+      if (boot !== undefined) this.staging.recordBoot(node, boot)
     }
     const { holder, end, replicas, why } = plan
-    this.report.say('info', 'staging the next segment', { why, end, holder, replicas })
-    this.carryOn(this.staging, candidates, nowMs, out)
+    this.report.log('info', 'staging the next segment', { why, end, holder, replicas })
+    this.advanceStaging(this.staging, candidates, nowMs, out)
   }
 
-  private carryOn(
+  private advanceStaging(
     staging: Staging,
     candidates: Candidates,
     nowMs: number,
     out: ReconcilerEffect[],
   ): void {
     const { plan, token } = staging
-    const broken = this.broken(staging, candidates)
+    const broken = this.abortReason(staging, candidates)
     if (broken !== undefined) {
-      this.report.say('warn', `abandoned staging the next segment: ${broken}`, { token })
+      this.report.log('warn', `abandoned staging the next segment: ${broken}`, { token })
       this.staging = undefined
-      this.failed(nowMs)
+      this.scheduleRetry(nowMs)
       return
     }
     if (staging.staged !== undefined) {
-      if (this.open.cleared(nowMs, this.timing)) this.roll(staging, nowMs, out)
+      if (this.open.canOpenSuccessor(nowMs, this.timing)) this.roll(staging, nowMs, out)
       return
     }
     // The holder may need longer to prepare, so the time-out doubles after repeated expiries.
-    const patience = 2 ** Math.min(3, Math.max(0, this.silences - 1))
-    if (staging.stands(nowMs, this.timing.stageTimeoutMs * patience)) {
-      this.silences++
-      this.stagingFailed([], nowMs)
+    const patience = 2 ** Math.min(3, Math.max(0, this.stagingTimeouts - 1))
+    if (staging.isStalled(nowMs, this.timing.stageTimeoutMs * patience)) {
+      this.stagingTimeouts++
+      this.onStagingFailed([], nowMs)
       return
     }
     if (!staging.due(nowMs, this.timing.retryMs)) return
@@ -358,10 +371,10 @@ export class RangeReconciler {
   }
 
   /** Returns why the staging must be abandoned, or undefined. */
-  private broken(staging: Staging, candidates: Candidates): string | undefined {
+  private abortReason(staging: Staging, candidates: Candidates): string | undefined {
     const needless = staging.plan.why === 'forced' && this.open.forceable(candidates) === undefined
     if (needless) return 'a complete replica is back, so the forced end is not needed'
-    return staging.broken(candidates, (node) => this.boots.get(node))
+    return staging.abortReason(candidates, (node) => this.boots.get(node))
   }
 
   private roll(staging: Staging, nowMs: number, out: ReconcilerEffect[]): void {
@@ -391,21 +404,22 @@ export class RangeReconciler {
   ): void {
     if (!proposal.due(nowMs)) return
     const { effect } = proposal
-    const broken = this.staging === undefined ? undefined : this.broken(this.staging, candidates)
+    const broken =
+      this.staging === undefined ? undefined : this.abortReason(this.staging, candidates)
     // An obsolete roll may still commit, so it must be cancelled before another is proposed.
     if (
       effect.kind === 'roll' &&
       (broken !== undefined || isDamaged(this.report, this.open, effect))
     ) {
       const why = broken ?? 'it would drop readable entries'
-      this.report.say('warn', `cancelling a roll of unknown outcome: ${why}`)
+      this.report.log('warn', `cancelling a roll of unknown outcome: ${why}`)
       this.propose({ kind: 'cancel', attempt: effect.attempt }, nowMs, out)
     } else out.push(effect)
   }
 
   // ---- Failures
 
-  private stagingFailed(failed: readonly { node: NodeId; why: string }[], nowMs: number): void {
+  private onStagingFailed(failed: readonly { node: NodeId; why: string }[], nowMs: number): void {
     const { staging } = this
     if (staging === undefined) return
     const { holder, replicas } = staging.plan
@@ -416,27 +430,28 @@ export class RangeReconciler {
     const others = replicas.filter((node) => node !== holder)
     const text =
       failed.length === 0 ? 'the transfer timed out' : 'some replicas did not store the snapshot'
-    this.report.say('warn', `staging the next segment failed: ${text}`, {
+    this.report.log('warn', `staging the next segment failed: ${text}`, {
       holder,
       replicas,
       failed,
     })
-    if (staging.plan.cramped === true) return this.open.crampFailed(nowMs)
-    if (failed.length === 0 || failed.length >= others.length) this.open.holderFailed(holder)
-    for (const { node } of failed) this.avoided.failed(node, nowMs)
-    this.failed(nowMs)
+    if (staging.plan.cramped === true) return this.open.onFullDiskStagingFailed(nowMs)
+    if (failed.length === 0 || failed.length >= others.length) this.open.onHolderFailed(holder)
+    for (const { node } of failed) this.avoided.recordFailure(node, nowMs)
+    this.scheduleRetry(nowMs)
   }
 
   /** Schedules a retry: immediately after the first failure, then with back-off. */
-  private failed(nowMs: number): void {
+  private scheduleRetry(nowMs: number): void {
     this.failures++
-    this.nextTryMs = this.failures === 1 ? nowMs : nowMs + pauseMs(this.failures, RETRY_LEAST_MS)
+    this.nextTryMs =
+      this.failures === 1 ? nowMs : nowMs + backoffDelayMs(this.failures, RETRY_MIN_MS)
   }
 
   /** Handles an applied CancelEnd: the previous attempt's end can never commit. */
-  private cancelled(nowMs: number): void {
+  private onEndCancelled(nowMs: number): void {
     const { staging, open } = this
-    open.attemptIs(this.view.segment.attempt)
+    open.setAttempt(this.view.segment.attempt)
     // Count a stalled staging against its holder. Otherwise a leader that is also the holder could
     // cancel and retry forever.
     const longMs = Math.min(this.timing.stageTimeoutMs, this.timing.frozenTimeoutMs) / 2
@@ -445,29 +460,29 @@ export class RangeReconciler {
       staging.staged === undefined &&
       nowMs - staging.movedMs >= longMs
     ) {
-      if (staging.plan.cramped === true) open.crampFailed(nowMs)
-      else open.holderFailed(staging.plan.holder)
+      if (staging.plan.cramped === true) open.onFullDiskStagingFailed(nowMs)
+      else open.onHolderFailed(staging.plan.holder)
     }
     this.staging = undefined
     this.proposal = undefined
-    this.asking.done()
+    this.rollRequester.done()
   }
 
-  private opened(nowMs: number): void {
-    this.blame.ended(this.open, nowMs)
+  private onSegmentOpened(nowMs: number): void {
+    this.blame.onSegmentEnded(this.open, nowMs)
     this.open = new OpenSegment(this.view, this.boots, nowMs, nowMs)
     this.staging = undefined
     this.proposal = undefined
     this.refusedMs = undefined
-    this.asking = new RollRequester()
+    this.rollRequester = new RollRequester()
     this.failures = 0
-    this.silences = 0
+    this.stagingTimeouts = 0
     this.nextTryMs = 0
     this.stuck = false
     this.report.trouble = undefined
   }
 
-  private about(): Readonly<Record<string, unknown>> {
+  private logFields(): Readonly<Record<string, unknown>> {
     const { topicId, range, segment } = this.view
     return { topicId, range, segment: segment.segment, attempt: segment.attempt }
   }

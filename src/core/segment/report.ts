@@ -6,7 +6,7 @@ import type { EndReason } from './types.ts'
 
 type Detail = Readonly<Record<string, unknown>>
 
-export class Report {
+export class ReconcilerLog {
   /** The current fault, if any. */
   trouble: string | undefined
   private readonly lines: LogEffect[] = []
@@ -17,19 +17,19 @@ export class Report {
     this.about = about
   }
 
-  say(level: LogEffect['level'], text: string, detail: Detail = {}): void {
+  log(level: LogEffect['level'], text: string, detail: Detail = {}): void {
     this.lines.push({ kind: 'log', level, text, detail: { ...this.about(), ...detail } })
   }
 
   /** Sets the current fault and logs it if it changed. */
-  wrong(text: string, detail: Detail = {}): void {
+  reportFault(text: string, detail: Detail = {}): void {
     if (this.trouble === text) return
     this.trouble = text
-    this.say('error', text, detail)
+    this.log('error', text, detail)
   }
 
   /** Reports a fault that many segments may share, such as too few brokers. */
-  shortage(level: LogEffect['level'], text: string): void {
+  reportSharedFault(level: LogEffect['level'], text: string): void {
     if (this.trouble === text) return
     this.trouble = text
     this.lines.push({ kind: 'log', level, text, detail: this.about(), shared: true })
@@ -40,27 +40,27 @@ export class Report {
   }
 }
 
-export function tellUnavailable(report: Report, { fencing }: OpenSegment): void {
+export function reportUnavailable(report: ReconcilerLog, { fencing }: OpenSegment): void {
   const text = 'unavailable: no reachable replica of the open segment is known to be complete'
-  report.wrong(text, { answers: fencing?.told() })
+  report.reportFault(text, { answers: fencing?.describeAnswers() })
 }
 
 /** Reports an end that would drop readable entries. Only a forced end may do that. */
 export function isDamaged(
-  report: Report,
+  report: ReconcilerLog,
   { highWatermark, fencing }: OpenSegment,
   { end, why }: { readonly end: number; readonly why: EndReason },
 ): boolean {
   if (end >= highWatermark || why === 'forced') return false
   const text =
     'damaged: committed entries of the open segment are missing from all reachable replicas'
-  report.wrong(text, { end, highWatermark, answers: fencing?.told() })
+  report.reportFault(text, { end, highWatermark, answers: fencing?.describeAnswers() })
   return true
 }
 
-export function tellForced(report: Report, open: OpenSegment, end: number): void {
+export function reportForcedEnd(report: ReconcilerLog, open: OpenSegment, end: number): void {
   const { highWatermark, fencing } = open
   const lost = Math.max(0, highWatermark - end)
   const text = `an operator forced a segment to end at ${end}: at least ${lost} entries that were readable are lost`
-  report.say('error', text, { highWatermark, answers: fencing?.told() })
+  report.log('error', text, { highWatermark, answers: fencing?.describeAnswers() })
 }

@@ -6,15 +6,15 @@
 // No roll is requested unless a successor can open, because the request freezes the leader.
 
 import type { NodeId } from '../../model/ids.ts'
-import { pauseMs } from './broker-backoff.ts'
+import { backoffDelayMs } from './broker-backoff.ts'
 import type { Candidates, ReconcilerView } from './reconciler-types.ts'
 import type { EndReason, SegmentTiming } from './types.ts'
 
 /** Delay before using a newly available broker, so that flapping does not cause rolls. */
 const MORE_BROKERS_FOR_MS = 2000
-const ASK_AGAIN_LEAST_MS = 1000
+const ASK_AGAIN_MIN_MS = 1000
 
-export interface AskReason {
+export interface RollReason {
   readonly why: EndReason
   readonly urgent: boolean
   /** A broker's graceful shutdown is waiting for this roll. */
@@ -30,7 +30,7 @@ interface Facts {
 }
 
 export interface FoundReason {
-  readonly reason: AskReason | undefined
+  readonly reason: RollReason | undefined
   /** A successor could open. */
   readonly possible: boolean
   /** The segment is healthy and no back-off is pending. */
@@ -38,7 +38,7 @@ export interface FoundReason {
   readonly trouble: string | undefined
 }
 
-export function reasonToAsk(facts: Facts): FoundReason {
+export function findRollReason(facts: Facts): FoundReason {
   const { view, candidates, without } = facts
   const { replicas } = view.segment
   const { replicationFactor, minInsyncReplicas } = view.policy
@@ -46,7 +46,7 @@ export function reasonToAsk(facts: Facts): FoundReason {
   const keep = replicas.filter((node) => candidates.alive(node) && !candidates.leaving(node))
   const next = candidates.pick(replicationFactor, keep, leader, without)
   const possible = next.length >= Math.max(1, minInsyncReplicas)
-  const reason = whatIsWrong(facts) ?? whatWouldBeBetter(facts, next.length, possible)
+  const reason = failureReason(facts) ?? placementReason(facts, next.length, possible)
   const few = replicas.length < replicationFactor
   return {
     reason,
@@ -63,7 +63,7 @@ export function reasonToAsk(facts: Facts): FoundReason {
   }
 }
 
-function whatIsWrong({ view, candidates, unfits }: Facts): AskReason | undefined {
+function failureReason({ view, candidates, unfits }: Facts): RollReason | undefined {
   for (const node of view.segment.replicas.slice(1)) {
     const unfit = unfits.get(node)
     if (unfit !== undefined) return { why: unfit, urgent: true }
@@ -72,11 +72,11 @@ function whatIsWrong({ view, candidates, unfits }: Facts): AskReason | undefined
   return undefined
 }
 
-function whatWouldBeBetter(
+function placementReason(
   { view, candidates }: Facts,
   picked: number,
   possible: boolean,
-): AskReason | undefined {
+): RollReason | undefined {
   const { replicas } = view.segment
   if (replicas.some((node) => candidates.leaving(node))) {
     const awaited = replicas.some((node) => candidates.stopping(node))
@@ -98,7 +98,7 @@ export class RollRequester {
   private failures = 0
   private afterMs = 0
 
-  get asks(): boolean {
+  get isRequesting(): boolean {
     return this.sinceMs !== undefined
   }
 
@@ -121,11 +121,11 @@ export class RollRequester {
       return undefined
     }
     const soon = found.reason?.urgent === true || found.reason?.awaited === true
-    if (!this.asks && !mayBegin(soon)) return undefined
+    if (!this.isRequesting && !mayBegin(soon)) return undefined
     this.sinceMs ??= nowMs
     if (nowMs - this.sinceMs >= timing.frozenTimeoutMs) {
       this.done()
-      this.afterMs = nowMs + pauseMs(++this.failures, ASK_AGAIN_LEAST_MS)
+      this.afterMs = nowMs + backoffDelayMs(++this.failures, ASK_AGAIN_MIN_MS)
       return 'unanswered'
     }
     if (this.sentMs !== undefined && nowMs - this.sentMs < timing.retryMs) return undefined

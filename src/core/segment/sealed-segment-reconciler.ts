@@ -11,18 +11,18 @@
 // before settling or dropping.
 
 import type { NodeId, TopicId } from '../../model/ids.ts'
-import { pauseMs } from './broker-backoff.ts'
+import { backoffDelayMs } from './broker-backoff.ts'
 import { Inspections } from './inspections.ts'
 import type { Candidates, LogEffect, ProposalOutcome, ReplicaPolicy } from './reconciler-types.ts'
-import { Report } from './report.ts'
+import { ReconcilerLog } from './report.ts'
 import type { InspectAnswer, SegmentTiming } from './types.ts'
 
 /** Delay before using a newly available broker, so that flapping does not move replicas. */
 const MORE_BROKERS_FOR_MS = 2000
 /** Time-out for a proposal's outcome or its applied log entry. */
-const SILENT_MS = 5000
-const AGAIN_MS = 500
-const NOBODY = 'unavailable: no replica of a sealed segment is reachable'
+const OUTCOME_TIMEOUT_MS = 5000
+const RETRY_MS = 500
+const NO_REPLICA_FAULT = 'unavailable: no replica of a sealed segment is reachable'
 
 export interface SealedView {
   readonly topicId: TopicId
@@ -66,14 +66,14 @@ export class SealedSegmentReconciler {
   private proposal: { effect: SettleEffect | ReassignEffect; dueMs: number } | undefined
   private refusals = 0
   private pausedUntilMs = 0
-  private readonly report: Report
+  private readonly report: ReconcilerLog
   private quiet = false
 
   constructor(view: SealedView, timing: SegmentTiming) {
     this.view = view
     this.timing = timing
     this.inspections = new Inspections(timing)
-    this.report = new Report(() => this.about())
+    this.report = new ReconcilerLog(() => this.logFields())
   }
 
   /** Whether the segment is settled and as fully replicated as possible. */
@@ -92,7 +92,7 @@ export class SealedSegmentReconciler {
 
   // ---- Events
 
-  applied(view: SealedView): void {
+  onMetadataApplied(view: SealedView): void {
     const before = this.view.segment
     this.view = view
     this.quiet = false
@@ -102,11 +102,11 @@ export class SealedSegmentReconciler {
     this.inspections.keepOnly(replicas)
   }
 
-  brokers(candidates: Candidates, nowMs: number): void {
+  updateBrokers(candidates: Candidates, nowMs: number): void {
     this.candidates = candidates
     this.quiet = false
     for (const node of this.view.segment.replicas) {
-      this.inspections.bootIs(node, candidates.boot(node))
+      this.inspections.setBoot(node, candidates.boot(node))
       if (candidates.alive(node)) this.deadSinceMs.delete(node)
       else if (!this.deadSinceMs.has(node)) {
         this.deadSinceMs.set(node, candidates.deadSince(node) ?? nowMs)
@@ -116,28 +116,28 @@ export class SealedSegmentReconciler {
   }
 
   /** Records an inspect response, unless it comes from an earlier boot. */
-  inspected(from: NodeId, answer: InspectAnswer, nowMs: number, boot: number): void {
+  onInspectAnswer(from: NodeId, answer: InspectAnswer, nowMs: number, boot: number): void {
     if (!this.view.segment.replicas.includes(from)) return
     if (this.candidates?.alive(from) === false) return
     const known = this.candidates?.boot(from)
     if (known !== undefined && boot < known) return
-    const news = this.inspections.answered(from, answer, nowMs)
+    const news = this.inspections.onAnswer(from, answer, nowMs)
     if (answer.kind !== 'damaged' || !news) return
-    this.report.say('warn', 'a replica of a sealed segment is damaged and is being repaired', {
+    this.report.log('warn', 'a replica of a sealed segment is damaged and is being repaired', {
       replica: from,
       why: answer.why,
     })
   }
 
-  proposed(outcome: ProposalOutcome, nowMs: number): void {
+  onProposalOutcome(outcome: ProposalOutcome, nowMs: number): void {
     const { proposal } = this
     if (proposal === undefined) return
     if (outcome === 'applied') {
-      proposal.dueMs = nowMs + SILENT_MS
+      proposal.dueMs = nowMs + OUTCOME_TIMEOUT_MS
       return
     }
     this.refusals++
-    const pause = pauseMs(this.refusals, AGAIN_MS)
+    const pause = backoffDelayMs(this.refusals, RETRY_MS)
     if (outcome === 'unknown') proposal.dueMs = nowMs + pause
     else {
       this.proposal = undefined
@@ -150,18 +150,18 @@ export class SealedSegmentReconciler {
   tick(nowMs: number): readonly SealedEffect[] {
     const { candidates } = this
     if (candidates === undefined) return this.report.take()
-    this.brokers(candidates, nowMs)
+    this.updateBrokers(candidates, nowMs)
     const out: SealedEffect[] = []
     if (this.proposal !== undefined) this.repeat(this.proposal, nowMs, out)
     else if (nowMs >= this.pausedUntilMs) {
       const next = this.next(candidates, nowMs)
       this.inspections.need(this.witnesses(next, candidates, nowMs), nowMs)
-      if (next !== undefined && this.inspections.fresh(nowMs))
+      if (next !== undefined && this.inspections.hasFreshProofs(nowMs))
         this.propose(next, candidates, nowMs, out)
     }
     const to = this.quiet
       ? []
-      : this.inspections.due(this.living(candidates), this.doubted(), nowMs)
+      : this.inspections.due(this.living(candidates), this.unverifiedReplicas(), nowMs)
     if (to.length > 0) out.push({ kind: 'inspect', to })
     return [...this.report.take(), ...out]
   }
@@ -175,44 +175,47 @@ export class SealedSegmentReconciler {
     if (change === undefined || (change.kind === 'reassign' && change.change === 'add')) return []
     const dropped = change.kind === 'reassign' ? change.replica : undefined
     return this.view.segment.replicas.filter(
-      (node) => node !== dropped && !this.gone(node, candidates, nowMs) && this.whole(node),
+      (node) =>
+        node !== dropped &&
+        !this.needsReplacement(node, candidates, nowMs) &&
+        this.isComplete(node),
     )
   }
 
   /** Replicas not known to have the expected digest. */
-  private doubted(): readonly NodeId[] {
-    return this.view.segment.replicas.filter((node) => !this.whole(node))
+  private unverifiedReplicas(): readonly NodeId[] {
+    return this.view.segment.replicas.filter((node) => !this.isComplete(node))
   }
 
   /** The change that is due, if any. */
   private next(candidates: Candidates, nowMs: number): SettleEffect | ReassignEffect | undefined {
     const { replicas, digest } = this.view.segment
     const living = this.living(candidates)
-    if (living.length === 0) this.report.wrong(NOBODY)
-    else if (this.isRight(living, nowMs)) this.report.trouble = undefined
+    if (living.length === 0) this.report.reportFault(NO_REPLICA_FAULT)
+    else if (this.isFaultCleared(living, nowMs)) this.report.trouble = undefined
     const found = this.inspections.digests(replicas)
     if (digest === '') {
-      if (found.size > 1) this.differ(found)
+      if (found.size > 1) this.reportDigestMismatch(found)
       const one = this.agreed(found, candidates, nowMs)
       if (one !== undefined) return { kind: 'settle', digest: one, ...this.inspections.size(one) }
     } else {
       found.delete(digest)
-      if (found.size > 0) this.differ(found)
+      if (found.size > 0) this.reportDigestMismatch(found)
     }
     const change = this.reassignment(candidates, nowMs)
     this.quiet =
       change === undefined &&
       digest !== '' &&
-      this.atRest(living, candidates, nowMs) &&
+      this.isStable(living, candidates, nowMs) &&
       found.size === 0
     if (this.quiet) this.report.trouble = undefined
     return change
   }
 
   /** Whether the reported fault has cleared. Other replicas may still be missing. */
-  private isRight(living: readonly NodeId[], nowMs: number): boolean {
-    if (this.report.trouble === NOBODY) return true
-    return this.view.segment.digest !== '' && living.every((node) => this.proven(node, nowMs))
+  private isFaultCleared(living: readonly NodeId[], nowMs: number): boolean {
+    if (this.report.trouble === NO_REPLICA_FAULT) return true
+    return this.view.segment.digest !== '' && living.every((node) => this.isProven(node, nowMs))
   }
 
   /** The common digest, if all remaining replicas are complete and meet the in-sync minimum. */
@@ -222,7 +225,9 @@ export class SealedSegmentReconciler {
     nowMs: number,
   ): string | undefined {
     const { segment, policy } = this.view
-    const staying = segment.replicas.filter((node) => !this.gone(node, candidates, nowMs))
+    const staying = segment.replicas.filter(
+      (node) => !this.needsReplacement(node, candidates, nowMs),
+    )
     const [one] = found
     if (one === undefined || found.size > 1) return undefined
     const [digest, whole] = one
@@ -233,7 +238,7 @@ export class SealedSegmentReconciler {
   private reassignment(candidates: Candidates, nowMs: number): ReassignEffect | undefined {
     const { replicas } = this.view.segment
     const { replicationFactor } = this.view.policy
-    const staying = replicas.filter((node) => !this.gone(node, candidates, nowMs))
+    const staying = replicas.filter((node) => !this.needsReplacement(node, candidates, nowMs))
     const others = new Set(replicas.filter((node) => !staying.includes(node)))
     const picked = candidates.pick(replicationFactor, staying, undefined, others)
     if (staying.length < replicationFactor) {
@@ -257,7 +262,7 @@ export class SealedSegmentReconciler {
     // Until the segment is settled, any replica may hold entries that the others lack.
     if (digest === '') return undefined
     const { replicationFactor, minInsyncReplicas } = this.view.policy
-    const proven = staying.filter((node) => candidates.alive(node) && this.proven(node, nowMs))
+    const proven = staying.filter((node) => candidates.alive(node) && this.isProven(node, nowMs))
     const gone = replicas.filter((node) => !staying.includes(node))
     // A dead replica may return, so it is dropped only once fully replaced. A draining one is also
     // dropped if the cluster is too small to replace it, but not if other brokers are just down or
@@ -275,11 +280,13 @@ export class SealedSegmentReconciler {
       : undefined
   }
 
-  private proven(node: NodeId, nowMs: number): boolean {
-    return this.whole(node) && !this.inspections.stalled(node, nowMs, this.timing.repairDelayMs)
+  private isProven(node: NodeId, nowMs: number): boolean {
+    return (
+      this.isComplete(node) && !this.inspections.isStalled(node, nowMs, this.timing.repairDelayMs)
+    )
   }
 
-  private whole(node: NodeId): boolean {
+  private isComplete(node: NodeId): boolean {
     const { digest, replicas } = this.view.segment
     if (digest !== '') return this.inspections.holds(node, digest)
     const found = this.inspections.digests(replicas)
@@ -288,26 +295,26 @@ export class SealedSegmentReconciler {
   }
 
   /** Whether to replace the replica: it is draining, or has been dead or stalled too long. */
-  private gone(node: NodeId, candidates: Candidates, nowMs: number): boolean {
+  private needsReplacement(node: NodeId, candidates: Candidates, nowMs: number): boolean {
     if (candidates.leaving(node)) return true
     const { repairDelayMs } = this.timing
     const since = this.deadSinceMs.get(node)
     if (since !== undefined) return nowMs - since >= repairDelayMs
-    if (!this.inspections.stalled(node, nowMs, repairDelayMs)) return false
+    if (!this.inspections.isStalled(node, nowMs, repairDelayMs)) return false
     // Replacing a stalled replica helps only if there is a complete copy to repair from.
     const { replicas } = this.view.segment
     const others = replicas.length < 2 * this.view.policy.replicationFactor
-    return others && replicas.some((one) => this.proven(one, nowMs))
+    return others && replicas.some((one) => this.isProven(one, nowMs))
   }
 
   /** Whether there is nothing to do until cluster membership changes. */
-  private atRest(living: readonly NodeId[], candidates: Candidates, nowMs: number): boolean {
+  private isStable(living: readonly NodeId[], candidates: Candidates, nowMs: number): boolean {
     const { replicas } = this.view.segment
     if (living.length === 0 || this.fewSinceMs !== undefined) return false
     const many = replicas.length > this.view.policy.replicationFactor
     const all =
       living.length === replicas.length && !living.some((node) => candidates.leaving(node))
-    return (all && !many) || living.every((node) => this.proven(node, nowMs))
+    return (all && !many) || living.every((node) => this.isProven(node, nowMs))
   }
 
   private living(candidates: Candidates): readonly NodeId[] {
@@ -320,12 +327,12 @@ export class SealedSegmentReconciler {
     nowMs: number,
     out: SealedEffect[],
   ): void {
-    this.proposal = { effect, dueMs: nowMs + SILENT_MS }
+    this.proposal = { effect, dueMs: nowMs + OUTCOME_TIMEOUT_MS }
     if (effect.kind === 'settle') this.report.trouble = undefined
     else {
       const text = this.explain(effect, candidates, nowMs)
       const { replicas } = this.view.segment
-      this.report.say('info', text, { broker: effect.replica, replicas })
+      this.report.log('info', text, { broker: effect.replica, replicas })
     }
     out.push(effect)
   }
@@ -336,7 +343,7 @@ export class SealedSegmentReconciler {
     nowMs: number,
   ): string {
     const causes = (change === 'add' ? seen : [replica])
-      .filter((node) => this.gone(node, candidates, nowMs))
+      .filter((node) => this.needsReplacement(node, candidates, nowMs))
       .map((node) => {
         if (candidates.leaving(node)) return `${node} is drained or removed`
         return candidates.alive(node) ? `the copy of ${node} makes no progress` : `${node} is lost`
@@ -356,20 +363,20 @@ export class SealedSegmentReconciler {
   ): void {
     if (nowMs < proposal.dueMs) return
     if (proposal.effect.kind === 'settle') {
-      proposal.dueMs = nowMs + SILENT_MS
+      proposal.dueMs = nowMs + OUTCOME_TIMEOUT_MS
       out.push(proposal.effect)
     } else this.proposal = undefined
   }
 
-  private differ(found: ReadonlyMap<string, readonly NodeId[]>): void {
+  private reportDigestMismatch(found: ReadonlyMap<string, readonly NodeId[]>): void {
     const text = 'complete replicas of a sealed segment have different digests'
-    this.report.wrong(text, {
+    this.report.reportFault(text, {
       settled: this.view.segment.digest,
       digests: Object.fromEntries(found),
     })
   }
 
-  private about(): Readonly<Record<string, unknown>> {
+  private logFields(): Readonly<Record<string, unknown>> {
     const { topicId, range, segment } = this.view
     return { topicId, range, segment: segment.segment }
   }

@@ -4,16 +4,16 @@
 
 import type { SegmentTiming } from './types.ts'
 
-const FIRST = 16
-const LEAST = 4
-const MOST = 64
+const INITIAL_LIMIT = 16
+const MIN = 4
+const MAX = 64
 /** QUICK and SLOW are fractions of the staging time-out. */
 const QUICK = 0.1
 const SLOW = 0.3
 const STEP = 0.5
 
 export class StagingLimiter {
-  private now = FIRST
+  private limit = INITIAL_LIMIT
   private readonly timing: SegmentTiming
 
   constructor(timing: SegmentTiming) {
@@ -22,15 +22,15 @@ export class StagingLimiter {
 
   /** The current number of concurrent stagings allowed. */
   get count(): number {
-    return Math.floor(this.now)
+    return Math.floor(this.limit)
   }
 
   /** Adjusts the limit by the duration of a completed or timed-out staging. */
-  took(ms: number): void {
+  recordDuration(ms: number): void {
     const { stageTimeoutMs } = this.timing
-    if (ms >= stageTimeoutMs) this.now /= 2
-    else if (ms >= stageTimeoutMs * SLOW) this.now -= STEP
-    else if (ms <= stageTimeoutMs * QUICK) this.now += STEP
-    this.now = Math.min(MOST, Math.max(LEAST, this.now))
+    if (ms >= stageTimeoutMs) this.limit /= 2
+    else if (ms >= stageTimeoutMs * SLOW) this.limit -= STEP
+    else if (ms <= stageTimeoutMs * QUICK) this.limit += STEP
+    this.limit = Math.min(MAX, Math.max(MIN, this.limit))
   }
 }

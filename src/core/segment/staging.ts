@@ -7,11 +7,11 @@ import type { Candidates } from './reconciler-types.ts'
 import type { EndReason } from './types.ts'
 
 /** A transfer slower than this is considered stalled. */
-const UNSEEN_BYTES_PER_MS_LEAST = 4 * 1024
+const UNSEEN_BYTES_PER_MS_MIN = 4 * 1024
 
 /** Extra time-out for bytes in socket buffers or disk writes, which show no progress. */
-export function unseenMs(bytes: number): number {
-  return Math.ceil(bytes / UNSEEN_BYTES_PER_MS_LEAST)
+export function transferAllowanceMs(bytes: number): number {
+  return Math.ceil(bytes / UNSEEN_BYTES_PER_MS_MIN)
 }
 
 export interface StagePlan {
@@ -51,19 +51,19 @@ export class Staging {
   }
 
   /** Records the total bytes that the holder has transferred. */
-  movesOn(moved: number, nowMs: number): void {
+  onProgress(moved: number, nowMs: number): void {
     if (moved <= this.moved) return
     this.moved = moved
     this.movedMs = nowMs
   }
 
   /** Whether the transfer has made no progress within the time-out. */
-  stands(nowMs: number, patienceMs: number): boolean {
-    return nowMs - this.movedMs >= patienceMs + unseenMs(this.moved)
+  isStalled(nowMs: number, patienceMs: number): boolean {
+    return nowMs - this.movedMs >= patienceMs + transferAllowanceMs(this.moved)
   }
 
   /** Records the first known boot count of a participant, to detect a restart. */
-  bootOf(node: NodeId, boot: number): void {
+  recordBoot(node: NodeId, boot: number): void {
     if (!this.boots.has(node)) this.boots.set(node, boot)
   }
 
@@ -73,7 +73,10 @@ export class Staging {
   }
 
   /** Returns why the staging must be abandoned, or undefined. */
-  broken(candidates: Candidates, bootOf: (node: NodeId) => number | undefined): string | undefined {
+  abortReason(
+    candidates: Candidates,
+    bootOf: (node: NodeId) => number | undefined,
+  ): string | undefined {
     for (const node of this.members()) {
       if (!candidates.alive(node)) return `${node} is lost`
       const then = this.boots.get(node)

@@ -23,7 +23,7 @@ interface Facts {
   /** The leader that reported the end is considered to be at fault. */
   readonly distrusted: boolean
   /** Whether replicas with full disks may be used. */
-  readonly mayCramp: boolean
+  readonly canUseFullDisks: boolean
   failedHolder(node: NodeId): boolean
 }
 
@@ -78,7 +78,7 @@ export function planSuccessor(facts: Facts): Plan {
  * a follower and cause another roll, whose tail would use up the disk reserve.
  */
 function fullReplicas(facts: Facts, alive: readonly NodeId[]): readonly NodeId[] {
-  const { candidates, end, mayCramp } = facts
+  const { candidates, end, canUseFullDisks: mayCramp } = facts
   if (end === 0 || !mayCramp) return []
   const failed = [...facts.without]
   return alive

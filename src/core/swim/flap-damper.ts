@@ -20,11 +20,11 @@ export class FlapDamper {
     return now < this.heldUntil
   }
 
-  returned(now: number, settings: SwimSettings): void {
+  onReturned(now: number, settings: SwimSettings): void {
     this.add(1, now, settings)
   }
 
-  refuted(now: number, settings: SwimSettings): void {
+  onRefuted(now: number, settings: SwimSettings): void {
     this.add(SUSPICION_SHARE, now, settings)
   }
 

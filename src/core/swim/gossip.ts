@@ -77,15 +77,15 @@ export class Gossip {
     return this.updates.size > 0 || this.hints.size > 0
   }
 
-  tell(update: Update): void {
+  enqueue(update: Update): void {
     this.updates.add(update.member.node, update, this.sizes.update(update))
   }
 
-  tellHint(hint: ShardHint): void {
+  enqueueHint(hint: ShardHint): void {
     this.hints.add(hint.shard, hint, this.sizes.hint)
   }
 
-  tells(node: NodeId): boolean {
+  hasUpdateFor(node: NodeId): boolean {
     return this.updates.has(node)
   }
 

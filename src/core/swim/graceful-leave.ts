@@ -3,7 +3,7 @@
 
 import type { NodeId } from '../../model/ids.ts'
 import { type SwimHost, shuffled } from './host.ts'
-import type { Known } from './table.ts'
+import type { MemberRecord } from './table.ts'
 
 /** Pings per round. In a large cluster, gossip reaches many members first. */
 const PINGS_MAX = 32
@@ -21,11 +21,11 @@ export class GracefulLeave {
     this.ends = host.now + host.options.settings.leaveMs
   }
 
-  private unaware(): Known[] {
+  private unaware(): MemberRecord[] {
     return this.host.table.live().filter(({ member }) => !this.heard.has(member.node))
   }
 
-  say(): void {
+  announce(): void {
     const { host, sequence } = this
     for (const { member } of shuffled(host, this.unaware()).slice(0, PINGS_MAX)) {
       const { node, profile } = member

@@ -5,7 +5,7 @@ import type { NodeId } from '../../model/ids.ts'
 import type { NamedCluster, PacketBody, ShardHint, SyncRequest } from '../../model/swim.ts'
 import type { Gossip } from './gossip.ts'
 import type { Health } from './health.ts'
-import type { Table } from './table.ts'
+import type { MemberTable } from './table.ts'
 import type { Counters, SwimEvent, SwimOptions } from './types.ts'
 
 export interface SwimHost {
@@ -15,7 +15,7 @@ export interface SwimHost {
   /** In ms, on this member's clock. */
   readonly now: number
   readonly joined: boolean
-  readonly table: Table
+  readonly table: MemberTable
   readonly gossip: Gossip
   readonly health: Health
   readonly hints: ReadonlyMap<number, ShardHint>

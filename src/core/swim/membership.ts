@@ -21,8 +21,8 @@ import { assert } from '../../base/assert.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { type Member, SUSPECTERS_MAX, type Update } from '../../model/swim.ts'
 import type { SwimHost } from './host.ts'
-import { compareLives, compareNews, isLive } from './order.ts'
-import { type Known, movesView } from './table.ts'
+import { compareBoots, compareUpdates, isLive } from './order.ts'
+import { changesView, type MemberRecord } from './table.ts'
 
 /** Ratio of the unconfirmed suspicion time-out to the fully confirmed one. */
 const SUSPICION_SPREAD = 6
@@ -32,13 +32,13 @@ const HELD_SHARE_MAX = 0.2
 
 export interface MembershipListener {
   /** A member became live. `back` is true if it had been declared dead. */
-  arrived(known: Known, back: boolean): void
+  onLive(known: MemberRecord, back: boolean): void
   /** Another member suspects this one. */
-  suspected(known: Known): void
+  onSuspected(known: MemberRecord): void
   /** The suspicion of a member is about to time out. */
-  doubtful(known: Known): void
+  onSuspicionExpiring(known: MemberRecord): void
   /** A later boot of the local node exists. */
-  superseded(by: Member): void
+  onSuperseded(by: Member): void
 }
 
 export class Membership {
@@ -56,7 +56,7 @@ export class Membership {
   learn(update: Update, reporter: NodeId | undefined): void {
     const { table, now, counters } = this.host
     const { member } = update
-    if (member.node === table.self.node) return this.hearOfSelf(member)
+    if (member.node === table.self.node) return this.onUpdateAboutSelf(member)
     const known = table.get(member.node)
     if (known === undefined) {
       if (!isLive(member.state)) return
@@ -65,7 +65,7 @@ export class Membership {
       else this.changed(added, undefined, false, update.suspectedBy)
       return
     }
-    const order = compareNews(member, known.member)
+    const order = compareUpdates(member, known.member)
     if (order < 0) return
     if (order === 0) return this.confirm(known, update.suspectedBy)
     // A stale death may date from a partition. Treat it as a suspicion, which can be refuted.
@@ -87,15 +87,15 @@ export class Membership {
     this.take(known, { ...known.member, state: 'suspect' }, by)
   }
 
-  private take(known: Known, member: Member, suspectedBy: readonly NodeId[]): void {
+  private take(known: MemberRecord, member: Member, suspectedBy: readonly NodeId[]): void {
     const before = known.member
     known.member = member
-    const restarted = compareLives(member, before) !== 0
+    const restarted = compareBoots(member, before) !== 0
     this.changed(known, before, restarted, suspectedBy)
   }
 
   private changed(
-    known: Known,
+    known: MemberRecord,
     before: Member | undefined,
     restarted: boolean,
     suspectedBy: readonly NodeId[],
@@ -109,45 +109,45 @@ export class Membership {
       known.askedAt = undefined
     }
     known.suspectedBy = member.state === 'suspect' ? suspectedBy.slice(0, SUSPECTERS_MAX) : []
-    if (member.state === 'dead' && was !== 'dead') this.bury(known)
-    host.gossip.tell({ member, suspectedBy: known.suspectedBy })
-    if (before !== undefined) this.judgeSteadiness(known, before, restarted)
+    if (member.state === 'dead' && was !== 'dead') this.scheduleDeadProbe(known)
+    host.gossip.enqueue({ member, suspectedBy: known.suspectedBy })
+    if (before !== undefined) this.dampFlapping(known, before, restarted)
     const comes = before === undefined || restarted || !isLive(before.state)
     const goes = before !== undefined && isLive(before.state) !== isLive(member.state)
-    const moves = before !== undefined && movesView(before.profile, member.profile)
+    const moves = before !== undefined && changesView(before.profile, member.profile)
     if (comes || goes || moves) table.changed(now)
     else if (was === 'suspect' && !known.held) table.settledAt = now
     host.emit({ kind: 'member', member, was, restarted })
-    this.tellListener(known, comes, was === 'dead')
+    this.notifyListener(known, comes, was === 'dead')
   }
 
-  private tellListener(known: Known, comes: boolean, back: boolean): void {
+  private notifyListener(known: MemberRecord, comes: boolean, back: boolean): void {
     const { table, options } = this.host
     const { state } = known.member
     if (!isLive(state)) return this.forgetOldest(options.settings.deadMax)
-    if (comes) this.listener.arrived(known, back)
+    if (comes) this.listener.onLive(known, back)
     const own = known.suspectedBy.includes(table.self.node)
-    if (state === 'suspect' && !own) this.listener.suspected(known)
+    if (state === 'suspect' && !own) this.listener.onSuspected(known)
   }
 
-  private confirm(known: Known, by: readonly NodeId[]): void {
+  private confirm(known: MemberRecord, by: readonly NodeId[]): void {
     if (known.member.state !== 'suspect') return
     const all = new Set([...known.suspectedBy, ...by])
     if (all.size === known.suspectedBy.length || known.suspectedBy.length >= SUSPECTERS_MAX) return
     known.suspectedBy = [...all].slice(0, SUSPECTERS_MAX)
-    this.host.gossip.tell({ member: known.member, suspectedBy: known.suspectedBy })
+    this.host.gossip.enqueue({ member: known.member, suspectedBy: known.suspectedBy })
   }
 
   // This member itself.
 
-  private hearOfSelf(member: Member): void {
+  private onUpdateAboutSelf(member: Member): void {
     const { host } = this
     const { self } = host.table
-    const lives = compareLives(member, self)
-    if (lives > 0) return this.listener.superseded(member)
+    const lives = compareBoots(member, self)
+    if (lives > 0) return this.listener.onSuperseded(member)
     // The update is stale, so gossip this member's current state.
     if (lives < 0 || member.incarnation < self.incarnation) {
-      if (!host.gossip.tells(self.node)) this.tellSelf()
+      if (!host.gossip.hasUpdateFor(self.node)) this.gossipSelf()
       return
     }
     const agreed = member.state === 'alive' && member.incarnation === self.incarnation
@@ -163,11 +163,11 @@ export class Membership {
     const incarnation = Math.max(least, table.self.incarnation) + 1
     assert(Number.isSafeInteger(incarnation), 'incarnations grow by one')
     table.self = { ...table.self, ...change, incarnation }
-    this.tellSelf()
+    this.gossipSelf()
   }
 
-  tellSelf(): void {
-    this.host.gossip.tell({ member: this.host.table.self, suspectedBy: [] })
+  gossipSelf(): void {
+    this.host.gossip.enqueue({ member: this.host.table.self, suspectedBy: [] })
   }
 
   // Time.
@@ -175,9 +175,9 @@ export class Membership {
   tick(): void {
     const { table, now } = this.host
     for (const known of table.suspects()) {
-      if (now >= this.lastWordAt(known)) {
+      if (now >= this.finalPingAt(known)) {
         known.askedAt = now
-        this.listener.doubtful(known)
+        this.listener.onSuspicionExpiring(known)
       }
       if (now >= this.diesAt(known)) this.take(known, { ...known.member, state: 'dead' }, [])
     }
@@ -193,7 +193,7 @@ export class Membership {
     let next = Number.POSITIVE_INFINITY
     for (const known of this.host.table.all()) {
       if (known.member.state === 'suspect') {
-        next = Math.min(next, this.lastWordAt(known), this.diesAt(known))
+        next = Math.min(next, this.finalPingAt(known), this.diesAt(known))
       }
       if (known.held) next = Math.min(next, known.flaps.heldUntil)
     }
@@ -208,12 +208,12 @@ export class Membership {
     }
   }
 
-  private lastWordAt(known: Known): number {
+  private finalPingAt(known: MemberRecord): number {
     if (known.askedAt !== undefined) return Number.POSITIVE_INFINITY
     return this.suspicionEnds(known) - this.host.options.settings.periodMs
   }
 
-  private diesAt(known: Known): number {
+  private diesAt(known: MemberRecord): number {
     if (known.askedAt === undefined) return Number.POSITIVE_INFINITY
     return Math.max(
       this.suspicionEnds(known),
@@ -221,7 +221,7 @@ export class Membership {
     )
   }
 
-  private suspicionEnds({ since, suspectedBy }: Known): number {
+  private suspicionEnds({ since, suspectedBy }: MemberRecord): number {
     const { table, options } = this.host
     const { periodMs, suspicionPeriods } = options.settings
     const members = table.liveCount
@@ -237,15 +237,15 @@ export class Membership {
 
   // Flap damping.
 
-  private judgeSteadiness(known: Known, before: Member, restarted: boolean): void {
+  private dampFlapping(known: MemberRecord, before: Member, restarted: boolean): void {
     const { host } = this
     const { table, now } = host
     const { settings } = host.options
     const { flaps, member } = known
     if (!isLive(member.state)) return
-    if (restarted || before.state === 'dead') flaps.returned(now, settings)
+    if (restarted || before.state === 'dead') flaps.onReturned(now, settings)
     else if (before.state === 'suspect' && member.state === 'alive') {
-      flaps.refuted(now, settings)
+      flaps.onRefuted(now, settings)
     } else return
     const holdMs = flaps.holdMs(settings)
     // Widespread flapping points to the network or to this member, so holds are capped.
@@ -260,7 +260,7 @@ export class Membership {
 
   // Dead members.
 
-  private bury(known: Known): void {
+  private scheduleDeadProbe(known: MemberRecord): void {
     const { now, options } = this.host
     const { deadProbeMinMs } = options.settings
     known.probeWaitMs = deadProbeMinMs
@@ -282,7 +282,7 @@ export class Membership {
     this.drop(oldest)
   }
 
-  private drop({ member }: Known): void {
+  private drop({ member }: MemberRecord): void {
     this.host.table.remove(member.node)
     this.host.gossip.forget(member.node)
     this.host.emit({ kind: 'forgotten', node: member.node })

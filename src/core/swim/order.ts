@@ -4,17 +4,17 @@
 //   2. incarnation, which only the member itself raises
 //   3. state: alive < suspect < dead < left
 
-import type { Life, Member, MemberState } from '../../model/swim.ts'
+import type { BootIdentity, Member, MemberState } from '../../model/swim.ts'
 
 const RANK: Readonly<Record<MemberState, number>> = { alive: 0, suspect: 1, dead: 2, left: 3 }
 
-export function compareLives(a: Life, b: Life): number {
+export function compareBoots(a: BootIdentity, b: BootIdentity): number {
   return a.boot - b.boot || a.nonce - b.nonce
 }
 
 /** Positive if `a` supersedes `b`. */
-export function compareNews(a: Member, b: Member): number {
-  return compareLives(a, b) || a.incarnation - b.incarnation || RANK[a.state] - RANK[b.state]
+export function compareUpdates(a: Member, b: Member): number {
+  return compareBoots(a, b) || a.incarnation - b.incarnation || RANK[a.state] - RANK[b.state]
 }
 
 /** A suspect member still counts as live. */

@@ -11,10 +11,10 @@
 
 import type { Address } from '../../base/address.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Life } from '../../model/swim.ts'
+import type { BootIdentity } from '../../model/swim.ts'
 import { type SwimHost, shuffled } from './host.ts'
-import { compareLives, isLive } from './order.ts'
-import type { Known } from './table.ts'
+import { compareBoots, isLive } from './order.ts'
+import type { MemberRecord } from './table.ts'
 
 /** Fraction of the ping time-out after which a nack is sent, so that it arrives in time. */
 const NACK_SHARE = 0.8
@@ -23,7 +23,7 @@ const RELAYS_MAX = 256
 
 interface Probe {
   readonly target: NodeId
-  readonly life: Life
+  readonly life: BootIdentity
   readonly sequence: number
   readonly helpersDue: number
   readonly ends: number
@@ -44,7 +44,7 @@ interface Relay {
   nacked: boolean
 }
 
-export class Probing {
+export class FailureDetector {
   private readonly host: SwimHost
   private readonly suspect: (node: NodeId) => void
   private probe: Probe | undefined
@@ -71,7 +71,7 @@ export class Probing {
     }
     this.tickRelays()
     if (now >= this.nextPeriod) {
-      this.judge()
+      this.finishProbe()
       this.begin()
     }
     this.probeDead()
@@ -126,7 +126,7 @@ export class Probing {
     this.ping(target, this.probe.sequence)
   }
 
-  private nextTarget(): Known | undefined {
+  private nextTarget(): MemberRecord | undefined {
     const { table } = this.host
     // Two passes, because all members remaining in the current round may be gone.
     for (let turn = 0; turn < 2; turn++) {
@@ -143,7 +143,7 @@ export class Probing {
   }
 
   /** Inserts a new member at a random position in the current round. */
-  arrived(node: NodeId): void {
+  addTarget(node: NodeId): void {
     if (this.order.includes(node)) return
     this.order.splice(this.host.below(this.order.length + 1), 0, node)
   }
@@ -155,7 +155,7 @@ export class Probing {
   }
 
   /** Sends one ping, whose ack can carry a refutation. */
-  askOnce(known: Known): void {
+  pingOnce(known: MemberRecord): void {
     this.ping(known, this.nextSequence())
   }
 
@@ -179,7 +179,7 @@ export class Probing {
     }
   }
 
-  private judge(): void {
+  private finishProbe(): void {
     const { host, probe } = this
     this.probe = undefined
     if (probe === undefined) return
@@ -190,7 +190,7 @@ export class Probing {
     const known = host.table.get(probe.target)
     // Ignore the failure if the target died, left or restarted during the probe.
     if (known === undefined || !isLive(known.member.state)) return
-    if (compareLives(known.member, probe.life) !== 0) return
+    if (compareBoots(known.member, probe.life) !== 0) return
     host.counters.probesFailed++
     const { helpers, nacks } = probe
     host.health.worse(helpers.size === 0 ? 1 : helpers.size - nacks.size)
@@ -210,7 +210,7 @@ export class Probing {
     }
   }
 
-  private ping({ member }: Known, sequence: number): void {
+  private ping({ member }: MemberRecord, sequence: number): void {
     const { node, profile } = member
     this.host.send(profile.cluster, node, { kind: 'ping', sequence, to: node })
   }

@@ -17,8 +17,8 @@ import { type Address, sameAddress } from '../../base/address.ts'
 import { assert } from '../../base/assert.ts'
 import type { NodeId } from '../../model/ids.ts'
 import {
+  type BootIdentity,
   type ClusterIdentity,
-  type Life,
   type Member,
   type NamedCluster,
   type Packet,
@@ -36,10 +36,10 @@ import { GracefulLeave } from './graceful-leave.ts'
 import { Health } from './health.ts'
 import { type SwimHost, shuffled } from './host.ts'
 import { Membership } from './membership.ts'
-import { compareLives } from './order.ts'
-import { Probing } from './probing.ts'
-import { Syncing } from './syncing.ts'
-import { movesView, Table } from './table.ts'
+import { compareBoots } from './order.ts'
+import { FailureDetector } from './probing.ts'
+import { StateSync } from './syncing.ts'
+import { changesView, MemberTable } from './table.ts'
 import type { Counters, Effects, SwimEvent, SwimOptions, View } from './types.ts'
 
 /** A tick this many periods late means that the process was paused. */
@@ -52,7 +52,7 @@ export class Swim implements SwimHost {
   cluster: ClusterIdentity | undefined
   now: number
   joined = false
-  readonly table: Table
+  readonly table: MemberTable
   readonly gossip: Gossip
   readonly health: Health = new Health()
   readonly hints: Map<number, ShardHint> = new Map()
@@ -69,8 +69,8 @@ export class Swim implements SwimHost {
     dropped: 0,
   }
   private readonly membership: Membership
-  private readonly probing: Probing
-  private readonly syncing: Syncing
+  private readonly probing: FailureDetector
+  private readonly syncing: StateSync
   /** Foreign cluster ids, and whether this cluster yields to each. */
   private readonly foreign = new Map<string, boolean>()
   /** True before joining, and after departing or being refused. */
@@ -78,7 +78,7 @@ export class Swim implements SwimHost {
   /** Cached value of `nextTick`. */
   private due: number | undefined
   private gossipAt: number
-  private farewell: GracefulLeave | undefined
+  private gracefulLeave: GracefulLeave | undefined
   private nextForgetting: number
   private wantedProfile: Profile | undefined
   private profileAt = Number.NEGATIVE_INFINITY
@@ -94,23 +94,26 @@ export class Swim implements SwimHost {
     this.now = now
     this.gossipAt = now
     this.nextForgetting = now + settings.forgetMs / 100
-    this.table = new Table({ node, boot, nonce, incarnation: 0, state: 'alive', profile }, now)
+    this.table = new MemberTable(
+      { node, boot, nonce, incarnation: 0, state: 'alive', profile },
+      now,
+    )
     this.gossip = new Gossip(settings, sizes)
     this.membership = new Membership(this, {
-      arrived: ({ member }, back) => {
-        this.probing.arrived(member.node)
+      onLive: ({ member }, back) => {
+        this.probing.addTarget(member.node)
         if (!back) return
         // Other deaths may be false too. Stop gossiping them; a sync spreads them as suspicions.
         this.gossip.forgetDeaths()
-        this.syncing.returned(member.profile.cluster)
+        this.syncing.onMemberReturned(member.profile.cluster)
       },
-      suspected: ({ member }) => this.probing.next(member.node),
-      doubtful: (known) => this.probing.askOnce(known),
-      superseded: ({ boot: later }) => this.refuse(later),
+      onSuspected: ({ member }) => this.probing.next(member.node),
+      onSuspicionExpiring: (known) => this.probing.pingOnce(known),
+      onSuperseded: ({ boot: later }) => this.refuse(later),
     })
-    this.probing = new Probing(this, (suspect) => this.membership.suspect(suspect))
-    this.syncing = new Syncing(this)
-    this.membership.tellSelf()
+    this.probing = new FailureDetector(this, (suspect) => this.membership.suspect(suspect))
+    this.syncing = new StateSync(this)
+    this.membership.gossipSelf()
   }
 
   // Joining and leaving.
@@ -139,10 +142,10 @@ export class Swim implements SwimHost {
 
   private withoutSeeds(): void {
     if (this.cluster === undefined) this.emit({ kind: 'no-seeds' })
-    else this.hasJoined()
+    else this.markJoined()
   }
 
-  private hasJoined(): void {
+  private markJoined(): void {
     if (this.joined) return
     this.joined = true
     this.table.changed(this.now)
@@ -151,10 +154,10 @@ export class Swim implements SwimHost {
 
   /** Leaves the cluster until this broker's next boot. */
   leave(now: number): void {
-    this.arrive(now)
+    this.advanceClock(now)
     if (this.silent || this.table.self.state === 'left') return
     this.membership.raise(0, { state: 'left' })
-    this.farewell = new GracefulLeave(this)
+    this.gracefulLeave = new GracefulLeave(this)
     this.gossipAt = now
     this.tick(now)
   }
@@ -164,21 +167,21 @@ export class Swim implements SwimHost {
     this.silent = true
     this.emit({ kind: 'refused', boot })
     // Complete a pending leave, since peers now ignore this member.
-    if (this.farewell !== undefined) this.emit({ kind: 'departed' })
+    if (this.gracefulLeave !== undefined) this.emit({ kind: 'departed' })
   }
 
   // Profile and shard leader hints.
 
   setProfile(profile: Profile, now: number): void {
-    this.arrive(now)
+    this.advanceClock(now)
     this.wantedProfile = profile
-    this.tellProfile()
+    this.gossipProfile()
   }
 
-  private tellProfile(): void {
+  private gossipProfile(): void {
     const { wantedProfile: profile, now, table, options } = this
     if (profile === undefined) return
-    const moves = movesView(profile, table.self.profile)
+    const moves = changesView(profile, table.self.profile)
     if (!moves && now < this.profileAt + options.settings.loadEveryMs) return
     this.wantedProfile = undefined
     this.profileAt = now
@@ -188,7 +191,7 @@ export class Swim implements SwimHost {
 
   /** Gossips a shard leader known from local Raft state. The highest term wins. */
   lead(hint: ShardHint, now: number): void {
-    this.arrive(now)
+    this.advanceClock(now)
     this.learnHint(hint)
   }
 
@@ -209,20 +212,20 @@ export class Swim implements SwimHost {
   // Time.
 
   tick(now: number): void {
-    this.arrive(now)
+    this.advanceClock(now)
     if (this.silent) return
-    const { farewell } = this
+    const { gracefulLeave: farewell } = this
     if (farewell === undefined) {
       this.syncing.tick()
       this.probing.tick()
       this.membership.tick()
-      this.tellProfile()
+      this.gossipProfile()
     }
     if (now >= this.nextForgetting) {
       this.nextForgetting = now + this.options.settings.forgetMs / 100
       this.membership.forget()
     }
-    if (now >= this.gossipDue) this.tellNews()
+    if (now >= this.gossipDue) this.sendGossip()
     if (farewell?.isOver === true) {
       this.silent = true
       this.emit({ kind: 'departed' })
@@ -242,7 +245,7 @@ export class Swim implements SwimHost {
       this.wantedProfile === undefined
         ? Number.POSITIVE_INFINITY
         : this.profileAt + settings.loadEveryMs
-    const { probing, membership, syncing, farewell } = this
+    const { probing, membership, syncing, gracefulLeave: farewell } = this
     const parts =
       farewell !== undefined
         ? [farewell.isOver ? this.now : farewell.ends]
@@ -254,14 +257,14 @@ export class Swim implements SwimHost {
 
   private get gossipDue(): number {
     const somebody = this.table.liveCount > 1
-    const waiting = this.farewell !== undefined || this.gossip.waiting
+    const waiting = this.gracefulLeave !== undefined || this.gossip.waiting
     return waiting && somebody ? this.gossipAt : Number.POSITIVE_INFINITY
   }
 
-  private tellNews(): void {
+  private sendGossip(): void {
     const { gossipMs, gossipTargets } = this.options.settings
     this.gossipAt = this.now + gossipMs
-    if (this.farewell !== undefined) return this.farewell.say()
+    if (this.gracefulLeave !== undefined) return this.gracefulLeave.announce()
     for (const { member } of shuffled(this, this.table.live()).slice(0, gossipTargets)) {
       // Earlier targets may have drained the gossip queue.
       if (!this.gossip.waiting) break
@@ -269,7 +272,7 @@ export class Swim implements SwimHost {
     }
   }
 
-  private arrive(now: number): void {
+  private advanceClock(now: number): void {
     const late = now - this.nextTick
     this.now = now
     this.due = undefined
@@ -283,9 +286,9 @@ export class Swim implements SwimHost {
   // Packets.
 
   receive(packet: Packet, from: Address, now: number): void {
-    this.arrive(now)
+    this.advanceClock(now)
     if (this.silent || this.cluster === undefined) return
-    if (packet.cluster.id !== this.cluster.id) return this.meetForeign(packet.cluster, from)
+    if (packet.cluster.id !== this.cluster.id) return this.onForeignCluster(packet.cluster, from)
     if (this.isOwn(packet)) return
     if (!this.admits(packet)) {
       // Never answer a refusal with a refusal, which could loop forever.
@@ -295,12 +298,12 @@ export class Swim implements SwimHost {
       this.send(from, undefined, { kind: 'refused', refused: { boot, nonce }, boot: remembered })
       return
     }
-    const reporter = this.thinksIllOfThis(packet) ? packet.from : undefined
+    const reporter = this.reportsSelfAsFailed(packet) ? packet.from : undefined
     for (const update of packet.updates) this.membership.learn(update, reporter)
     for (const hint of packet.hints) this.learnHint(hint)
     const known = this.table.get(packet.from)
-    if (known === undefined || compareLives(known.member, packet) < 0) {
-      this.syncing.stranger(from, packet.from, packet.boot)
+    if (known === undefined || compareBoots(known.member, packet) < 0) {
+      this.syncing.onUnknownSender(from, packet.from, packet.boot)
     }
     this.answerTo(packet.from, packet.body, from)
   }
@@ -315,12 +318,12 @@ export class Swim implements SwimHost {
       case 'ping-request':
         return this.probing.onPingRequest(node, from, body)
       case 'ack':
-        this.farewell?.onAck(node, body.sequence)
+        this.gracefulLeave?.onAck(node, body.sequence)
         return this.probing.onAck(node, body.sequence)
       case 'nack':
         return this.probing.onNack(node, body.sequence)
       case 'refused':
-        if (compareLives(body.refused, self) === 0) this.refuse(body.boot)
+        if (compareBoots(body.refused, self) === 0) this.refuse(body.boot)
         return
       case 'gossip':
         return
@@ -328,23 +331,23 @@ export class Swim implements SwimHost {
   }
 
   /** Whether the sender reports this member as not alive, a sign that its view is stale. */
-  private thinksIllOfThis({ updates }: Packet): boolean {
+  private reportsSelfAsFailed({ updates }: Packet): boolean {
     const { self } = this.table
     return updates.some(({ member }) => member.node === self.node && member.state !== 'alive')
   }
 
   /** A member can receive its own packets if it reuses a dead member's address. */
-  private isOwn(sender: Life & { readonly from: NodeId }): boolean {
+  private isOwn(sender: BootIdentity & { readonly from: NodeId }): boolean {
     const { self } = this.table
-    return sender.from === self.node && compareLives(sender, self) === 0
+    return sender.from === self.node && compareBoots(sender, self) === 0
   }
 
   /** Rejects senders from an earlier boot and senders that claim this broker's node id. */
-  private admits({ from, boot, nonce }: Life & { readonly from: NodeId }): boolean {
+  private admits({ from, boot, nonce }: BootIdentity & { readonly from: NodeId }): boolean {
     const { self } = this.table
     const known = this.memberOf(from)
     if (known === undefined) return true
-    const order = compareLives({ boot, nonce }, known)
+    const order = compareBoots({ boot, nonce }, known)
     // If two processes claim the same boot count, the one already known wins.
     const claims = boot === known.boot && nonce !== known.nonce
     if (order >= 0 && !claims) {
@@ -356,7 +359,7 @@ export class Swim implements SwimHost {
   }
 
   /** Reports a foreign cluster, and again whenever the decision to yield changes. */
-  private meetForeign(cluster: NamedCluster, from: Address | undefined): void {
+  private onForeignCluster(cluster: NamedCluster, from: Address | undefined): void {
     this.counters.foreign++
     const yields = this.yieldsTo(cluster)
     const known = this.foreign.get(cluster.id)
@@ -389,7 +392,7 @@ export class Swim implements SwimHost {
     const known = this.hints.get(hint.shard)
     if (known !== undefined && known.term >= hint.term) return
     this.hints.set(hint.shard, hint)
-    this.gossip.tellHint(hint)
+    this.gossip.enqueueHint(hint)
     this.emit({ kind: 'hint', hint })
   }
 
@@ -397,7 +400,7 @@ export class Swim implements SwimHost {
 
   /** Handles another broker's sync request and returns the response. */
   answerSync(request: SyncRequest, now: number): SyncAnswer {
-    this.arrive(now)
+    this.advanceClock(now)
     const { namedCluster: cluster } = this
     const { self } = this.table
     const refusal = { kind: 'sync-refused' } as const
@@ -407,7 +410,7 @@ export class Swim implements SwimHost {
       return { ...refusal, reason: 'no-member' }
     }
     if (request.cluster !== undefined && request.cluster.id !== cluster.id) {
-      this.meetForeign(request.cluster, undefined)
+      this.onForeignCluster(request.cluster, undefined)
       return { ...refusal, reason: 'other-cluster', cluster }
     }
     if (!this.admits(request)) {
@@ -419,14 +422,14 @@ export class Swim implements SwimHost {
   }
 
   syncAnswered(to: Address, answer: SyncAnswer, now: number): void {
-    this.arrive(now)
+    this.advanceClock(now)
     this.syncing.ended(to)
     if (this.silent) return
     if (answer.kind === 'sync-refused') {
       if (answer.reason === 'old-life') this.refuse(answer.boot)
-      else if (answer.reason === 'other-cluster') this.meetForeign(answer.cluster, to)
+      else if (answer.reason === 'other-cluster') this.onForeignCluster(answer.cluster, to)
       else if (answer.reason === 'itself') {
-        this.syncing.wasItself(to)
+        this.syncing.dropOwnAddress(to)
         if (!this.joined && !this.syncing.hasCandidates) this.withoutSeeds()
       }
       return
@@ -436,19 +439,19 @@ export class Swim implements SwimHost {
       this.cluster = { id, foundedMs, shards }
       this.emit({ kind: 'cluster', cluster: this.cluster })
     }
-    if (answer.cluster.id !== this.cluster.id) return this.meetForeign(answer.cluster, to)
+    if (answer.cluster.id !== this.cluster.id) return this.onForeignCluster(answer.cluster, to)
     if (this.admits(answer)) this.merge(answer)
   }
 
   syncFailed(to: Address, now: number): void {
-    this.arrive(now)
+    this.advanceClock(now)
     this.syncing.failed(to)
   }
 
   private merge({ from, updates, hints }: SyncState): void {
     for (const update of updates) this.membership.learn(update, from)
     for (const hint of hints) this.learnHint(hint)
-    this.hasJoined()
+    this.markJoined()
   }
 
   // SwimHost implementation.
@@ -457,14 +460,14 @@ export class Swim implements SwimHost {
     const { namedCluster: cluster, table, gossip } = this
     if (cluster === undefined) return
     const { self } = table
-    const { updates, hints } = gossip.load(body, table.liveCount, this.firstNews(node))
+    const { updates, hints } = gossip.load(body, table.liveCount, this.requiredUpdate(node))
     const { boot, nonce } = self
     const packet: Packet = { cluster, from: self.node, boot, nonce, body, updates, hints }
     this.packets.push({ to, packet })
   }
 
   /** The update that a packet must carry: this member's leave, or a state to be refuted. */
-  private firstNews(node: NodeId | undefined): Update | undefined {
+  private requiredUpdate(node: NodeId | undefined): Update | undefined {
     const { self } = this.table
     if (self.state === 'left') return { member: self, suspectedBy: [] }
     const known = node === undefined ? undefined : this.table.get(node)

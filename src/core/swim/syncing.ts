@@ -42,7 +42,7 @@ interface InFlightSync {
   ends: number
 }
 
-export class Syncing {
+export class StateSync {
   private readonly host: SwimHost
   private seeds: Address[] = []
   private peers: readonly Address[] = []
@@ -138,7 +138,7 @@ export class Syncing {
   // Sync triggers.
 
   /** Schedules a sync with a member that had been declared dead. */
-  returned(to: Address): void {
+  onMemberReturned(to: Address): void {
     const { now } = this.host
     // Members often return together, and one sync covers them all.
     if (now - this.lastReturn < RETURNS_APART_MS) return
@@ -152,7 +152,7 @@ export class Syncing {
     this.nextRound = Math.min(this.nextRound, this.host.now + BOOTSTRAP_RETRY_MS)
   }
 
-  stranger(to: Address, node: NodeId, boot: number): void {
+  onUnknownSender(to: Address, node: NodeId, boot: number): void {
     const at = this.host.now + STRANGER_WAIT_MS
     this.want({ to, at, unlessKnown: { node, boot } })
   }
@@ -192,7 +192,7 @@ export class Syncing {
     if (this.ended(to)) this.host.counters.syncsFailed++
   }
 
-  wasItself(to: Address): void {
+  dropOwnAddress(to: Address): void {
     this.seeds = this.seeds.filter((seed) => !sameAddress(seed, to))
     this.peers = this.peers.filter((peer) => !sameAddress(peer, to))
   }

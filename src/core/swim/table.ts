@@ -7,7 +7,7 @@ import { isLive } from './order.ts'
 import type { View, ViewMember } from './types.ts'
 
 /** One other member. */
-export interface Known {
+export interface MemberRecord {
   member: Member
   /** When the member entered its current state, on the local clock. */
   since: number
@@ -23,31 +23,31 @@ export interface Known {
   held: boolean
 }
 
-export class Table {
+export class MemberTable {
   self: Member
   /** Incremented on each change of the view. */
   version = 1
   /** When the view last changed or a suspicion last cleared. */
   settledAt: number
-  private readonly byNode = new Map<NodeId, Known>()
+  private readonly byNode = new Map<NodeId, MemberRecord>()
 
   constructor(self: Member, now: number) {
     this.self = self
     this.settledAt = now
   }
 
-  get(node: NodeId): Known | undefined {
+  get(node: NodeId): MemberRecord | undefined {
     return this.byNode.get(node)
   }
 
-  all(): Iterable<Known> {
+  all(): Iterable<MemberRecord> {
     return this.byNode.values()
   }
 
   /** Returns undefined if the table is full. */
-  add(member: Member, now: number): Known | undefined {
+  add(member: Member, now: number): MemberRecord | undefined {
     if (this.byNode.size >= MEMBERS_MAX) return undefined
-    const known: Known = {
+    const known: MemberRecord = {
       member,
       since: now,
       suspectedBy: [],
@@ -66,15 +66,15 @@ export class Table {
   }
 
   /** The others that are alive or suspect. */
-  live(): Known[] {
+  live(): MemberRecord[] {
     return [...this.byNode.values()].filter(({ member }) => isLive(member.state))
   }
 
-  suspects(): Known[] {
+  suspects(): MemberRecord[] {
     return [...this.byNode.values()].filter(({ member }) => member.state === 'suspect')
   }
 
-  dead(): Known[] {
+  dead(): MemberRecord[] {
     return [...this.byNode.values()].filter(({ member }) => member.state === 'dead')
   }
 
@@ -110,7 +110,7 @@ export class Table {
 }
 
 /** Whether a profile change affects the view. Capacity and load changes do not. */
-export function movesView(a: Profile, b: Profile): boolean {
+export function changesView(a: Profile, b: Profile): boolean {
   return (
     a.name !== b.name ||
     a.hostLabel !== b.hostLabel ||

@@ -3,8 +3,8 @@
 import type { Address } from '../../base/address.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type {
+  BootIdentity,
   ClusterIdentity,
-  Life,
   Member,
   MemberState,
   Packet,
@@ -82,7 +82,7 @@ export interface PacketSizes {
   readonly hint: number
 }
 
-export interface SwimOptions extends Life {
+export interface SwimOptions extends BootIdentity {
   readonly node: NodeId
   /** Undefined for a new broker, which learns its cluster by joining. */
   readonly cluster: ClusterIdentity | undefined

@@ -48,12 +48,12 @@ import {
   VERSION_MAX,
   VERSION_MIN,
 } from '../../wire/native/operations.ts'
-import { Fetches } from './fetches.ts'
-import { Produces } from './produces.ts'
+import { FetchHandler } from './fetch-handler.ts'
+import { ProduceHandler } from './produce-handler.ts'
 import { handlerOf } from './requests.ts'
 import { ResponseWriter } from './response-writer.ts'
-import type { NativeDoorSettings } from './settings.ts'
-import { Streams } from './streams.ts'
+import type { NativeListenerSettings } from './settings.ts'
+import { StreamHandler } from './stream-handler.ts'
 
 /** Estimated memory of a decoded request, as a multiple of its frame size. */
 const DECODED_SIZE_FACTOR = 32
@@ -68,14 +68,14 @@ type Phase = 'connected' | 'ready' | 'closing' | 'closed'
 export class NativeConnection {
   private readonly broker: BrokerApi
   private readonly ports: ConnectionPorts
-  private readonly settings: NativeDoorSettings
+  private readonly settings: NativeListenerSettings
   private readonly connection: Connection
   private readonly onClosed: (self: NativeConnection) => void
   private readonly reader = new FrameReader(HELLO_BYTES_MAX)
   private readonly writer: ResponseWriter
-  private readonly produces: Produces
-  private readonly streams: Streams
-  private readonly fetches: Fetches
+  private readonly produces: ProduceHandler
+  private readonly streams: StreamHandler
+  private readonly fetches: FetchHandler
   private readonly context: RequestContext
   /** Frames received after the in-flight limits were reached, in arrival order. */
   private held: Uint8Array[] = []
@@ -86,17 +86,17 @@ export class NativeConnection {
   private inFlightBytes = 0
   private paused = false
   /** The hello deadline, then the start times of the other timeouts, on the monotonic clock. */
-  private helloBy: number
+  private helloDeadline: number
   private frameBegunAt: number | undefined
-  private behindSince: number | undefined
+  private blockedSince: number | undefined
   private endedAt: number | undefined
-  private takenBytes = 0
+  private lastSentBytes = 0
   private framesSeen = 0
 
   constructor(
     broker: BrokerApi,
     ports: ConnectionPorts,
-    settings: NativeDoorSettings,
+    settings: NativeListenerSettings,
     connection: Connection,
     onClosed: (self: NativeConnection) => void,
   ) {
@@ -106,17 +106,17 @@ export class NativeConnection {
     this.settings = settings
     this.connection = connection
     this.onClosed = onClosed
-    this.writer = new ResponseWriter(connection, () => this.behind())
+    this.writer = new ResponseWriter(connection, () => this.onBlocked())
     const taken = (requests: number, bytes: number): void => {
       this.inFlight += requests
       this.inFlightBytes += bytes
     }
-    const answered = (bytes: number): void => this.answered(bytes)
-    this.produces = new Produces(this.writer, taken, answered)
+    const answered = (bytes: number): void => this.onResponded(bytes)
+    this.produces = new ProduceHandler(this.writer, taken, answered)
     const one = (bytes: number): void => taken(1, bytes)
-    this.fetches = new Fetches(this.writer, one, answered)
-    this.streams = new Streams(broker, this.writer, this.context)
-    this.helloBy = this.now() + settings.helloTimeoutMs
+    this.fetches = new FetchHandler(this.writer, one, answered)
+    this.streams = new StreamHandler(broker, this.writer, this.context)
+    this.helloDeadline = this.now() + settings.helloTimeoutMs
     connection.handle({
       onData: (chunk) => this.onData(chunk),
       onDrain: () => this.onDrain(),
@@ -143,23 +143,23 @@ export class NativeConnection {
     else if (this.frameBegunAt === undefined || this.framesSeen !== seen) {
       this.frameBegunAt = this.now()
     }
-    this.regulate()
+    this.updateFlowControl()
   }
 
   private readonly onFrame = (frame: Uint8Array): boolean => {
     this.framesSeen++
-    if (this.held.length === 0 && !this.full) return this.take(frame)
+    if (this.held.length === 0 && !this.isFull) return this.handleFrame(frame)
     this.held.push(frame)
     return true
   }
 
-  private take(frame: Uint8Array): boolean {
+  private handleFrame(frame: Uint8Array): boolean {
     const operation = operationOf(frame)
     const requestId = requestIdOf(frame)
     try {
-      if (this.phase === 'connected') this.greet(operation, requestId, frame)
+      if (this.phase === 'connected') this.handleHello(operation, requestId, frame)
       else if (operation === OPERATION.PRODUCE && versionOf(frame) === this.version) {
-        this.produces.take(this.broker, this.context, frame)
+        this.produces.handle(this.broker, this.context, frame)
       } else this.dispatch(operation, requestId, frame)
     } catch (error) {
       if (!(error instanceof EastGuardError)) throw error
@@ -169,7 +169,7 @@ export class NativeConnection {
     return this.phase === 'ready'
   }
 
-  private greet(operation: number, requestId: number, frame: Uint8Array): void {
+  private handleHello(operation: number, requestId: number, frame: Uint8Array): void {
     if (operation !== OPERATION.HELLO) {
       throw new EastGuardError('HELLO_REQUIRED', `operation ${operation} came before the hello`)
     }
@@ -212,7 +212,7 @@ export class NativeConnection {
       case OPERATION.FETCH: {
         const request = readRequest(fetch, frame)
         const pending = startFetch(this.broker.records, this.context, this.ports.clock, request)
-        this.fetches.take(requestId, pending, frame.length * DECODED_SIZE_FACTOR)
+        this.fetches.track(requestId, pending, frame.length * DECODED_SIZE_FACTOR)
         return
       }
       case OPERATION.CONSUME: {
@@ -247,12 +247,12 @@ export class NativeConnection {
     this.inFlight++
     this.inFlightBytes += bytes
     work()
-      .catch((error: unknown) => this.failed(operation, requestId, error))
-      .finally(() => this.answered(bytes))
+      .catch((error: unknown) => this.onRequestFailed(operation, requestId, error))
+      .finally(() => this.onResponded(bytes))
       .catch((error: unknown) => this.crash(error))
   }
 
-  private failed(operation: number, requestId: number, error: unknown): void {
+  private onRequestFailed(operation: number, requestId: number, error: unknown): void {
     if (error instanceof AssertionFailed) throw error
     const known = toEastGuardError(error)
     if (known.code === 'INTERNAL') {
@@ -271,14 +271,14 @@ export class NativeConnection {
     })
   }
 
-  private answered(bytes: number): void {
+  private onResponded(bytes: number): void {
     this.inFlight--
     this.inFlightBytes -= bytes
-    if (this.paused || this.phase === 'closing') this.regulate()
+    if (this.paused || this.phase === 'closing') this.updateFlowControl()
   }
 
   /** Pauses or resumes reading, and ends a closing connection after its last response. */
-  private regulate(): void {
+  private updateFlowControl(): void {
     if (this.phase === 'closed') return
     if (this.phase === 'closing') {
       if (this.inFlight === 0 && this.endedAt === undefined) {
@@ -288,9 +288,9 @@ export class NativeConnection {
       }
       return
     }
-    const { full } = this
+    const { isFull: full } = this
     if (!full && this.held.length > 0) {
-      this.takeHeld()
+      this.handleHeldFrames()
       return
     }
     if (full === this.paused) return
@@ -304,7 +304,7 @@ export class NativeConnection {
   }
 
   /** Whether a limit is reached, so that further requests must wait. */
-  private get full(): boolean {
+  private get isFull(): boolean {
     const { requestsInFlightMax, connectionBytesMax, answerBytesMax } = this.settings
     return (
       this.inFlight >= requestsInFlightMax ||
@@ -314,65 +314,66 @@ export class NativeConnection {
   }
 
   /** Handles held frames in a microtask, because the caller may be in the middle of a commit. */
-  private takeHeld(): void {
+  private handleHeldFrames(): void {
     if (this.takesHeld) return
     this.takesHeld = true
     queueMicrotask(() => {
       this.takesHeld = false
       let at = 0
-      while (at < this.held.length && this.phase === 'ready' && !this.full) {
-        this.take(this.held[at++] as Uint8Array)
+      while (at < this.held.length && this.phase === 'ready' && !this.isFull) {
+        this.handleFrame(this.held[at++] as Uint8Array)
       }
       this.held = this.held.slice(at)
       this.broker.records.commit()
-      this.regulate()
+      this.updateFlowControl()
     })
   }
 
-  private behind(): void {
+  private onBlocked(): void {
     this.broker.records.setReadsPaused(this.context, true)
-    if (this.behindSince === undefined) {
-      this.behindSince = this.now()
-      this.takenBytes = this.taken()
+    if (this.blockedSince === undefined) {
+      this.blockedSince = this.now()
+      this.lastSentBytes = this.sentBytes()
     }
-    this.regulate()
+    this.updateFlowControl()
   }
 
-  private taken(): number {
+  private sentBytes(): number {
     return this.writer.writtenBytes - this.connection.queuedBytes
   }
 
   private onDrain(): void {
     this.writer.blocked = false
     this.broker.records.setReadsPaused(this.context, false)
-    this.behindSince = undefined
-    this.streams.drained()
-    this.regulate()
+    this.blockedSince = undefined
+    this.streams.onDrained()
+    this.updateFlowControl()
   }
 
   /** Disconnects the client if a timeout has expired. Called periodically by the listener. */
-  check(now: number): void {
+  checkTimeouts(now: number): void {
     const { frameTimeoutMs, answerTimeoutMs } = this.settings
-    if (this.phase === 'connected' && now >= this.helloBy) this.giveUp('did not send a hello')
+    if (this.phase === 'connected' && now >= this.helloDeadline)
+      this.disconnect('did not send a hello')
     else if (this.endedAt !== undefined && now - this.endedAt >= answerTimeoutMs) {
-      this.giveUp('did not close its end')
+      this.disconnect('did not close its end')
     } else if (
       !this.paused &&
       this.frameBegunAt !== undefined &&
       now - this.frameBegunAt >= frameTimeoutMs
     ) {
-      this.giveUp('did not finish a frame')
-    } else if (this.behindSince !== undefined) {
-      const taken = this.taken()
-      if (taken > this.takenBytes) {
-        this.takenBytes = taken
-        this.behindSince = now
-      } else if (now - this.behindSince >= answerTimeoutMs)
-        this.giveUp('did not read its responses')
+      this.disconnect('did not finish a frame')
+    } else if (this.blockedSince !== undefined) {
+      const taken = this.sentBytes()
+      if (taken > this.lastSentBytes) {
+        this.lastSentBytes = taken
+        this.blockedSince = now
+      } else if (now - this.blockedSince >= answerTimeoutMs)
+        this.disconnect('did not read its responses')
     }
   }
 
-  private giveUp(why: string): void {
+  private disconnect(why: string): void {
     const { host, port } = this.connection.remote
     this.ports.log.info(`a client ${why} in time and was disconnected`, {
       client: `${host}:${port}`,
@@ -393,7 +394,7 @@ export class NativeConnection {
     this.streams.closeAll()
     this.held = []
     this.fetches.finish()
-    this.regulate()
+    this.updateFlowControl()
   }
 
   destroy(): void {

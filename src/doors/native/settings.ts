@@ -1,6 +1,6 @@
 // Limits of the native listener. connection.ts lists what happens when each is reached.
 
-export interface NativeDoorSettings {
+export interface NativeListenerSettings {
   readonly frameBytesMax: number
   readonly connectionsMax: number
   readonly requestsInFlightMax: number

@@ -11,7 +11,7 @@ import snappy from 'snappy'
 import type { Codec } from '../../base/codec.ts'
 import { SMALL_OUTPUT_BYTES } from '../../base/compression/budget.ts'
 import { checkLz4 } from '../../base/compression/lz4.ts'
-import { refuseGrowth } from '../../base/compression/refusal.ts'
+import { outputLimitError } from '../../base/compression/refusal.ts'
 import { snappyBlocks, XERIAL_BLOCK_BYTES, xerialFrame } from '../../base/compression/snappy.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import type { Compute } from '../../ports/compute.ts'
@@ -42,7 +42,7 @@ export const nodeCompute: Compute = {
   async decompress(codec: Codec, bytes: Uint8Array, maxBytes: number): Promise<Uint8Array> {
     try {
       const content = await open(codec, asBuffer(bytes), maxBytes)
-      if (content.length > maxBytes) throw refuseGrowth(content.length, maxBytes)
+      if (content.length > maxBytes) throw outputLimitError(content.length, maxBytes)
       return content
     } catch (cause) {
       const why = messageOf(cause)

@@ -32,7 +32,7 @@ const ATTEMPTS_MAX = 100
 /** Socket addresses hold 104 bytes on macOS, 108 on Linux, with a zero at the end. */
 const SOCKET_PATH_BYTES_MAX = 100
 /** How long to wait for the owner's pid, which is used only in the error message. */
-const WHO_TIMEOUT_MS = 500
+const PID_TIMEOUT_MS = 500
 
 /** `dir` on the file system; `path` is its name in messages. */
 export async function takeLock(dir: string, path: string): Promise<DiskLock> {
@@ -60,7 +60,7 @@ async function contend(dir: string, path: string): Promise<DiskLock> {
     }
     const server = await claim(dir, greatest + 1, predecessor)
     if (server === undefined) continue
-    await tidy(dir, greatest + 1)
+    await removeStaleSockets(dir, greatest + 1)
     return { release: () => close(server) }
   }
   throw new DiskError(
@@ -119,7 +119,7 @@ async function probe(dir: string, number: number): Promise<Owner> {
         resolve({ owner: who === '' ? 'another process' : `process ${who}` })
       }
       socket.setEncoding('latin1')
-      socket.setTimeout(WHO_TIMEOUT_MS, alive)
+      socket.setTimeout(PID_TIMEOUT_MS, alive)
       socket.on('data', (text: string) => {
         who = (who + text).slice(0, 20)
       })
@@ -167,7 +167,7 @@ async function claim(
 }
 
 /** Removes temporary sockets, then the numbers below `owned` in ascending order. */
-async function tidy(dir: string, owned: number): Promise<void> {
+async function removeStaleSockets(dir: string, owned: number): Promise<void> {
   for (const name of await fs.readdir(dir)) {
     if (name.startsWith('.')) await fs.rm(join(dir, name), { force: true })
   }

@@ -20,7 +20,7 @@ interface DiskFaults {
   /** The next `times` operations of this kind on paths that begin with `prefix` fail. */
   failNext(operation: DiskOperation, fault: DiskFault, times?: number, prefix?: string): void
   /** Cancels the pending failures of `failNext`. */
-  failNoMore(): void
+  clearFailures(): void
   setFull(full: boolean): void
   setReadOnly(readOnly: boolean): void
 }
@@ -38,7 +38,7 @@ interface Plan {
 }
 
 /** Describes one disk call. */
-interface Act<T> {
+interface DiskCall<T> {
   readonly operation: DiskOperation
   readonly path: string
   /** Whether the call makes data durable. */
@@ -50,7 +50,7 @@ interface Act<T> {
 }
 
 export function faultyDisk(inner: Disk, clock: Clock): FaultyDisk {
-  const control = new Control(clock)
+  const control = new FaultInjector(clock)
   const disk: Disk = {
     open: (path, options) =>
       control.run({
@@ -99,7 +99,7 @@ export function faultyDisk(inner: Disk, clock: Clock): FaultyDisk {
   return { disk, faults: control }
 }
 
-function faultyFile(file: DiskFile, control: Control, durable: boolean): DiskFile {
+function faultyFile(file: DiskFile, control: FaultInjector, durable: boolean): DiskFile {
   const { path } = file
   return {
     path,
@@ -139,7 +139,7 @@ function lengthOf(buffers: readonly Uint8Array[]): number {
   return buffers.reduce((sum, buffer) => sum + buffer.length, 0)
 }
 
-class Control implements DiskFaults {
+class FaultInjector implements DiskFaults {
   full = false
   private readonly clock: Clock
   private readOnly = false
@@ -168,7 +168,7 @@ class Control implements DiskFaults {
     this.plans.push({ operation, fault, prefix, times })
   }
 
-  failNoMore(): void {
+  clearFailures(): void {
     this.plans = []
   }
 
@@ -180,7 +180,7 @@ class Control implements DiskFaults {
     this.readOnly = readOnly
   }
 
-  async run<T>(act: Act<T>): Promise<T> {
+  async run<T>(act: DiskCall<T>): Promise<T> {
     const { clock } = this
     const { operation, path } = act
     const delayMs = this.delayMs + (act.syncs === true ? this.syncDelayMs : 0)

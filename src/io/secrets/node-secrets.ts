@@ -16,7 +16,7 @@ export const nodeSecrets: Secrets = {
   derive: (secret, salt, label) =>
     new Uint8Array(hkdfSync('sha256', secret, salt, label, KEY_BYTES)),
 
-  seal(key, number, parts) {
+  encrypt(key, number, parts) {
     const cipher = createCipheriv(CIPHER, key, nonceOf(number), TAG)
     const sealed: Uint8Array[] = parts.map((part) => cipher.update(part))
     cipher.final()
@@ -24,7 +24,7 @@ export const nodeSecrets: Secrets = {
     return sealed
   },
 
-  open(key, number, sealed) {
+  decrypt(key, number, sealed) {
     const end = sealed.length - TAG_BYTES
     if (end < 0) return undefined
     const decipher = createDecipheriv(CIPHER, key, nonceOf(number), TAG)

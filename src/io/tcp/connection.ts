@@ -11,7 +11,7 @@ import { assert } from '../../base/assert.ts'
 import type { Address, Connection, ConnectionHandlers } from '../../ports/streams.ts'
 import { gather } from '../gather.ts'
 import { networkError, showAddress } from './errors.ts'
-import type { Lender } from './lent.ts'
+import type { ReadSink } from './receive-buffer.ts'
 
 const HIGH_WATER_BYTES = 1024 * 1024
 
@@ -22,7 +22,7 @@ export class TcpConnection implements Connection {
   readonly remote: Address
   highWaterBytes: number = HIGH_WATER_BYTES
   private readonly socket: net.Socket
-  private readonly lender: Lender
+  private readonly lender: ReadSink
   private readonly flushLater: (connection: TcpConnection) => void
   private handlers: ConnectionHandlers | undefined
   /** Buffers queued in this event loop turn and not yet passed to the socket. */
@@ -33,12 +33,12 @@ export class TcpConnection implements Connection {
   private overHighWater = false
   private error: Error | undefined
   private closeSeen = false
-  private closeTold = false
+  private closeNotified = false
 
   /** `socket` is paused until there are handlers, and gives what it reads to `lender`. */
   constructor(
     socket: net.Socket,
-    lender: Lender,
+    lender: ReadSink,
     remote: Address,
     flushLater: (connection: TcpConnection) => void,
   ) {
@@ -54,7 +54,7 @@ export class TcpConnection implements Connection {
       this.pending = []
       this.pendingBytes = 0
       this.closeSeen = true
-      this.tellClose()
+      this.notifyClose()
     })
     socket.on('end', () => this.end())
   }
@@ -63,10 +63,10 @@ export class TcpConnection implements Connection {
     assert(this.handlers === undefined, 'handlers are set once')
     this.handlers = handlers
     if (this.closeSeen) {
-      queueMicrotask(() => this.tellClose())
+      queueMicrotask(() => this.notifyClose())
       return
     }
-    this.lender.lend = (chunk) => {
+    this.lender.onChunk = (chunk) => {
       if (!this.socket.destroyed) handlers.onData(chunk)
     }
     this.socket.resume()
@@ -157,9 +157,9 @@ export class TcpConnection implements Connection {
     this.socket.once('close', () => clearTimeout(timer))
   }
 
-  private tellClose(): void {
-    if (this.handlers === undefined || this.closeTold) return
-    this.closeTold = true
+  private notifyClose(): void {
+    if (this.handlers === undefined || this.closeNotified) return
+    this.closeNotified = true
     this.handlers.onClose(this.error)
   }
 }

@@ -10,7 +10,7 @@ import { assert } from '../../base/assert.ts'
 import type { Address, Connection, ConnectOptions, Listener, Streams } from '../../ports/streams.ts'
 import { TcpConnection } from './connection.ts'
 import { networkError, showAddress } from './errors.ts'
-import { acceptLending, type Lender, readingFor } from './lent.ts'
+import { acceptWithSharedBuffer, type ReadSink, sharedBufferReads } from './receive-buffer.ts'
 
 /** The accept backlog. All clients of a cluster may reconnect within a second. */
 const BACKLOG = 1024
@@ -41,9 +41,9 @@ function flushLater(connection: TcpConnection): void {
   if (dirty.push(connection) === 1) setImmediate(flushAll)
 }
 
-function newLender(): Lender {
+function newReadSink(): ReadSink {
   return {
-    lend: () => {
+    onChunk: () => {
       assert(false, 'nothing is read before there are handlers')
     },
   }
@@ -56,8 +56,8 @@ function listen(
   return new Promise((resolve, reject) => {
     const options = { allowHalfOpen: true, noDelay: true, pauseOnConnect: true, ...KEEP_ALIVE }
     const server = net.createServer(options, (accepted) => {
-      const lender = newLender()
-      const socket = acceptLending(accepted, lender)
+      const lender = newReadSink()
+      const socket = acceptWithSharedBuffer(accepted, lender)
       const remote = { host: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 }
       onConnection(new TcpConnection(socket, lender, remote, flushLater))
     })
@@ -93,7 +93,7 @@ function connect(
       reject(new Error(`${doing}: aborted`, { cause: signal.reason }))
       return
     }
-    const lender = newLender()
+    const lender = newReadSink()
     const socket = net.connect({
       ...KEEP_ALIVE,
       host: address.host,
@@ -101,7 +101,7 @@ function connect(
       allowHalfOpen: true,
       noDelay: true,
       lookup,
-      onread: readingFor(lender),
+      onread: sharedBufferReads(lender),
     })
     socket.pause()
     const settle = (): void => {

@@ -21,8 +21,8 @@ import {
 import { decodeFailed, VarintReader } from './varint.ts'
 
 /** Length, attributes, two deltas, key length, value length and header count, a byte each. */
-const RECORD_BYTES_LEAST = 7
-const HEADER_BYTES_LEAST = 2
+const RECORD_BYTES_MIN = 7
+const HEADER_BYTES_MIN = 2
 const LAST_OFFSET_DELTA_AT = 23
 /** Attribute bit: the batch's max timestamp is the timestamp of every record. */
 export const LOG_APPEND_TIME = 0x08
@@ -104,7 +104,7 @@ export class RecordReader {
         ? new VarintReader(batch, BATCH_HEADER_BYTES, batchEnd(batch))
         : new VarintReader(records, 0, records.length)
     const bytes = this.input.end - this.input.at
-    if (count < 0 || count * RECORD_BYTES_LEAST > bytes) {
+    if (count < 0 || count * RECORD_BYTES_MIN > bytes) {
       throw decodeFailed(`${count} records cannot fit in ${bytes} bytes`)
     }
     this.left = count
@@ -124,7 +124,7 @@ export class RecordReader {
     this.left--
     const length = input.varint()
     const recordEnd = input.at + length
-    if (length < RECORD_BYTES_LEAST - 1 || recordEnd > input.end) {
+    if (length < RECORD_BYTES_MIN - 1 || recordEnd > input.end) {
       throw decodeFailed(`a record declares ${length} bytes, and ${input.end - input.at} are left`)
     }
     input.at++
@@ -183,7 +183,7 @@ function readHeaders(
   count: number,
   recordEnd: number,
 ): readonly RecordHeader[] {
-  if (count < 0 || count * HEADER_BYTES_LEAST > recordEnd - input.at) {
+  if (count < 0 || count * HEADER_BYTES_MIN > recordEnd - input.at) {
     throw decodeFailed(`${count} headers cannot fit in ${recordEnd - input.at} bytes`)
   }
   const headers: RecordHeader[] = []

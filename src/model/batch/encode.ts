@@ -17,7 +17,7 @@ import { lengthBytes, putVarint, putVarlong, varlongBytes } from './varint.ts'
 export const TIMESTAMP_MAX = 8_640_000_000_000_000
 
 const MAGIC = 2
-const CAPACITY_LEAST = 1024
+const CAPACITY_MIN = 1024
 /** Up to this many bytes, a copy loop is faster than `set`. */
 const SHORT_RUN = 24
 
@@ -53,7 +53,7 @@ export class BatchBuilder {
   private maxTimestamp = 0
 
   /** `capacity` is a guess of the batch's size; the builder grows beyond it. */
-  constructor(capacity: number = CAPACITY_LEAST) {
+  constructor(capacity: number = CAPACITY_MIN) {
     this.bytes = new Uint8Array(Math.max(capacity, BATCH_HEADER_BYTES))
   }
 
@@ -150,14 +150,14 @@ export class BatchBuilder {
   }
 
   private grow(need: number): void {
-    const larger = new Uint8Array(Math.max(need, 2 * this.bytes.length, CAPACITY_LEAST))
+    const larger = new Uint8Array(Math.max(need, 2 * this.bytes.length, CAPACITY_MIN))
     larger.set(this.bytes.subarray(0, this.at))
     this.bytes = larger
   }
 }
 
 /** Upper bound on a record's encoded size, used to reject an oversized record early. */
-export function recordBytesMost(
+export function recordBytesMax(
   key: Uint8Array | null,
   value: Uint8Array | null,
   headers: readonly RecordHeaderBytes[] = NO_HEADERS,

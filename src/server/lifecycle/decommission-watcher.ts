@@ -8,7 +8,7 @@ import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 
 /** Polling interval for this broker's role. */
-const LOOK_MS = 1000
+const POLL_MS = 1000
 /** How long an empty broker keeps running, so that it can redirect peers to the new owners. */
 const EMPTY_MS = 5000
 
@@ -31,19 +31,19 @@ export class DecommissionWatcher {
 
   constructor(options: RemovalOptions) {
     this.options = options
-    this.look()
+    this.poll()
   }
 
   stop(): void {
     this.timer?.cancel()
   }
 
-  private look(): void {
-    if (this.options.removed() && this.isOver()) return this.options.onEmpty()
-    this.timer = this.options.clock.after(LOOK_MS, () => this.look())
+  private poll(): void {
+    if (this.options.removed() && this.isDrained()) return this.options.onEmpty()
+    this.timer = this.options.clock.after(POLL_MS, () => this.poll())
   }
 
-  private isOver(): boolean {
+  private isDrained(): boolean {
     const { clock, log } = this.options
     const held = this.options.held()
     if (this.reason === undefined) {

@@ -1,7 +1,7 @@
 // Classifies disk errors and chooses the operator hint for each kind of fault.
 
 import { ERRORS } from '../../base/errors.ts'
-import { DiskError, type DiskFault, foundNoRoom } from '../../ports/disk.ts'
+import { DiskError, type DiskFault, isDiskFullError } from '../../ports/disk.ts'
 
 const HINTS: Partial<Record<DiskFault, string>> = {
   io: "check the disk and the system's log, then start the broker again: acknowledged records were written to the disk",
@@ -23,7 +23,7 @@ export function diskErrorIn(error: unknown): DiskError | undefined {
  * retried.
  */
 export function isFull(error: unknown): boolean {
-  return foundNoRoom(diskErrorIn(error))
+  return isDiskFullError(diskErrorIn(error))
 }
 
 export function diskHint(error: unknown, otherwise: string = ERRORS.DISK_FAILED.hint): string {

@@ -10,7 +10,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Log } from '../../ports/log.ts'
-import { type DataDir, refusedAsOld } from '../../storage/datadir/data-dir.ts'
+import { type DataDir, staleDataDirError } from '../../storage/datadir/data-dir.ts'
 import type { BrokerHooks } from '../types.ts'
 import { diskHint } from './disk-failure.ts'
 
@@ -28,7 +28,7 @@ export class FatalErrorHandler {
     this.hooks = hooks
   }
 
-  diskFailed(error: Error): void {
+  onDiskFailed(error: Error): void {
     if (this.reason !== undefined) return
     this.reason = 'the disk failed'
     this.log.error(`the disk failed and the broker stops: ${error.message}`, {
@@ -40,7 +40,7 @@ export class FatalErrorHandler {
   }
 
   /** Handles a fatal error that is not a disk failure and that a restart would not fix. */
-  mustStop(error: EastGuardError): void {
+  onFatal(error: EastGuardError): void {
     if (this.reason !== undefined) return
     this.reason = error.message
     const { code, hint } = error
@@ -49,10 +49,10 @@ export class FatalErrorHandler {
     this.hooks.onFatal(error)
   }
 
-  refusedAsOld(dataDir: DataDir, by: NodeId): void {
+  onRejectedAsOutdated(dataDir: DataDir, by: NodeId): void {
     if (this.reason !== undefined) return
     this.reason = 'the data directory is an older copy'
-    const error = refusedAsOld(dataDir.nodeId, by)
+    const error = staleDataDirError(dataDir.nodeId, by)
     const { code, hint } = error
     this.log.error(`the broker stops: ${error.message}`, { code, hint })
     // The process may exit only after the attempt to mark the directory.
@@ -67,7 +67,7 @@ export class FatalErrorHandler {
   }
 
   /** Aborts start-up on request. Has no effect on a running broker. */
-  stopStart(): void {
+  abortStartup(): void {
     this.endStart(
       new EastGuardError('BROKER_STOPPED', 'the broker was stopped before it had started'),
     )
@@ -79,7 +79,7 @@ export class FatalErrorHandler {
   }
 
   /** Waits for `work`, but rejects if start-up is aborted first. */
-  async unlessEnded<T>(work: Promise<T>): Promise<T> {
+  async unlessAborted<T>(work: Promise<T>): Promise<T> {
     const ended = new Promise<never>((_resolve, reject) => {
       this.onEnd = reject
       if (this.end !== undefined) reject(this.end)

@@ -39,12 +39,14 @@ export async function startBroker(
   startup.notReady = 'the broker is recovering its log'
   let broker: Broker | undefined
   const store = await openStore(startup, dataDir, metadata, {
-    roomAgain: () => broker?.roomAgain(),
+    onCapacityAvailable: () => broker?.onCapacityAvailable(),
     recovering,
-    failed: (error) => fatal.diskFailed(error),
+    failed: (error) => fatal.onDiskFailed(error),
   })
   shutdown.add(() => store.close())
-  const links = dataLinks(member, (from, boot, message) => broker?.received(from, boot, message))
+  const links = dataLinks(member, (from, boot, message) =>
+    broker?.onDataMessage(from, boot, message),
+  )
   if (links !== undefined) shutdown.add(() => links.stop())
   let control: ReturnType<typeof openControl> | undefined
   const parts: BrokerParts = {
@@ -57,7 +59,7 @@ export async function startBroker(
     control: (replicas) => (control = openControl(member, opened, store, replicas)),
   }
   await settleRecovered(parts, (done, of) => recovering('applying segment ends', done, of))
-  await fatal.unlessEnded(dataDir.confirm('wal'))
+  await fatal.unlessAborted(dataDir.confirm('wal'))
 
   const running = new Broker(brokerOptions(startup, member, metadata, client), parts)
   broker = running
@@ -116,7 +118,7 @@ function openStore(
       ...(metadata.deferred.size > 0 && {
         unavailable: {
           has: (topicId) => metadata.isDeferred(topicId),
-          waitForAll: () => fatal.unlessEnded(metadata.activateAll()),
+          waitForAll: () => fatal.unlessAborted(metadata.activateAll()),
         },
       }),
     },

@@ -2,7 +2,7 @@
 // through the same steps as at start-up: catch up, apply segment ends, serve, remove deleted data.
 
 import type { Broker } from '../../broker/broker.ts'
-import { settleRecovered, sweepStrays } from '../../broker/maintenance/recovery.ts'
+import { finishDeletions, settleRecovered } from '../../broker/maintenance/recovery.ts'
 import type { ShardedLog } from '../../broker/metadata/sharded-log.ts'
 import type { BrokerParts } from '../../broker/parts.ts'
 
@@ -21,7 +21,7 @@ export function activateDeferredShards(
     if (stopped) return
     broker.whileRecovering(() => metadata.activate(shard))
     parts.ports.log.info('a metadata shard has a quorum again; its topics are served', { shard })
-    await sweepStrays(parts, (topicId) => metadata.shardOf(topicId) === shard)
+    await finishDeletions(parts, (topicId) => metadata.shardOf(topicId) === shard)
   }
   for (const shard of metadata.deferred) {
     metadata.catchUp(shard).then(

@@ -4,9 +4,9 @@
 import { toHex } from '../../base/bytes.ts'
 import type { EastGuardError } from '../../base/errors.ts'
 import type { PeerInfo } from '../../broker/common/options.ts'
+import { refusedAsOld } from '../../broker/membership/event-log.ts'
 import { Members } from '../../broker/membership/members.ts'
-import { refusedAsOld } from '../../broker/membership/news.ts'
-import type { BrokerSight } from '../../broker/metadata/shards/shard-rebalancer.ts'
+import type { LiveBrokers } from '../../broker/metadata/shards/shard-rebalancer.ts'
 import type { MetadataLog } from '../../broker/metadata/types.ts'
 import { type DataPort, openDataPort } from '../../broker/transport/data/data-port.ts'
 import { ClusterKeys } from '../../broker/transport/encryption/cluster-keys.ts'
@@ -29,14 +29,14 @@ export interface Discovery {
   readonly data: DataPort | undefined
   dataAddressOf(node: NodeId): Address | undefined
   /** Known peers that have not left. */
-  neighbours(): readonly PeerInfo[]
+  activePeers(): readonly PeerInfo[]
   /** All known peers, including those that left. */
   known(): readonly PeerInfo[]
   /** The membership view used to rebalance shards. Undefined with a static peer list. */
-  sight(): BrokerSight | undefined
+  membershipView(): LiveBrokers | undefined
   lead(shard: number, term: number): void
   /** Advertises the port of the native listener. */
-  clientPort(port: number): void
+  advertiseClientPort(port: number): void
   /** Subscribes to gossiped shard leader hints. */
   onHint(listener: (hint: ShardHint) => void): void
   /** Called once during start-up; resolves when the start may continue. See founding.ts. */
@@ -46,7 +46,7 @@ export interface Discovery {
   stop(): Promise<void>
 }
 
-export interface NeighbourhoodOptions {
+export interface DiscoveryOptions {
   readonly ports: ServerPorts
   readonly settings: ServerSettings
   readonly dataDir: DataDir
@@ -59,18 +59,18 @@ export interface NeighbourhoodOptions {
 }
 
 /** Resolves once the cluster id is stored. A new broker may have to wait for its seeds. */
-export async function openDiscovery(options: NeighbourhoodOptions): Promise<Discovery> {
+export async function openDiscovery(options: DiscoveryOptions): Promise<Discovery> {
   const { membership } = options.settings
-  return membership === undefined ? told(options) : joined(options, membership)
+  return membership === undefined ? staticDiscovery(options) : gossipDiscovery(options, membership)
 }
 
 // Static peer list, or a stand-alone broker.
 
-async function told({ ports, settings, dataDir }: NeighbourhoodOptions): Promise<Discovery> {
+async function staticDiscovery({ ports, settings, dataDir }: DiscoveryOptions): Promise<Discovery> {
   const { cluster, metadataShards: shards } = settings
   if (dataDir.cluster === undefined) {
     const joins = cluster?.joins
-    await dataDir.joined({
+    await dataDir.saveCluster({
       id: joins ?? clusterId(toHex(ports.random.bytes(16))),
       foundedMs: ports.clock.wall(),
       shards,
@@ -87,11 +87,11 @@ async function told({ ports, settings, dataDir }: NeighbourhoodOptions): Promise
     addressOf: (node) => neighbours().find(({ nodeId }) => nodeId === node)?.cluster,
     data,
     dataAddressOf: (node) => neighbours().find(({ nodeId }) => nodeId === node)?.data,
-    neighbours,
+    activePeers: neighbours,
     known: neighbours,
-    sight: () => undefined,
+    membershipView: () => undefined,
     lead: () => {},
-    clientPort: () => {},
+    advertiseClientPort: () => {},
     onHint: () => {},
     metadataLoaded: async () => {},
     leave: async () => {},
@@ -101,8 +101,8 @@ async function told({ ports, settings, dataDir }: NeighbourhoodOptions): Promise
 
 // Gossip membership.
 
-async function joined(
-  options: NeighbourhoodOptions,
+async function gossipDiscovery(
+  options: DiscoveryOptions,
   membership: MembershipSettings,
 ): Promise<Discovery> {
   const { ports, settings, dataDir } = options
@@ -119,7 +119,7 @@ async function joined(
     ...(membership.swim !== undefined && { settings: membership.swim }),
     clusterKeys: keysOf(ports, membership),
     hooks: {
-      onCluster: (cluster, founder) => dataDir.joined({ ...cluster, founder }),
+      onCluster: (cluster, founder) => dataDir.saveCluster({ ...cluster, founder }),
       // Gossip is not proof, so the directory is not marked as an outdated copy. Only the
       // connection handshake does that.
       onRefused: (boot) => options.onFatal(refusedAsOld(dataDir.nodeId, dataDir.bootCount, boot)),
@@ -138,10 +138,10 @@ async function joined(
     known: () => members.known(),
     onFailed: (error) => options.onFailed(error),
   })
-  members.onView(() => peers.changed())
+  members.onView(() => peers.onPeersChanged())
   let data: DataPort | undefined
   try {
-    data = await openDataPort(members.sealed(ports.streams), dataAddress(settings))
+    data = await openDataPort(members.withEncryption(ports.streams), dataAddress(settings))
     const { port } = data.address
     const opened = data
     const address = await members.listen({ host: settings.host, port: membership.port })
@@ -156,11 +156,11 @@ async function joined(
       addressOf: (node) => members.addressOf(node),
       data,
       dataAddressOf: (node) => members.dataAddressOf(node),
-      neighbours: () => members.neighbours(),
+      activePeers: () => members.neighbours(),
       known: () => members.known(),
-      sight: () => sightOf(members),
+      membershipView: () => membershipViewOf(members),
       lead: (shard, term) => members.lead(shard, term),
-      clientPort: (port) =>
+      advertiseClientPort: (port) =>
         members.setProfile({ client: advertisedAddress(settings, 'client', port) }),
       onHint: (heard) => {
         listener = heard
@@ -205,7 +205,7 @@ function profileOf(settings: ServerSettings, membership: MembershipSettings): Pr
   }
 }
 
-function sightOf(members: Members): BrokerSight {
+function membershipViewOf(members: Members): LiveBrokers {
   const { stableSince, members: all } = members.view()
   const there = all.filter(({ held }) => !held)
   return {

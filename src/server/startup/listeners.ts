@@ -4,7 +4,7 @@
 // new cluster behind. Clients are served only after recovery.
 
 import type { BrokerApi } from '../../broker/api.ts'
-import { NativeDoor } from '../../doors/native/door.ts'
+import { NativeListener } from '../../doors/native/listener.ts'
 import type { Address } from '../../ports/streams.ts'
 import type { ShutdownStack } from '../lifecycle/shutdown-stack.ts'
 import type { ListenerAddresses, ServerOptions } from '../types.ts'
@@ -33,7 +33,7 @@ export async function bindListeners(
   }
   return {
     addresses: {
-      client: await bind(new NativeDoor(ports, settings), settings.clientPort),
+      client: await bind(new NativeListener(ports, settings), settings.clientPort),
     },
     open(api) {
       for (const listener of listeners) listener.open(api)

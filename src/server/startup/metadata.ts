@@ -9,7 +9,7 @@ import { openShardedLog, type ShardedLog } from '../../broker/metadata/sharded-l
 import { ShardRebalancer } from '../../broker/metadata/shards/shard-rebalancer.ts'
 import type { ControlTransportOptions } from '../../broker/transport/control/control-transport.ts'
 import { ControlTransport } from '../../broker/transport/control/control-transport.ts'
-import { PEERS_SETTINGS } from '../../broker/transport/control/settings.ts'
+import { CONTROL_TRANSPORT_SETTINGS } from '../../broker/transport/control/settings.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { CLUSTER_SHARD } from '../../model/shards.ts'
 import type { StartMemory } from '../../model/starts.ts'
@@ -81,9 +81,9 @@ export async function openMetadata(options: MetadataOptions): Promise<OpenedMeta
     await dataDir.confirm('journal')
     const opened = shardsOf(options, peers)
     log = opened
-    discovery.onHint(({ shard, leader, term }) => opened.shards.hear(shard, leader, term))
+    discovery.onHint(({ shard, leader, term }) => opened.shards.onLeaderHint(shard, leader, term))
     const bound = address === undefined ? undefined : await peers?.listen(address)
-    rebalancer = keeperOf(options, opened)
+    rebalancer = createRebalancer(options, opened)
     return {
       log,
       cluster: bound?.address,
@@ -110,9 +110,9 @@ function linksOf(options: MetadataOptions, receive: Receive): ControlTransport {
     identity: { clusterId: cluster.id, nodeId, starts },
     directory: discovery,
     receive,
-    settings: PEERS_SETTINGS,
+    settings: CONTROL_TRANSPORT_SETTINGS,
     memory: memoryOf(options),
-    onWallClock: (node, wallMs) => wallClocks.hear(node, wallMs),
+    onWallClock: (node, wallMs) => wallClocks.onPeerClock(node, wallMs),
     onRefusedAsOld: (by) => options.onRefusedAsOld(by),
   })
 }
@@ -138,7 +138,7 @@ function shardsOf(options: MetadataOptions, peers: ControlTransport | undefined)
   const { nodeId } = dataDir
   const { founder, shards } = cluster
   // Includes peers marked dead, which may still be reachable from this broker.
-  const others = (): readonly NodeId[] => discovery.neighbours().map((one) => one.nodeId)
+  const others = (): readonly NodeId[] => discovery.activePeers().map((one) => one.nodeId)
   return openShardedLog({
     ports,
     journal,
@@ -158,7 +158,7 @@ function shardsOf(options: MetadataOptions, peers: ControlTransport | undefined)
 }
 
 /** Undefined without gossip membership; the caller then manages shard members. */
-function keeperOf(
+function createRebalancer(
   { ports, settings, dataDir, discovery }: MetadataOptions,
   log: ShardedLog,
 ): ShardRebalancer | undefined {
@@ -173,19 +173,19 @@ function keeperOf(
     vnodes: membership.vnodesPerNode,
     stableMs: membership.stableMs,
     replaceMs: membership.replaceMs,
-    sight: () => discovery.sight() ?? NOBODY,
+    sight: () => discovery.membershipView() ?? EMPTY_VIEW,
     nodes: () => log.state.nodes,
   })
 }
 
-const NOBODY = { stableSince: undefined, brokers: [] }
+const EMPTY_VIEW = { stableSince: undefined, brokers: [] }
 
 /**
  * Resolves when the metadata has caught up and this broker has its node number. Shards without a
  * quorum are deferred; if the cluster's own shard is one, the broker registers in the background.
  */
 export async function joinMetadata(options: MetadataOptions, log: ShardedLog): Promise<void> {
-  await log.allFresh(true)
+  await log.catchUpAll(true)
   if (!log.deferred.has(CLUSTER_SHARD)) return await register(options, log)
   log
     .catchUp(CLUSTER_SHARD)
@@ -200,13 +200,13 @@ async function register({ dataDir, cluster }: MetadataOptions, log: ShardedLog):
   const { nodeId } = dataDir
   const { id: clusterId, founder, shards, foundedMs: timeMs } = cluster
   if (founder && log.state.cluster === undefined) {
-    await insist(log, { kind: 'FoundCluster', clusterId, shards, timeMs })
+    await proposeWithRetry(log, { kind: 'FoundCluster', clusterId, shards, timeMs })
   }
-  if (!log.state.nodes.has(nodeId)) await insist(log, { kind: 'AddNode', nodeId })
+  if (!log.state.nodes.has(nodeId)) await proposeWithRetry(log, { kind: 'AddNode', nodeId })
 }
 
 /** Proposes an idempotent command, retrying transient errors indefinitely. */
-async function insist(
+async function proposeWithRetry(
   log: ShardedLog,
   command: Parameters<ShardedLog['propose']>[0],
 ): Promise<void> {

@@ -8,12 +8,12 @@ import type { Log } from '../../ports/log.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
 import { isFull } from '../lifecycle/disk-failure.ts'
 
-const AGAIN_MS = 60_000
+const RETRY_MS = 60_000
 
-export interface PeersKeptOptions {
+export interface PeerAddressStoreOptions {
   readonly clock: Clock
   readonly log: Log
-  readonly dataDir: Pick<DataDir, 'peers' | 'keepPeers'>
+  readonly dataDir: Pick<DataDir, 'peers' | 'savePeers'>
   /** All known peers. */
   readonly known: () => readonly Pick<PeerInfo, 'cluster' | 'state'>[]
   /** Called on any disk error other than a full disk. */
@@ -21,46 +21,46 @@ export interface PeersKeptOptions {
 }
 
 export class PeerAddressStore {
-  private readonly options: PeersKeptOptions
+  private readonly options: PeerAddressStoreOptions
   /**
    * Stored peers not seen in this boot. They are kept because one may return with an empty disk
    * and, unless contacted, found a separate cluster.
    */
-  private unheard: readonly Address[]
-  private again: Timer | undefined
+  private unseen: readonly Address[]
+  private retryTimer: Timer | undefined
   private stopped = false
 
-  constructor(options: PeersKeptOptions) {
+  constructor(options: PeerAddressStoreOptions) {
     this.options = options
-    this.unheard = options.dataDir.peers
+    this.unseen = options.dataDir.peers
   }
 
   /** Call when the set of known peers changes. */
-  changed(): void {
+  onPeersChanged(): void {
     const { dataDir } = this.options
     const known = this.options.known()
-    this.unheard = this.unheard.filter(
+    this.unseen = this.unseen.filter(
       (peer) => !known.some(({ cluster }) => sameAddress(cluster, peer)),
     )
     const there = known.filter(({ state }) => state !== 'left').map(({ cluster }) => cluster)
-    dataDir.keepPeers([...there, ...this.unheard]).catch((error: unknown) => this.failed(error))
+    dataDir.savePeers([...there, ...this.unseen]).catch((error: unknown) => this.failed(error))
   }
 
   stop(): void {
     this.stopped = true
-    this.again?.cancel()
+    this.retryTimer?.cancel()
   }
 
   private failed(error: unknown): void {
     if (!isFull(error)) return this.options.onFailed(error as Error)
-    if (this.stopped || this.again !== undefined) return
+    if (this.stopped || this.retryTimer !== undefined) return
     const { clock, log } = this.options
     const text =
       'could not save peer addresses because the disk is full; until a retry succeeds, a restart relies on seeds'
     log.warn(text, { err: error })
-    this.again = clock.after(AGAIN_MS, () => {
-      this.again = undefined
-      this.changed()
+    this.retryTimer = clock.after(RETRY_MS, () => {
+      this.retryTimer = undefined
+      this.onPeersChanged()
     })
   }
 }

@@ -12,7 +12,7 @@ type ConnectionStep = Extract<Step, { kind: 'reset' | 'reset-after' | 'half-open
 type MemberStep = Extract<Step, { kind: 'move' | 'hand-over' }>
 type MachineStep = Exclude<Step, LinkStep | ConnectionStep | MemberStep>
 
-export interface FaultsOptions {
+export interface FaultInjectorOptions {
   readonly world: World
   readonly machines: readonly Machine[]
   /** Absent when brokers place shards themselves; `move` and `hand-over` then do nothing. */
@@ -24,15 +24,15 @@ export interface FaultsOptions {
   readonly onDiskLost: (broker: number) => void
 }
 
-export class Faults {
+export class FaultInjector {
   /** Number of injected faults, by kind. */
   readonly hits: Map<string, number> = new Map()
-  private readonly options: FaultsOptions
+  private readonly options: FaultInjectorOptions
   private readonly active = new Set<LinkStep>()
   private readonly copies = new Map<number, { readonly image: DiskImage; readonly atMs: number }>()
   private over = false
 
-  constructor(options: FaultsOptions) {
+  constructor(options: FaultInjectorOptions) {
     this.options = options
   }
 
@@ -42,17 +42,17 @@ export class Faults {
   }
 
   take(step: Step): void {
-    if (!this.over && this.strike(step)) this.hit(step.kind)
+    if (!this.over && this.inject(step)) this.hit(step.kind)
   }
 
   /** Ends all faults. */
-  calm(): void {
+  clearFaults(): void {
     const { world, machines } = this.options
     this.over = true
     this.active.clear()
     world.network.disarm()
-    this.weather()
-    for (const machine of machines) machine.calm()
+    this.applyLinkFaults()
+    for (const machine of machines) machine.clearFaults()
   }
 
   /** Permanently cuts the link between two hosts. */
@@ -65,7 +65,7 @@ export class Faults {
     this.hits.set(kind, (this.hits.get(kind) ?? 0) + 1)
   }
 
-  private strike(step: Step): boolean {
+  private inject(step: Step): boolean {
     switch (step.kind) {
       case 'partition':
       case 'cut':
@@ -76,7 +76,7 @@ export class Faults {
       case 'reset':
       case 'reset-after':
       case 'half-open':
-        return this.strikeConnections(step)
+        return this.injectConnectionFault(step)
       case 'move':
         this.options.membership?.move(step.shard, step.broker)
         return true
@@ -94,11 +94,11 @@ export class Faults {
       case 'wipe':
       case 'copy':
       case 'restore':
-        return this.strikeMachine(step, this.options.machines[step.broker] as Machine)
+        return this.injectMachineFault(step, this.options.machines[step.broker] as Machine)
     }
   }
 
-  private strikeConnections(step: ConnectionStep): boolean {
+  private injectConnectionFault(step: ConnectionStep): boolean {
     const { world, watcher } = this.options
     const { network } = world
     switch (step.kind) {
@@ -131,18 +131,18 @@ export class Faults {
   private begin(step: LinkStep): void {
     const { world, watcher } = this.options
     this.active.add(step)
-    this.weather()
+    this.applyLinkFaults()
     const lasts = step.forMs === Number.POSITIVE_INFINITY
-    watcher.say(`network: ${told(step)}${lasts ? ' (permanent)' : ''}`)
+    watcher.say(`network: ${describeFault(step)}${lasts ? ' (permanent)' : ''}`)
     if (lasts) return
     world.clock.after(step.forMs, () => {
       if (!this.active.delete(step)) return
-      this.weather()
-      watcher.say(`network: fault ended: ${told(step)}`)
+      this.applyLinkFaults()
+      watcher.say(`network: fault ended: ${describeFault(step)}`)
     })
   }
 
-  private weather(): void {
+  private applyLinkFaults(): void {
     const { world, hosts } = this.options
     const { network } = world
     network.calm()
@@ -177,7 +177,7 @@ export class Faults {
     }
   }
 
-  private strikeMachine(
+  private injectMachineFault(
     step: Exclude<MachineStep, { kind: 'power-cut' }>,
     machine: Machine,
   ): boolean {
@@ -247,7 +247,7 @@ export class Faults {
   }
 }
 
-function told(step: LinkStep): string {
+function describeFault(step: LinkStep): string {
   switch (step.kind) {
     case 'partition': {
       const what = { both: 'is cut off', out: 'cannot send', in: 'cannot receive' }[step.way]

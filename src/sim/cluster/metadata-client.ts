@@ -17,7 +17,7 @@ import { createTopic } from '../../wire/native/create-topic.ts'
 import { deleteTopic } from '../../wire/native/delete-topic.ts'
 import { describeTopics } from '../../wire/native/describe-topics.ts'
 import type { Message } from '../../wire/native/message.ts'
-import type { Attempt, Facts, Operation, Outcome } from '../linear/types.ts'
+import type { Attempt, Operation, Outcome, PolicyValues } from '../linear/types.ts'
 import type { Watcher } from '../machine.ts'
 import { CLIENT_PORT } from './machines.ts'
 import { brokerHost } from './step.ts'
@@ -30,7 +30,7 @@ const TIMEOUTS_MS = [200, 500, 2000] as const
 /** Maximum attempts per topic creation. */
 const ATTEMPTS_MAX = 3
 const SEGMENT_ENTRIES = [10, 20] as const
-const RETENTION_MS_LEAST = 3_600_000
+const RETENTION_MS_MIN = 3_600_000
 /** Enough distinct values that a retention almost always identifies the write that set it. */
 const RETENTIONS = 1_000_000_000
 
@@ -49,7 +49,7 @@ const REFUSALS: ReadonlySet<string> = new Set([
 ])
 
 /** The brokers of one cluster, by index. */
-interface Realm {
+interface ClusterScope {
   readonly name: string
   readonly brokers: readonly number[]
   /** Generation, incremented when the cluster loses its metadata. */
@@ -58,7 +58,7 @@ interface Realm {
 
 export interface MetadataClientOptions {
   readonly host: string
-  readonly realm: Realm
+  readonly realm: ClusterScope
   /** Defaults to the broker's simulated address. */
   readonly addressOf?: (broker: number) => Address
   readonly ports: ClientPorts
@@ -247,10 +247,10 @@ export class MetadataClient {
     }
   }
 
-  private policy(): Facts {
+  private policy(): PolicyValues {
     return {
       segmentEntries: this.pick(SEGMENT_ENTRIES),
-      retentionMs: RETENTION_MS_LEAST + this.rng.below(RETENTIONS),
+      retentionMs: RETENTION_MS_MIN + this.rng.below(RETENTIONS),
     }
   }
 
@@ -307,13 +307,13 @@ function failureOf(operation: Operation, { code }: EastGuardError): Outcome {
   return { kind: REFUSALS.has(code) ? 'refused' : 'unknown' }
 }
 
-function policyOf({ segmentEntries, retentionMs }: Facts): Partial<TopicPolicy> {
+function policyOf({ segmentEntries, retentionMs }: PolicyValues): Partial<TopicPolicy> {
   return {
     ...(typeof segmentEntries === 'number' && { segmentEntries }),
     ...(typeof retentionMs === 'number' && { retentionMs }),
   }
 }
 
-function factsOf({ segmentEntries, retentionMs }: TopicPolicy): Facts {
+function factsOf({ segmentEntries, retentionMs }: TopicPolicy): PolicyValues {
   return { segmentEntries, retentionMs }
 }

@@ -10,8 +10,8 @@
 import { type Prng, prng } from '../../base/prng.ts'
 import { CLOCK_RATES, type ClockPlan } from '../ports/own-clock.ts'
 import { type StoragePlan, storagePlan } from '../storage/plan.ts'
+import { type FaultKind, randomFault } from './random-fault.ts'
 import type { Hosts, TimedStep } from './step.ts'
-import { type Trouble, trouble } from './trouble.ts'
 
 export interface ClusterPlan {
   readonly seed: number
@@ -30,13 +30,13 @@ export interface ClusterPlan {
 
 /** Duration of the workload. */
 export const RUN_MS = 60_000
-export const CALM_AT_MS = 40_000
+export const FAULTS_END_MS = 40_000
 const BROKERS_MAX = 5
 const ENTRIES_KEPT_FEW = 5
 const METADATA_CLIENTS = 6
 const RECORD_CLIENTS = 2
 
-const TROUBLES: readonly Trouble[] = [
+const FAULT_KINDS: readonly FaultKind[] = [
   'partition',
   'partition',
   'cut',
@@ -78,7 +78,7 @@ export function clusterPlan(seed: number): ClusterPlan {
     settings: storagePlan(rng.u32()).settings,
     metadataClients,
     recordClients,
-    steps: steps(rng, hosts, mode === 'safety' ? RUN_MS : CALM_AT_MS),
+    steps: steps(rng, hosts, mode === 'safety' ? RUN_MS : FAULTS_END_MS),
     ...(mode === 'liveness' && count >= 3 && rng.below(2) === 0 && { lastingCut: [0, 1] }),
     ...(rng.below(2) === 0 && { entriesKept: ENTRIES_KEPT_FEW }),
   }
@@ -95,15 +95,15 @@ function clockPlan(rng: Prng): ClockPlan {
 
 function steps(rng: Prng, hosts: Hosts, untilMs: number): readonly TimedStep[] {
   const alone = hosts.brokers === 1
-  const kinds = TROUBLES.filter((kind) => rng.below(3) === 0 && (kind !== 'restore' || alone))
+  const kinds = FAULT_KINDS.filter((kind) => rng.below(3) === 0 && (kind !== 'restore' || alone))
   if (kinds.length === 0) return []
   // Only one broker may lose its disk, which a three-member shard tolerates.
   const loser = hosts.brokers === 2 ? undefined : rng.below(hosts.brokers)
   const made: TimedStep[] = []
   for (let left = 3 + rng.below(25); left > 0; left--) {
-    const kind = kinds[rng.below(kinds.length)] as Trouble
+    const kind = kinds[rng.below(kinds.length)] as FaultKind
     const atMs = rng.below(untilMs)
-    for (const step of trouble(rng, kind, hosts, loser)) {
+    for (const step of randomFault(rng, kind, hosts, loser)) {
       made.push({ ...step, atMs: Math.min(untilMs, atMs + (step.afterMs ?? 0)) })
     }
   }

@@ -5,9 +5,9 @@ import type { Producer } from '../../client/api.ts'
 import { EastGuardClient } from '../../client/client.ts'
 import { pause } from '../../client/timing.ts'
 import { codeOf, rejectionOf } from '../client-error.ts'
-import type { Judge } from '../judge.ts'
 import type { Watcher } from '../machine.ts'
 import type { ProcessPorts } from '../process.ts'
+import type { RecordChecker } from '../record-checker.ts'
 import { CLIENT_PORT, type Machines } from './machines.ts'
 
 const TOPICS = 2
@@ -17,7 +17,7 @@ const RECORDS_MAX = 4
 const RECORD_BYTES_MAX = 300
 /** On average, one operation in this many is a read. */
 const READ_EVERY = 12
-const PATIENCE_MS = 5000
+const TIMEOUT_MS = 5000
 
 export interface RecordClientOptions {
   readonly host: string
@@ -27,7 +27,7 @@ export interface RecordClientOptions {
   readonly ports: ProcessPorts
   readonly seed: number
   readonly nowMs: () => number
-  readonly judge: Judge
+  readonly judge: RecordChecker
   readonly watcher: Watcher
 }
 
@@ -50,7 +50,7 @@ export class RecordClient {
     this.rng = prng(options.seed)
     this.life = options.machines.recordsLife
     this.client = this.connect()
-    this.producer = this.client.producer({ deliveryTimeoutMs: PATIENCE_MS, acks: 'all' })
+    this.producer = this.client.producer({ deliveryTimeoutMs: TIMEOUT_MS, acks: 'all' })
   }
 
   async work(untilMs: number): Promise<void> {
@@ -59,7 +59,7 @@ export class RecordClient {
       await pause(ports.clock, this.rng.below(THINK_MS_MAX))
       this.renew()
       const topic = this.rng.below(TOPICS)
-      if (this.rng.below(READ_EVERY) === 0) await this.read(topic, PATIENCE_MS)
+      if (this.rng.below(READ_EVERY) === 0) await this.read(topic, TIMEOUT_MS)
       else await this.write(topic)
     }
     await Promise.all(this.sending)
@@ -94,7 +94,7 @@ export class RecordClient {
     const { judge, number, host, watcher, machines } = this.options
     const { life, producer } = this
     const log = this.log(topic)
-    if ((await this.made(topic, PATIENCE_MS)) !== undefined || machines.recordsLife !== life) return
+    if ((await this.made(topic, TIMEOUT_MS)) !== undefined || machines.recordsLife !== life) return
     const partition = this.rng.below(PARTITIONS)
     const count = 1 + this.rng.below(RECORDS_MAX)
     watcher.say(`${host}: writes ${count} records to ${log} ${partition}`)
@@ -121,7 +121,7 @@ export class RecordClient {
     const { judge, host, watcher, machines } = this.options
     const { life } = this
     const log = this.log(topic)
-    const reading = judge.reading(log)
+    const reading = judge.beginRead(log)
     this.readings++
     let count = 0
     try {
@@ -157,7 +157,7 @@ export class RecordClient {
     this.life = life
     const left = this.client
     this.client = this.connect()
-    this.producer = this.client.producer({ deliveryTimeoutMs: PATIENCE_MS, acks: 'all' })
+    this.producer = this.client.producer({ deliveryTimeoutMs: TIMEOUT_MS, acks: 'all' })
     // The old client's buffered records belong to the previous generation.
     left.close().catch(() => undefined)
   }
@@ -169,7 +169,7 @@ export class RecordClient {
         seeds: machines.all.map(({ host: broker }) => `${broker}:${CLIENT_PORT}`),
         clientName: host,
         connectTimeoutMs: 300,
-        requestTimeoutMs: PATIENCE_MS,
+        requestTimeoutMs: TIMEOUT_MS,
         backoffMs: 5,
         backoffMaxMs: 100,
       },

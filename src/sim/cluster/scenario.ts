@@ -4,14 +4,14 @@
 // Checks metadata linearizability, record guarantees and Raft invariants. In liveness mode, faults
 // end at 40 s and the cluster must recover in bounded time [I14]. Runs are deterministic.
 
-import { Judge } from '../judge.ts'
-import { type Loop, Stage } from '../stage.ts'
-import { Copies } from './copies.ts'
-import { Faults } from './faults.ts'
+import { RecordChecker } from '../record-checker.ts'
+import { type Loop, Simulation } from '../simulation.ts'
+import { FaultInjector } from './faults.ts'
 import { Machines } from './machines.ts'
 import { Membership } from './membership.ts'
+import { MetadataChecker } from './metadata-checker.ts'
 import { MetadataClient } from './metadata-client.ts'
-import { CALM_AT_MS, type ClusterPlan, RUN_MS } from './plan.ts'
+import { type ClusterPlan, FAULTS_END_MS, RUN_MS } from './plan.ts'
 import { RecordClient } from './record-client.ts'
 import { brokerHost, SHARDS } from './step.ts'
 
@@ -38,13 +38,13 @@ export async function runCluster(plan: ClusterPlan, loop: Loop): Promise<Cluster
   return run.outcome()
 }
 
-class Run extends Stage {
+class Run extends Simulation {
   private readonly plan: ClusterPlan
-  private readonly judge = new Judge()
+  private readonly judge = new RecordChecker()
   private readonly machines: Machines
   private readonly membership: Membership
-  private readonly copies: Copies
-  private readonly faults: Faults
+  private readonly copies: MetadataChecker
+  private readonly faults: FaultInjector
   private readonly metadata: readonly MetadataClient[]
   private readonly records: readonly RecordClient[]
 
@@ -55,8 +55,8 @@ class Run extends Stage {
     this.machines = machines
     const { all } = machines
     this.membership = new Membership(this.world, all, SHARDS, this)
-    this.copies = new Copies(all, this)
-    this.faults = new Faults({
+    this.copies = new MetadataChecker(all, this)
+    this.faults = new FaultInjector({
       world: this.world,
       machines: all,
       membership: this.membership,
@@ -104,24 +104,24 @@ class Run extends Stage {
     const begin = clock.monotonic()
     for (const step of this.plan.steps) clock.after(step.atMs, () => this.faults.take(step))
     const live = this.plan.mode === 'liveness'
-    clock.after(live ? CALM_AT_MS : RUN_MS, () => this.calm())
+    clock.after(live ? FAULTS_END_MS : RUN_MS, () => this.calm())
     const clients = [...this.metadata, ...this.records]
     const work = clients.map((client) => client.work(begin + RUN_MS))
     await this.untilAll('all clients have ended', work, RUN_MS + CONVERGE_MS)
     if (live) await this.proveAll()
     else await this.lookOnce()
-    this.judgeHistories(this.metadata.flatMap(({ attempts }) => attempts))
+    this.checkHistories(this.metadata.flatMap(({ attempts }) => attempts))
   }
 
   private lookAtCopies(): void {
-    this.copies.look()
+    this.copies.check()
     this.world.clock.after(LOOK_AT_COPIES_MS, () => this.lookAtCopies())
   }
 
   private calm(): void {
     const { faults, machines, membership, plan } = this
     this.say('the faults end')
-    faults.calm()
+    faults.clearFaults()
     const cut = plan.mode === 'liveness' ? plan.lastingCut : undefined
     if (cut === undefined) return
     const cutNow = (): void => faults.cutForEver(brokerHost(cut[0]), brokerHost(cut[1]))

@@ -4,7 +4,7 @@
 // original does, and one pass gives a minimal result.
 
 import { type Candidate, search, type Verdict } from './search.ts'
-import type { Attempt, Facts, Operation, Outcome } from './types.ts'
+import type { Attempt, Operation, Outcome, PolicyValues } from './types.ts'
 
 type Stuck = Extract<Verdict, { kind: 'stuck' }>
 
@@ -85,7 +85,7 @@ function outcomeText(outcome: Outcome): string {
   return words.join(' ')
 }
 
-function factsText(facts: Facts): string {
+function factsText(facts: PolicyValues): string {
   return `{${Object.entries(facts)
     .map(([key, value]) => `${key}: ${value}`)
     .join(', ')}}`

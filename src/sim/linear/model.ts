@@ -8,12 +8,12 @@
 // fixes.
 
 import { unreachable } from '../../base/assert.ts'
-import type { Facts, Operation, Outcome } from './types.ts'
+import type { Operation, Outcome, PolicyValues } from './types.ts'
 
 interface Present {
   readonly topicId: string | undefined
   readonly token: string
-  readonly policy: Facts
+  readonly policy: PolicyValues
 }
 
 export interface State {
@@ -27,7 +27,7 @@ interface Gone {
   readonly before: Gone | undefined
 }
 
-export const NOTHING_YET: State = { topic: undefined, gone: undefined }
+export const INITIAL_STATE: State = { topic: undefined, gone: undefined }
 
 /**
  * Applies an answered operation. Returns the same object if unchanged, undefined if the outcome is
@@ -68,7 +68,7 @@ export function unanswered(state: State, operation: Operation): State {
 }
 
 /** Whether the outcome implies that the state did not change. */
-export function onlyLooks(outcome: Outcome): boolean {
+export function isReadOnly(outcome: Outcome): boolean {
   const { kind } = outcome
   return kind === 'described' || kind === 'absent' || kind === 'existing' || kind === 'taken'
 }
@@ -97,7 +97,7 @@ function creation(state: State, operation: Creation, outcome: Outcome): State | 
   return outcome.kind === 'taken' && !equal ? state : undefined
 }
 
-function alteration(state: State, changes: Facts, outcome: Outcome): State | undefined {
+function alteration(state: State, changes: PolicyValues, outcome: Outcome): State | undefined {
   const { topic } = state
   if (outcome.kind === 'absent') return absent(state)
   if (outcome.kind !== 'altered' || topic === undefined) return undefined
@@ -111,7 +111,7 @@ function absent(state: State): State | undefined {
 /** Checks a response against the state, and learns the topic id if it was unknown. */
 function seen(
   state: State,
-  answer: { readonly topicId?: string; readonly policy?: Facts },
+  answer: { readonly topicId?: string; readonly policy?: PolicyValues },
 ): State | undefined {
   const { topic } = state
   const { topicId, policy } = answer
@@ -126,7 +126,7 @@ function made(state: State, { token, policy }: Creation, topicId: string | undef
   return { ...state, topic: { topicId, token, policy } }
 }
 
-function changed(state: State, topic: Present, changes: Facts): State {
+function changed(state: State, topic: Present, changes: PolicyValues): State {
   const policy = { ...topic.policy, ...changes }
   return agrees(topic.policy, policy) ? state : { ...state, topic: { ...topic, policy } }
 }
@@ -145,6 +145,6 @@ function isGone(state: State, topicId: string): boolean {
 }
 
 /** Whether the response matches every known policy value. */
-function agrees(known: Facts, said: Facts): boolean {
+function agrees(known: PolicyValues, said: PolicyValues): boolean {
   return Object.keys(known).every((key) => known[key] === said[key])
 }

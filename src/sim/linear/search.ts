@@ -12,7 +12,7 @@
 // - A configuration is dropped if an equal one used only a subset of its unanswered operations.
 
 import { assert } from '../../base/assert.ts'
-import { answered, NOTHING_YET, onlyLooks, type State, stateKey, unanswered } from './model.ts'
+import { answered, INITIAL_STATE, isReadOnly, type State, stateKey, unanswered } from './model.ts'
 import type { Operation, Outcome } from './types.ts'
 
 export interface Candidate {
@@ -35,7 +35,7 @@ export type Verdict =
   | { readonly kind: 'stuck'; readonly at: number; readonly states: readonly State[] }
   | { readonly kind: 'undecided' }
 
-interface Situation {
+interface Configuration {
   readonly state: State
   /** In-flight candidates already applied, excluding open ones. Ascending. */
   readonly done: readonly number[]
@@ -50,10 +50,10 @@ export function search(candidates: readonly Candidate[], stepsMax: number): Verd
 class Search {
   private readonly candidates: readonly Candidate[]
   private readonly keys: readonly string[]
-  private readonly underWay = new Set<number>()
+  private readonly inFlight = new Set<number>()
   /** Open operations in call order, grouped by effect. */
   private readonly open = new Map<string, number[]>()
-  private configurations = new Situations()
+  private configurations = new ConfigurationSet()
   private stepsLeft: number
 
   constructor(candidates: readonly Candidate[], stepsMax: number) {
@@ -65,7 +65,7 @@ class Search {
         for (const key of Object.keys(operation.policy)) keys.add(key)
     }
     this.keys = [...keys]
-    this.configurations.add({ state: NOTHING_YET, done: [], used: [] }, this.keys)
+    this.configurations.add({ state: INITIAL_STATE, done: [], used: [] }, this.keys)
   }
 
   run(): Verdict {
@@ -91,16 +91,17 @@ class Search {
       else same.push(at)
       return
     }
-    this.underWay.add(at)
-    if (mode !== 'fixed' || !onlyLooks(outcome)) return
-    const next = new Situations()
-    for (const configuration of this.configurations) next.add(this.looked(configuration), this.keys)
+    this.inFlight.add(at)
+    if (mode !== 'fixed' || !isReadOnly(outcome)) return
+    const next = new ConfigurationSet()
+    for (const configuration of this.configurations)
+      next.add(this.applyReads(configuration), this.keys)
     this.configurations = next
   }
 
-  private return(at: number): Situations {
-    const next = new Situations()
-    const later: Situation[] = []
+  private return(at: number): ConfigurationSet {
+    const next = new ConfigurationSet()
+    const later: Configuration[] = []
     const optional = this.candidate(at).mode === 'optional'
     for (const configuration of this.configurations) {
       const done = configuration.done.includes(at)
@@ -108,18 +109,18 @@ class Search {
       if (!done) later.push(configuration)
     }
     this.lead(later, at, next)
-    this.underWay.delete(at)
+    this.inFlight.delete(at)
     return next
   }
 
   /** Adds to `reached` every configuration in which `target` has just taken effect. */
-  private lead(from: readonly Situation[], target: number, reached: Situations): void {
-    const known = new Situations()
-    const waiting: Situation[] = []
+  private lead(from: readonly Configuration[], target: number, reached: ConfigurationSet): void {
+    const known = new ConfigurationSet()
+    const waiting: Configuration[] = []
     for (const one of from) if (known.add(one, this.keys)) waiting.push(one)
     // Breadth first, so dominating configurations are found before those they prune.
     for (let i = 0; i < waiting.length && this.stepsLeft > 0; i++) {
-      for (const led of this.steps(waiting[i] as Situation)) {
+      for (const led of this.steps(waiting[i] as Configuration)) {
         if (led.done.includes(target)) reached.add(returned(led, target), this.keys)
         else if (known.add(led, this.keys)) waiting.push(led)
       }
@@ -127,19 +128,19 @@ class Search {
   }
 
   /** Yields the configurations reachable by applying one operation. */
-  private *steps(configuration: Situation): Generator<Situation> {
-    for (const at of this.underWay) {
+  private *steps(configuration: Configuration): Generator<Configuration> {
+    for (const at of this.inFlight) {
       if (configuration.done.includes(at) || !this.mayGo(configuration, at)) continue
       const state = this.stateAfter(configuration.state, at)
       if (state === undefined) continue
-      yield this.looked({ ...configuration, state, done: inserted(configuration.done, at) })
+      yield this.applyReads({ ...configuration, state, done: inserted(configuration.done, at) })
     }
     for (const same of this.open.values()) {
       const at = same.find((one) => !configuration.used.includes(one))
       if (at === undefined) continue
       const state = this.stateAfter(configuration.state, at)
       if (state === undefined) continue
-      yield this.looked({ ...configuration, state, used: inserted(configuration.used, at) })
+      yield this.applyReads({ ...configuration, state, used: inserted(configuration.used, at) })
     }
   }
 
@@ -152,13 +153,13 @@ class Search {
   }
 
   /** Applies every in-flight read whose result matches the state. */
-  private looked(configuration: Situation): Situation {
+  private applyReads(configuration: Configuration): Configuration {
     let { done } = configuration
     for (let before = -1; before !== done.length; ) {
       before = done.length
-      for (const at of this.underWay) {
+      for (const at of this.inFlight) {
         const { mode, operation, outcome } = this.candidate(at)
-        if (mode !== 'fixed' || !onlyLooks(outcome) || done.includes(at)) continue
+        if (mode !== 'fixed' || !isReadOnly(outcome) || done.includes(at)) continue
         if (!this.mayGo({ ...configuration, done }, at)) continue
         this.stepsLeft--
         if (answered(configuration.state, operation, outcome) === configuration.state) {
@@ -169,9 +170,9 @@ class Search {
     return { ...configuration, done }
   }
 
-  private mayGo({ done }: Situation, at: number): boolean {
+  private mayGo({ done }: Configuration, at: number): boolean {
     const { after } = this.candidate(at)
-    if (after === undefined || !this.underWay.has(after)) return true
+    if (after === undefined || !this.inFlight.has(after)) return true
     // An optional predecessor does not block.
     return this.candidate(after).mode !== 'fixed' || done.includes(after)
   }
@@ -184,23 +185,23 @@ class Search {
 }
 
 /** A set of configurations that discards dominated ones. */
-class Situations {
-  private readonly known = new Map<string, Situation[]>()
+class ConfigurationSet {
+  private readonly known = new Map<string, Configuration[]>()
   size = 0
 
   /** Returns false if an equal or dominating configuration is present. */
-  add(configuration: Situation, keys: readonly string[]): boolean {
+  add(configuration: Configuration, keys: readonly string[]): boolean {
     const key = `${configuration.done.join()};${stateKey(configuration.state, keys)}`
     const alike = this.known.get(key) ?? []
-    if (alike.some(({ used }) => isPart(used, configuration.used))) return false
-    const kept = alike.filter(({ used }) => !isPart(configuration.used, used))
+    if (alike.some(({ used }) => isSubset(used, configuration.used))) return false
+    const kept = alike.filter(({ used }) => !isSubset(configuration.used, used))
     this.size += 1 + kept.length - alike.length
     kept.push(configuration)
     this.known.set(key, kept)
     return true
   }
 
-  *[Symbol.iterator](): Generator<Situation> {
+  *[Symbol.iterator](): Generator<Configuration> {
     for (const alike of this.known.values()) yield* alike
   }
 
@@ -235,7 +236,7 @@ function effectKey(operation: Operation): string {
   return JSON.stringify(operation)
 }
 
-function returned(configuration: Situation, at: number): Situation {
+function returned(configuration: Configuration, at: number): Configuration {
   return { ...configuration, done: configuration.done.filter((one) => one !== at) }
 }
 
@@ -244,7 +245,7 @@ function inserted(ascending: readonly number[], one: number): readonly number[] 
 }
 
 /** Both arrays must be in ascending order. */
-function isPart(some: readonly number[], all: readonly number[]): boolean {
+function isSubset(some: readonly number[], all: readonly number[]): boolean {
   let i = 0
   for (const one of all) if (one === some[i]) i++
   return i === some.length

@@ -7,33 +7,33 @@
 // An attempt is one request to a broker, so a retried SDK call is several attempts. An unanswered
 // attempt has an unknown outcome and may take effect arbitrarily late.
 
-export type Facts = Readonly<Record<string, string | number>>
+export type PolicyValues = Readonly<Record<string, string | number>>
 
 /** An operation on one topic name. */
 export type Operation =
   | {
       readonly kind: 'create'
       /** Every creation of a name gives the same keys, and alterations only change keys among them. */
-      readonly policy: Facts
+      readonly policy: PolicyValues
       /** Idempotency token, or empty for none. */
       readonly token: string
       readonly ifNotExists: boolean
     }
-  | { readonly kind: 'alter'; readonly changes: Facts }
+  | { readonly kind: 'alter'; readonly changes: PolicyValues }
   | { readonly kind: 'delete' }
   | { readonly kind: 'describe' }
 
 /** The response. Fields that it omits, and extra policy keys, are not compared. */
 export type Outcome =
   /** Made by this creation, or by an earlier attempt with the same token. */
-  | { readonly kind: 'created'; readonly topicId?: string; readonly policy?: Facts }
+  | { readonly kind: 'created'; readonly topicId?: string; readonly policy?: PolicyValues }
   /** The topic existed with an equal policy, and `ifNotExists` was set. */
-  | { readonly kind: 'existing'; readonly topicId?: string; readonly policy?: Facts }
+  | { readonly kind: 'existing'; readonly topicId?: string; readonly policy?: PolicyValues }
   /** A creation was refused because the name was taken. */
   | { readonly kind: 'taken' }
-  | { readonly kind: 'altered'; readonly policy?: Facts }
+  | { readonly kind: 'altered'; readonly policy?: PolicyValues }
   | { readonly kind: 'deleted' }
-  | { readonly kind: 'described'; readonly topicId: string; readonly policy: Facts }
+  | { readonly kind: 'described'; readonly topicId: string; readonly policy: PolicyValues }
   /** There was no topic of this name to alter, delete or describe. */
   | { readonly kind: 'absent' }
   /** Refused for another reason: took no effect and says nothing about the topic. */

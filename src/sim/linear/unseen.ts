@@ -1,7 +1,7 @@
 // Search-space reduction: replaces policy values that are never compared with one sentinel.
 // Operations that differ only in such values become equivalent.
 
-import type { Attempt, Facts, Operation } from './types.ts'
+import type { Attempt, Operation, PolicyValues } from './types.ts'
 
 const UNSEEN = '(never answered)'
 
@@ -10,7 +10,7 @@ export function withoutUnseen(
   attempts: readonly Attempt[],
 ): readonly Operation[] {
   const compared = new Map<string, Set<string | number>>()
-  const note = (facts: Facts): void => {
+  const note = (facts: PolicyValues): void => {
     for (const [key, value] of Object.entries(facts)) {
       const values = compared.get(key)
       if (values === undefined) compared.set(key, new Set([value]))
@@ -21,7 +21,7 @@ export function withoutUnseen(
     if ('policy' in outcome) note(outcome.policy)
     if (operation.kind === 'create' && operation.ifNotExists) note(operation.policy)
   }
-  const seen = (facts: Facts): Facts =>
+  const seen = (facts: PolicyValues): PolicyValues =>
     Object.fromEntries(
       Object.entries(facts).map(([key, value]) =>
         compared.get(key)?.has(value) === true ? [key, value] : [key, UNSEEN],

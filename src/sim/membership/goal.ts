@@ -6,7 +6,7 @@ import type { NodeId } from '../../model/ids.ts'
 import type { NodeRole } from '../../model/metadata.ts'
 import { shardPlan } from '../../model/ring.ts'
 import type { Described } from './operator.ts'
-import type { Kept } from './watch.ts'
+import type { LeaderView } from './shard-monitor.ts'
 
 export interface Goal {
   /** Host of each live node. */
@@ -21,7 +21,7 @@ const SHARE = 0.2
 const FEW = 2
 
 /** Describes the first shard placement that differs from the goal, if any. */
-export function missingOfShards(goal: Goal, shards: readonly Kept[]): string | undefined {
+export function missingOfShards(goal: Goal, shards: readonly LeaderView[]): string | undefined {
   const members = [...goal.live].filter(([node]) => goal.roleOf(node) === 'member')
   const ring = members
     .map(([node, host]) => ({ node, hostLabel: host, rackLabel: '' }))
@@ -52,7 +52,7 @@ function mayStay(goal: Goal, wanted: readonly NodeId[], node: NodeId): boolean {
   return wanted.length < goal.copies && !goal.live.has(node) && goal.roleOf(node) === 'member'
 }
 
-function unevenness(members: readonly NodeId[], shards: readonly Kept[]): string | undefined {
+function unevenness(members: readonly NodeId[], shards: readonly LeaderView[]): string | undefined {
   const led = members.map((node) => shards.filter(({ leader }) => leader === node).length)
   const held = members.map(
     (node) => shards.filter(({ view }) => view.members.voters.includes(node)).length,

@@ -4,11 +4,11 @@
 //   brokers start ─> workload and faults ─> convergence ─> isolate one broker, or restart all
 
 import { type Prng, prng } from '../../base/prng.ts'
+import { type FaultKind, randomFault } from '../cluster/random-fault.ts'
 import { brokerHost, type Hosts, type Step } from '../cluster/step.ts'
-import { type Trouble, trouble } from '../cluster/trouble.ts'
 import { type ClockPlan, drawnClock } from '../ports/own-clock.ts'
 import { type StoragePlan, storagePlan } from '../storage/plan.ts'
-import type { ComingStep, MembershipStep, TimedStep } from './step.ts'
+import type { ChangeStep, MembershipStep, TimedStep } from './step.ts'
 
 export interface MembershipPlan {
   readonly seed: number
@@ -37,13 +37,13 @@ interface MemberPlan extends ClockPlan {
 
 /** Duration of the workload. */
 export const RUN_MS = 40_000
-export const CALM_AT_MS = 32_000
+export const FAULTS_END_MS = 32_000
 const MANY = 20
 const FEW_MAX = 7
 /** One seed in this many uses a large cluster. */
 const MANY_EVERY = 50
 
-const TROUBLES: readonly Trouble[] = [
+const FAULT_KINDS: readonly FaultKind[] = [
   'partition',
   'partition',
   'cut',
@@ -64,9 +64,9 @@ const TROUBLES: readonly Trouble[] = [
   'wall',
 ]
 
-type Coming = Exclude<ComingStep['kind'], 'join' | 'undrain'> | 'long partition'
+type ChangeKind = Exclude<ChangeStep['kind'], 'join' | 'undrain'> | 'long partition'
 
-const COMINGS: readonly Coming[] = [
+const CHANGE_KINDS: readonly ChangeKind[] = [
   'retire',
   'replace',
   'replace',
@@ -121,30 +121,30 @@ function seedsOf(rng: Prng, broker: number, first: number): readonly number[] {
 function steps(rng: Prng, hosts: Hosts, first: number): readonly TimedStep[] {
   const made: TimedStep[] = []
   const at = (step: MembershipStep): void => {
-    made.push({ ...step, atMs: rng.below(CALM_AT_MS) })
+    made.push({ ...step, atMs: rng.below(FAULTS_END_MS) })
   }
   for (let broker = first; broker < hosts.brokers; broker++) at({ kind: 'join', broker })
-  const kinds = TROUBLES.filter(() => rng.below(4) === 0)
+  const kinds = FAULT_KINDS.filter(() => rng.below(4) === 0)
   for (let left = kinds.length === 0 ? 0 : rng.below(12); left > 0; left--) {
-    const kind = kinds[rng.below(kinds.length)] as Trouble
-    for (const step of trouble(rng, kind, hosts, undefined)) {
+    const kind = kinds[rng.below(kinds.length)] as FaultKind
+    for (const step of randomFault(rng, kind, hosts, undefined)) {
       if (isPlain(step)) at(step)
     }
   }
-  const comings = COMINGS.filter(() => rng.below(3) === 0)
+  const comings = CHANGE_KINDS.filter(() => rng.below(3) === 0)
   for (let left = comings.length === 0 ? 0 : 1 + rng.below(6); left > 0; left--) {
-    const step = coming(rng, comings[rng.below(comings.length)] as Coming, hosts)
+    const step = randomChange(rng, comings[rng.below(comings.length)] as ChangeKind, hosts)
     at(step)
     if (step.kind === 'drain' && rng.below(3) > 0) at({ kind: 'undrain', broker: step.broker })
   }
   return made.sort((a, b) => a.atMs - b.atMs)
 }
 
-function isPlain(step: Step): step is Exclude<MembershipStep, ComingStep> {
+function isPlain(step: Step): step is Exclude<MembershipStep, ChangeStep> {
   return !['move', 'hand-over', 'wipe', 'copy', 'restore'].includes(step.kind)
 }
 
-function coming(rng: Prng, kind: Coming, hosts: Hosts): MembershipStep {
+function randomChange(rng: Prng, kind: ChangeKind, hosts: Hosts): MembershipStep {
   const broker = rng.below(hosts.brokers)
   const downMs = 1 + rng.below(rng.below(2) === 0 ? 500 : 8000)
   switch (kind) {

@@ -1,17 +1,17 @@
 // Membership scenario: brokers join, leave, drain and fail under a metadata workload. Checks
 // linearizability, Raft membership changes, node numbers and convergence. Runs are deterministic.
 
-import { Faults } from '../cluster/faults.ts'
+import { FaultInjector } from '../cluster/faults.ts'
 import { MetadataClient } from '../cluster/metadata-client.ts'
 import { brokerHost, type Step } from '../cluster/step.ts'
-import { type Loop, Stage } from '../stage.ts'
+import { type Loop, Simulation } from '../simulation.ts'
 import { Brokers } from './brokers.ts'
-import { Comings } from './comings.ts'
+import { MembershipChanges } from './changes.ts'
 import { type Goal, missingOfShards, missingOfView } from './goal.ts'
 import { Operator } from './operator.ts'
-import { CALM_AT_MS, type MembershipPlan, RUN_MS } from './plan.ts'
-import type { ComingStep, MembershipStep } from './step.ts'
-import { Watch } from './watch.ts'
+import { FAULTS_END_MS, type MembershipPlan, RUN_MS } from './plan.ts'
+import { ShardMonitor } from './shard-monitor.ts'
+import type { ChangeStep, MembershipStep } from './step.ts'
 
 export interface MembershipOutcome {
   readonly violations: readonly string[]
@@ -35,7 +35,7 @@ const ANSWER_MS_MAX = 1000
 const STOP_MS = 6000
 /** How long to watch for shard moves after a full restart. */
 const STILL_MS = 8000
-const COMINGS: ReadonlySet<string> = new Set<ComingStep['kind']>([
+const CHANGE_KINDS: ReadonlySet<string> = new Set<ChangeStep['kind']>([
   'join',
   'retire',
   'replace',
@@ -52,13 +52,13 @@ export async function runMembership(plan: MembershipPlan, loop: Loop): Promise<M
   return run.outcome()
 }
 
-class Run extends Stage {
+class Run extends Simulation {
   private readonly plan: MembershipPlan
   private readonly brokers: Brokers
-  private readonly faults: Faults
-  private readonly watch: Watch
+  private readonly faults: FaultInjector
+  private readonly watch: ShardMonitor
   private readonly operator: Operator
-  private readonly comings: Comings
+  private readonly comings: MembershipChanges
   private readonly clients: readonly MetadataClient[]
   private readonly hosts: readonly string[]
 
@@ -71,8 +71,8 @@ class Run extends Stage {
     const machines = this.brokers.all
     this.hosts = [...machines.map(({ host }) => host), ...plan.clients, 'operator']
     const { hosts } = this
-    this.faults = new Faults({ world, machines, hosts, watcher: this, onDiskLost: () => {} })
-    this.watch = new Watch({
+    this.faults = new FaultInjector({ world, machines, hosts, watcher: this, onDiskLost: () => {} })
+    this.watch = new ShardMonitor({
       world,
       machines: () => this.brokers.members.map((broker) => this.brokers.machine(broker)),
       shards,
@@ -82,7 +82,7 @@ class Run extends Stage {
     const { ports } = world.process('operator')
     this.operator = new Operator({ ports, brokers: machines.length, watcher: this })
     this.clients = plan.clients.map((host, i) => this.client(host, i))
-    this.comings = new Comings({
+    this.comings = new MembershipChanges({
       world,
       brokers: this.brokers,
       watch: this.watch,
@@ -120,21 +120,21 @@ class Run extends Stage {
     operator.start()
     const begin = clock.monotonic()
     for (const step of plan.steps) clock.after(step.atMs, () => this.take(step))
-    clock.after(CALM_AT_MS, () => this.calm())
+    clock.after(FAULTS_END_MS, () => this.calm())
     const work = this.clients.map((client) => client.work(begin + RUN_MS))
     await this.untilAll('all clients have ended', work, RUN_MS + START_MS_MAX)
-    await this.untilAllIsWell()
-    if (plan.ending === 'black hole' && this.mayHideOne()) await this.hideOne()
+    await this.verifyConvergence()
+    if (plan.ending === 'black hole' && this.canIsolateBroker()) await this.isolateBroker()
     else await this.restart()
-    this.judgeHistories(this.clients.flatMap(({ attempts }) => attempts))
+    this.checkHistories(this.clients.flatMap(({ attempts }) => attempts))
   }
 
   private take(step: MembershipStep): void {
-    if (!COMINGS.has(step.kind)) {
+    if (!CHANGE_KINDS.has(step.kind)) {
       this.faults.take(step as Step)
       return
     }
-    if (this.comings.take(step as ComingStep)) this.faults.hit(step.kind)
+    if (this.comings.take(step as ChangeStep)) this.faults.hit(step.kind)
   }
 
   private calm(): void {
@@ -143,7 +143,7 @@ class Run extends Stage {
     brokers.all.forEach((_, broker) => {
       if (brokers.isSpare(broker)) brokers.join(broker)
     })
-    faults.calm()
+    faults.clearFaults()
   }
 
   private isReady(broker: number): boolean {
@@ -177,9 +177,9 @@ class Run extends Stage {
     return kept === undefined ? 'a shard is not settled' : missingOfShards(this.goal(), kept)
   }
 
-  private async untilAllIsWell(): Promise<void> {
+  private async verifyConvergence(): Promise<void> {
     const untilMs = this.world.clock.monotonic() + CONVERGE_MS
-    await this.untilWell(() => this.missing(), CONVERGE_MS)
+    await this.untilConverged(() => this.missing(), CONVERGE_MS)
     const views = this.brokers.members.map((broker) => this.untilSeen(broker, untilMs))
     await this.untilAll('every broker sees the cluster as it is', views, 2 * CONVERGE_MS)
     const proofs = this.brokers.members.map((broker, i) => {
@@ -207,19 +207,19 @@ class Run extends Stage {
   }
 
   /** Whether all shards keep a quorum without the broker. Retired nodes may still be voters. */
-  private mayHideOne(): boolean {
+  private canIsolateBroker(): boolean {
     const { brokers, watch } = this
     const there = new Set(brokers.members.map((broker) => brokers.nodeOf(broker)))
     const hidden = brokers.nodeOf(this.hidden)
     return (
       watch.settled?.every(({ view }) => view.members.voters.length >= 3) === true &&
       hidden !== undefined &&
-      watch.affords(hidden, (node) => !there.has(node))
+      watch.canLose(hidden, (node) => !there.has(node))
     )
   }
 
   /** Silently drops all traffic of one broker and checks that the others respond promptly. */
-  private async hideOne(): Promise<void> {
+  private async isolateBroker(): Promise<void> {
     const { brokers, faults, hidden } = this
     const { members } = brokers
     const asked = this.clients.slice(0, 1)
@@ -270,7 +270,7 @@ class Run extends Stage {
     await this.untilAll('time passes', [this.pause(STILL_MS)], 2 * STILL_MS)
     const moves = watch.moves - before
     if (moves > 0) this.violation(`all came back, and the voters of shards changed ${moves} times`)
-    await this.untilAllIsWell()
+    await this.verifyConvergence()
   }
 
   outcome(): MembershipOutcome {

@@ -3,7 +3,7 @@
 
 import type { Step } from '../cluster/step.ts'
 
-export type ComingStep =
+export type ChangeStep =
   /** A new broker joins. */
   | { readonly kind: 'join'; readonly broker: number }
   /** The broker stops gracefully and never returns. */
@@ -24,7 +24,7 @@ export type ComingStep =
 
 export type MembershipStep =
   | Exclude<Step, { kind: 'move' | 'hand-over' | 'wipe' | 'copy' | 'restore' }>
-  | ComingStep
+  | ChangeStep
 
 /** `atMs` counts from when the first brokers are up. */
 export type TimedStep = MembershipStep & { readonly atMs: number }

@@ -7,7 +7,7 @@ import snappy from 'snappy'
 import { concatBytes } from '../../base/bytes.ts'
 import type { Codec } from '../../base/codec.ts'
 import { checkLz4 } from '../../base/compression/lz4.ts'
-import { refuseGrowth } from '../../base/compression/refusal.ts'
+import { outputLimitError } from '../../base/compression/refusal.ts'
 import { snappyBlocks, XERIAL_BLOCK_BYTES, xerialFrame } from '../../base/compression/snappy.ts'
 import { openZstd } from '../../base/compression/zstd.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -40,7 +40,7 @@ export const simCompute: Compute = {
   async decompress(codec: Codec, bytes: Uint8Array, maxBytes: number): Promise<Uint8Array> {
     try {
       const content = open(codec, asBuffer(bytes), maxBytes)
-      if (content.length > maxBytes) throw refuseGrowth(content.length, maxBytes)
+      if (content.length > maxBytes) throw outputLimitError(content.length, maxBytes)
       return content
     } catch (cause) {
       throw new EastGuardError('DECODE_FAILED', `cannot decompress with ${codec}`, { cause })

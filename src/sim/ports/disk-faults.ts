@@ -51,7 +51,7 @@ export type FaultRates = { readonly [kind in OperationKind]?: number } & {
   readonly slowMs?: number
 }
 
-export interface Misfortune {
+export interface FaultDecision {
   readonly error: DiskError | undefined
   readonly slowMs: number
 }
@@ -96,7 +96,7 @@ export class Faults {
     }
   }
 
-  decide({ kind, path }: Operation): Misfortune {
+  decide({ kind, path }: Operation): FaultDecision {
     const { slow = 0, slowMs = 0 } = this.rates
     const fault =
       this.planned(kind, path) ?? (this.happens(this.rates[kind] ?? 0) ? 'io' : undefined)

@@ -18,15 +18,15 @@ import {
   type DiskSpace,
   type OpenOptions,
 } from '../../ports/disk.ts'
-import type { Platter } from './disk.ts'
+import type { DiskDevice } from './disk.ts'
 import { diskFault, type Operation } from './disk-faults.ts'
-import { type Luck, PAGE_BYTES, SimFile } from './sim-file.ts'
+import { PAGE_BYTES, SimFile, type SurvivalOdds } from './sim-file.ts'
 import type { Step } from './sim-tree.ts'
 
 export interface DiskWork<T> {
   readonly what: Omit<Operation, 'number'>
   run(): T
-  stopped?(luck: Luck): void
+  stopped?(luck: SurvivalOdds): void
   failed?(chance: Prng): void
 }
 
@@ -34,10 +34,10 @@ export interface DiskWork<T> {
 const ZEROS: Uint8Array = new Uint8Array(64 * PAGE_BYTES)
 
 export class MountedDisk implements Disk {
-  private readonly device: Platter
+  private readonly device: DiskDevice
   private readonly mount: number
 
-  constructor(device: Platter) {
+  constructor(device: DiskDevice) {
     this.device = device
     this.mount = device.crashes
   }
@@ -149,13 +149,19 @@ export class MountedDisk implements Disk {
 
 class MountedFile implements DiskFile {
   readonly path: string
-  private readonly device: Platter
+  private readonly device: DiskDevice
   private readonly mount: number
   private readonly file: SimFile
   private readonly options: OpenOptions
   private closed = false
 
-  constructor(device: Platter, mount: number, path: string, file: SimFile, options: OpenOptions) {
+  constructor(
+    device: DiskDevice,
+    mount: number,
+    path: string,
+    file: SimFile,
+    options: OpenOptions,
+  ) {
     this.device = device
     this.mount = mount
     this.path = path

@@ -18,7 +18,7 @@ import { type Prng, prng } from '../../base/prng.ts'
 import { type Disk, DiskError, type DiskSpace } from '../../ports/disk.ts'
 import { type FaultPlan, type FaultRates, Faults, type Operation } from './disk-faults.ts'
 import { type DiskWork, MountedDisk } from './disk-mount.ts'
-import { type Luck, SimFile } from './sim-file.ts'
+import { SimFile, type SurvivalOdds } from './sim-file.ts'
 import { SimTree } from './sim-tree.ts'
 
 export interface SimDiskOptions {
@@ -86,13 +86,13 @@ export interface SimDisk {
 }
 
 export function simDisk(options: SimDiskOptions = {}): SimDisk {
-  return new Platter(options)
+  return new DiskDevice(options)
 }
 
 /** Size reported for a disk of unlimited capacity. */
 const TOTAL_BYTES = 2 ** 40
 
-export class Platter implements SimDisk {
+export class DiskDevice implements SimDisk {
   tree: SimTree
   readonly locks: Set<string> = new Set<string>()
   operations = 0
@@ -130,7 +130,7 @@ export class Platter implements SimDisk {
     this.crashes++
     this.locks.clear()
     const { keepUnsynced } = crash
-    const luck = lucky(this.crashing)
+    const luck = randomSurvivalOdds(this.crashing)
     const stopped = [...this.unfinished]
     this.unfinished.clear()
     if (keepUnsynced !== false) for (const work of stopped) work.stopped?.(luck)
@@ -286,7 +286,7 @@ function never(): Promise<never> {
 }
 
 /** Picks a survival rate per crash. A fixed rate would almost never keep or lose nearly all. */
-function lucky(chance: Prng): Luck {
+function randomSurvivalOdds(chance: Prng): SurvivalOdds {
   const shares = [0.02, 0.5, 0.98, chance.float()]
   return { chance, share: shares[chance.below(shares.length)] as number }
 }

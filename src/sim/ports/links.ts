@@ -21,7 +21,7 @@ export interface LinkConditions {
 }
 
 const CHUNK_BYTES_MAX = 64 * 1024
-const CHUNK_BYTES_LEAST = 1500
+const CHUNK_BYTES_MIN = 1500
 /** Target transmission time of a chunk on a slow link. */
 const CHUNK_MS_MAX = 10
 /** A packet that would wait longer than this for its turn on a slow link is dropped. */
@@ -41,7 +41,7 @@ export class Link {
   conditions: LinkConditions
   private readonly from: Machine
   private readonly to: Machine
-  private readonly chances: Chances
+  private readonly chances: LinkPrngs
   private readonly clock: SimClock
   private freeAt = 0
   private fuseBytes: number | undefined
@@ -77,12 +77,12 @@ export class Link {
   }
 
   get chunkBytesMax(): number {
-    const most = Math.max(CHUNK_BYTES_LEAST, this.conditions.bytesPerMs * CHUNK_MS_MAX)
+    const most = Math.max(CHUNK_BYTES_MIN, this.conditions.bytesPerMs * CHUNK_MS_MAX)
     return Math.min(CHUNK_BYTES_MAX, Math.floor(most))
   }
 
   /** The queue of a slow link has no room for another packet. */
-  get crowded(): boolean {
+  get isCongested(): boolean {
     return this.freeAt - this.clock.monotonic() > PACKET_WAIT_MS_MAX
   }
 
@@ -98,7 +98,7 @@ export class Link {
   }
 
   /** Counts delivered bytes. If a planned reset is due, returns how many arrive before it. */
-  burn(bytes: number): number | undefined {
+  countTowardsReset(bytes: number): number | undefined {
     if (this.fuseBytes === undefined) return undefined
     if (bytes < this.fuseBytes) {
       this.fuseBytes -= bytes
@@ -116,14 +116,14 @@ export class Link {
 }
 
 /** Separate generators, so that fault decisions do not alter the sequence of delays. */
-export interface Chances {
+export interface LinkPrngs {
   readonly delay: Prng
   readonly trouble: Prng
 }
 
 export interface LinkWorld {
   readonly clock: SimClock
-  readonly chances: Chances
+  readonly chances: LinkPrngs
 }
 
 /** Copies field by field to keep the object shape monomorphic on the hot path. */

@@ -254,7 +254,7 @@ class Network implements SimNetwork {
 
   halfOpen(gone: string, other: string): number {
     const hit = this.endsAt(gone).filter(({ remote }) => remote.host === other)
-    for (const connection of hit) connection.forsake()
+    for (const connection of hit) connection.abandon()
     return hit.length
   }
 

@@ -15,7 +15,7 @@ import type { Link } from './links.ts'
 const RETRY_MS = 200
 const RETRY_MS_MAX = 3000
 
-interface Parcel {
+interface Chunk {
   readonly order: number
   readonly bytes: number
   readonly deliver: () => void
@@ -35,12 +35,12 @@ export class Pipe {
   private readonly options: PipeOptions
   /** Latest scheduled arrival time, which keeps chunks in order. */
   private lastArrival = 0
-  private lost: Parcel[] = []
+  private lost: Chunk[] = []
   private sent = 0
   /** Sequence number of the next chunk to deliver. */
   private due = 0
   /** Out-of-order chunks, by sequence number. */
-  private readonly early = new Map<number, Parcel>()
+  private readonly early = new Map<number, Chunk>()
   /** Window updates that have not reached the sender. */
   private withheld: (() => void)[] = []
   private stalledSince: number | undefined
@@ -56,7 +56,7 @@ export class Pipe {
     this.leave({ order: this.sent++, bytes, deliver })
   }
 
-  private leave(parcel: Parcel): void {
+  private leave(parcel: Chunk): void {
     const { clock, there } = this.options
     const left = this.passes()
     this.lastArrival = Math.max(this.lastArrival, clock.monotonic() + there.delay(parcel.bytes))
@@ -74,7 +74,7 @@ export class Pipe {
   }
 
   /** Silently drops all further traffic. */
-  darken(): void {
+  blackHole(): void {
     if (this.state === 'open') this.state = 'dark'
   }
 
@@ -96,7 +96,7 @@ export class Pipe {
     return this.state !== 'dark' && this.options.there.passes
   }
 
-  private arrive(parcel: Parcel, left: boolean): void {
+  private arrive(parcel: Chunk, left: boolean): void {
     if (this.state === 'dropped') return
     const { back, there } = this.options
     if (!left || !this.passes() || there.losesChunk()) {

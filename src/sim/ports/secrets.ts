@@ -12,22 +12,22 @@ const TAG_BYTES = 16
 export const simSecrets: Secrets = {
   derive: (secret, salt, label) => hash(KEY_BYTES, [lengthOf(secret), secret, salt, utf8(label)]),
 
-  seal(key, number, parts) {
+  encrypt(key, number, parts) {
     const plain = concatBytes(parts)
-    return [crossed(key, number, plain), hash(TAG_BYTES, [key, numberBytes(number), plain])]
+    return [xorKeystream(key, number, plain), hash(TAG_BYTES, [key, numberBytes(number), plain])]
   },
 
-  open(key, number, sealed) {
+  decrypt(key, number, sealed) {
     const end = sealed.length - TAG_BYTES
     if (end < 0) return undefined
-    const plain = crossed(key, number, sealed.subarray(0, end))
+    const plain = xorKeystream(key, number, sealed.subarray(0, end))
     const tag = hash(TAG_BYTES, [key, numberBytes(number), plain])
     return equalBytes(tag, sealed.subarray(end)) ? plain : undefined
   },
 }
 
 /** XORs with a keystream, so it both encrypts and decrypts. */
-function crossed(key: Uint8Array, number: number, bytes: Uint8Array): Uint8Array {
+function xorKeystream(key: Uint8Array, number: number, bytes: Uint8Array): Uint8Array {
   const stream = prng(xxh32(concatBytes([key, numberBytes(number)])))
   return bytes.map((byte) => byte ^ (stream.u32() & 0xff))
 }

@@ -6,7 +6,7 @@
 
 import { assert } from '../../base/assert.ts'
 import type { Prng } from '../../base/prng.ts'
-import { fewBytes } from '../../base/slab.ts'
+import { allocBytes } from '../../base/slab.ts'
 import type { Address, Connection, ConnectionHandlers } from '../../ports/streams.ts'
 import type { SimClock } from './clock.ts'
 import type { Gate } from './gate.ts'
@@ -22,7 +22,7 @@ const KEEP_ALIVE_MS = 10_000
 const PROBE_MS = 1000
 const PROBES = 10
 
-export interface Line {
+export interface SimConnectionOptions {
   readonly host: string
   readonly remote: Address
   readonly clock: SimClock
@@ -51,14 +51,14 @@ export class SimConnection implements Connection {
   readonly host: string
   readonly remote: Address
   highWaterBytes: number = HIGH_WATER_BYTES
-  private readonly line: Line
+  private readonly line: SimConnectionOptions
   private readonly out: Pipe
   private peer: SimConnection | undefined
   private handlers: ConnectionHandlers | undefined
   private state: 'open' | 'ending' | 'ended' | 'closed' = 'open'
   private queue: Uint8Array[] = []
   private queueBytes = 0
-  private underWayBytes = 0
+  private inFlightBytes = 0
   private pumping = false
   private overHighWater = false
   private paused = false
@@ -70,7 +70,7 @@ export class SimConnection implements Connection {
   private error: Error | undefined
   private vanished = false
 
-  constructor(line: Line) {
+  constructor(line: SimConnectionOptions) {
     this.line = line
     this.host = line.host
     this.remote = line.remote
@@ -164,9 +164,9 @@ export class SimConnection implements Connection {
   }
 
   /** Times this end out and silently drops the peer's further traffic. */
-  forsake(): void {
-    this.out.darken()
-    this.peer?.out.darken()
+  abandon(): void {
+    this.out.blackHole()
+    this.peer?.out.blackHole()
     this.giveUp()
     this.line.counts.halfOpen++
   }
@@ -212,9 +212,9 @@ export class SimConnection implements Connection {
   }
 
   private pump(): void {
-    while (this.queueBytes > 0 && this.underWayBytes < WINDOW_BYTES && this.sending()) {
-      const chunk = this.takeChunk(WINDOW_BYTES - this.underWayBytes)
-      this.underWayBytes += chunk.length
+    while (this.queueBytes > 0 && this.inFlightBytes < WINDOW_BYTES && this.sending()) {
+      const chunk = this.takeChunk(WINDOW_BYTES - this.inFlightBytes)
+      this.inFlightBytes += chunk.length
       this.out.send(chunk.length, () => this.cross(chunk))
     }
     if (this.state === 'open' && this.overHighWater && this.queueBytes <= this.highWaterBytes / 2) {
@@ -236,7 +236,7 @@ export class SimConnection implements Connection {
   /** Delivers a chunk to the peer, applying any planned reset. */
   private cross(chunk: Uint8Array): void {
     const { peer } = this
-    const last = this.line.there.burn(chunk.length)
+    const last = this.line.there.countTowardsReset(chunk.length)
     if (last === undefined) return peer?.receive(chunk)
     this.line.counts.cutShort++
     peer?.receive(chunk.subarray(0, last))
@@ -248,7 +248,7 @@ export class SimConnection implements Connection {
     const { chance, there } = this.line
     const most = chance.below(4) === 0 ? 16 : there.chunkBytesMax
     const length = Math.min(this.queueBytes, bytesMax, 1 + chance.below(most))
-    const chunk = fewBytes(length)
+    const chunk = allocBytes(length)
     let at = 0
     let whole = 0
     while (at < length) {
@@ -312,7 +312,7 @@ export class SimConnection implements Connection {
 
   private tellTaken(length: number): void {
     this.out.tellSender(() => {
-      this.underWayBytes -= length
+      this.inFlightBytes -= length
       if (this.queueBytes > 0 || this.overHighWater) this.pumpLater()
     })
   }

@@ -73,7 +73,7 @@ function send(
 ): void {
   const way = link(from.host, to.host)
   const { packetLoss, packetDoubling } = way.conditions
-  if (chance.float() < packetLoss || !way.passes || way.crowded) {
+  if (chance.float() < packetLoss || !way.passes || way.isCongested) {
     counts.lostPackets++
     return
   }

@@ -19,7 +19,7 @@ export const PAGE_BYTES = 4096
 const SECTOR_BYTES = 512
 
 /** Each unsynced change survives a crash independently, with probability `share`. */
-export interface Luck {
+export interface SurvivalOdds {
   readonly chance: Prng
   readonly share: number
 }
@@ -132,7 +132,7 @@ export class SimFile {
   }
 
   /** If `luck` is undefined, all unsynced data is lost. */
-  powerCut(luck: Luck | undefined): void {
+  powerCut(luck: SurvivalOdds | undefined): void {
     for (const [page, older] of this.older) {
       this.setPage(page, survivingPage(older, this.page(page), luck))
     }
@@ -163,7 +163,7 @@ export class SimFile {
   }
 
   /** Applies an interrupted write: random pages, some torn at a sector boundary. */
-  writeSome(bytes: Uint8Array, position: number, { chance, share }: Luck): void {
+  writeSome(bytes: Uint8Array, position: number, { chance, share }: SurvivalOdds): void {
     for (const { page, from, to, at } of parts(position, bytes.length)) {
       let length = to - from
       if (chance.float() >= share) {
@@ -282,7 +282,11 @@ function cutPage(page: Page, kept: number): Page {
   return page.slice().fill(0, kept)
 }
 
-function survivingPage(older: readonly Older<Page>[], newest: Page, luck: Luck | undefined): Page {
+function survivingPage(
+  older: readonly Older<Page>[],
+  newest: Page,
+  luck: SurvivalOdds | undefined,
+): Page {
   const onDevice = older[0]?.value ?? newest
   if (luck === undefined) return onDevice
   const { chance, share } = luck
@@ -299,7 +303,7 @@ function survivingPage(older: readonly Older<Page>[], newest: Page, luck: Luck |
 function survivingSize(
   older: readonly Older<number>[],
   newest: number,
-  luck: Luck | undefined,
+  luck: SurvivalOdds | undefined,
 ): number {
   const onDevice = older[0]?.value ?? newest
   if (luck === undefined || older.length === 0) return onDevice

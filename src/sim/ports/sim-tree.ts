@@ -11,7 +11,7 @@
 // survive in order, and a directory is removed only after its contents.
 
 import { DiskError } from '../../ports/disk.ts'
-import { type Luck, SimFile } from './sim-file.ts'
+import { SimFile, type SurvivalOdds } from './sim-file.ts'
 
 export interface SimDir {
   readonly kind: 'directory'
@@ -151,7 +151,7 @@ export class SimTree {
   }
 
   /** If `luck` is undefined, all unsynced steps are lost. */
-  powerCut(luck: Luck | undefined): void {
+  powerCut(luck: SurvivalOdds | undefined): void {
     const undone = new Names()
     for (const step of this.pending) {
       const held =

@@ -18,9 +18,9 @@ import type { TopicId } from '../../model/ids.ts'
 import { shardOfTopic } from '../../model/shards.ts'
 import { brokerHost } from '../cluster/step.ts'
 import type { Machine } from '../machine.ts'
-import { newestSegment } from './ends.ts'
 import { FILE_LOSSES, type FileLoss } from './lost-files.ts'
-import type { AimedStep, StruckStep } from './step.ts'
+import { newestSegment } from './segment-checker.ts'
+import type { AimedStep, RoleStep } from './step.ts'
 
 export const AIMS = [
   'stuck',
@@ -44,11 +44,11 @@ const MARKED_MS = 50
 export function aimedSteps(rng: Prng, aim: Aim, brokers: number): AimedStep['steps'] {
   const others = OTHERS.filter((broker) => broker < brokers)
   const forMs = 2500 + rng.below(5000)
-  const cut = (from: number, to: number, afterMs: number = 0): StruckStep => {
+  const cut = (from: number, to: number, afterMs: number = 0): RoleStep => {
     const hosts = { from: brokerHost(from), to: brokerHost(to) }
     return { kind: 'cut', ...hosts, way: 'both', forMs, afterMs }
   }
-  const slow = (broker: number, latencyMs: number): StruckStep => {
+  const slow = (broker: number, latencyMs: number): RoleStep => {
     return { kind: 'slow-disk', broker, latencyMs, forMs, afterMs: 0 }
   }
   switch (aim) {
@@ -75,7 +75,7 @@ export function aimedSteps(rng: Prng, aim: Aim, brokers: number): AimedStep['ste
     case 'lost':
     case 'unsure': {
       const downMs = REPLICAS.map(() => 1 + rng.below(9000))
-      const steps: StruckStep[] = []
+      const steps: RoleStep[] = []
       let afterMs = 1
       if (aim === 'unsure') {
         downMs[LEADER] = 1 + rng.below(300)
@@ -129,7 +129,7 @@ export function brokersByRole(
 }
 
 /** Replaces a step's role names with actual brokers. */
-export function placed(step: StruckStep, brokers: readonly number[]): StruckStep {
+export function placed(step: RoleStep, brokers: readonly number[]): RoleStep {
   const of = (role: number): number => brokers[role] as number
   switch (step.kind) {
     case 'cut':

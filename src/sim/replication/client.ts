@@ -5,7 +5,7 @@ import { CLIENT_PORT } from '../cluster/machines.ts'
 import { brokerHost } from '../cluster/step.ts'
 import type { ProcessPorts } from '../process.ts'
 
-export const PATIENCE_MS = 6000
+export const CLIENT_TIMEOUT_MS = 6000
 
 export interface ClientOptions {
   readonly ports: ProcessPorts
@@ -24,7 +24,7 @@ export function connect(
       seeds: Array.from({ length: brokers }, (_, i) => `${brokerHost(i)}:${CLIENT_PORT}`),
       clientName: host,
       connectTimeoutMs: 300,
-      requestTimeoutMs: PATIENCE_MS,
+      requestTimeoutMs: CLIENT_TIMEOUT_MS,
       backoffMs: 20,
       backoffMaxMs: 500,
       hostLabel: near === undefined ? host : brokerHost(near),

@@ -41,7 +41,7 @@ export class DataFaults {
         return this.flip(machine, step)
       case 'flip-log':
         this.options.onFlipped(step.broker)
-        machine.rot('wal/', 0, step.byte, step.bit)
+        machine.flipBit('wal/', 0, step.byte, step.bit)
         return true
       case 'lose-files':
         this.options.onFilesLost(step.broker)
@@ -61,7 +61,7 @@ export class DataFaults {
     const path = ended[Math.floor(step.file * ended.length)]
     if (path === undefined) return false
     this.options.onFlipped(step.broker)
-    machine.rot(path, 0, step.byte, step.bit)
+    machine.flipBit(path, 0, step.byte, step.bit)
     return true
   }
 

@@ -10,8 +10,8 @@
 
 import { type Prng, prng } from '../../base/prng.ts'
 import { SEGMENT_TIMING } from '../../core/segment/types.ts'
+import { type FaultKind, randomFault } from '../cluster/random-fault.ts'
 import { brokerHost, type Hosts } from '../cluster/step.ts'
-import { type Trouble, trouble } from '../cluster/trouble.ts'
 import { type ClockPlan, drawnClock } from '../ports/own-clock.ts'
 import { type StoragePlan, storagePlan } from '../storage/plan.ts'
 import { AIMS, type Aim, aimedSteps } from './aimed.ts'
@@ -60,7 +60,7 @@ export interface ReplicationPlan {
 
 /** Duration of the workload. */
 export const RUN_MS = 60_000
-export const CALM_AT_MS = 40_000
+export const FAULTS_END_MS = 40_000
 
 const READERS = [
   { topic: 0, tail: true },
@@ -70,7 +70,7 @@ const READERS = [
 ] as const
 
 /** `alone` isolates a broker from its peers but not from clients. */
-type Kind = Exclude<Trouble, 'move' | 'hand-over'> | 'full' | 'drain' | 'alone'
+type Kind = Exclude<FaultKind, 'move' | 'hand-over'> | 'full' | 'drain' | 'alone'
 
 const KINDS: readonly Kind[] = [
   'partition',
@@ -129,7 +129,7 @@ export function replicationPlan(seed: number): ReplicationPlan {
     topics,
     writers,
     readers,
-    steps: steps(rng, hosts, mode === 'safety' ? RUN_MS : CALM_AT_MS, loss),
+    steps: steps(rng, hosts, mode === 'safety' ? RUN_MS : FAULTS_END_MS, loss),
   }
 }
 
@@ -239,7 +239,7 @@ function drawn(rng: Prng, kind: Kind, hosts: Hosts): readonly ReplicationStep[] 
   }
   if (kind === 'full') return [{ kind, broker, forMs: 500 + rng.below(8000) }]
   if (kind === 'drain') return [{ kind, broker, forMs: 3000 + rng.below(15_000) }]
-  const steps = trouble(rng, kind, hosts, undefined) as readonly ReplicationStep[]
+  const steps = randomFault(rng, kind, hosts, undefined) as readonly ReplicationStep[]
   return steps.map(ofRecords)
 }
 

@@ -5,9 +5,9 @@ import { type Prng, prng } from '../../base/prng.ts'
 import type { EastGuardClient } from '../../client/client.ts'
 import { pause } from '../../client/timing.ts'
 import { codeOf } from '../client-error.ts'
-import type { Judge, Reading } from '../judge.ts'
 import type { Watcher } from '../machine.ts'
-import { type ClientOptions, connect, PATIENCE_MS } from './client.ts'
+import type { ReadPass, RecordChecker } from '../record-checker.ts'
+import { CLIENT_TIMEOUT_MS, type ClientOptions, connect } from './client.ts'
 import type { ReaderPlan, TopicPlan } from './plan.ts'
 
 const REST_MS_MAX = 20_000
@@ -26,7 +26,7 @@ export interface ReaderOptions extends ClientOptions {
   readonly topic: TopicPlan
   readonly seed: number
   readonly nowMs: () => number
-  readonly judge: Judge
+  readonly judge: RecordChecker
   readonly watcher: Watcher
   /** Called synchronously when a record is delivered. */
   readonly onRead: (value: Uint8Array, topic: TopicPlan) => void
@@ -54,7 +54,7 @@ export class Reader {
     const { ports, nowMs, plan } = this.options
     while (nowMs() < untilMs && !this.stop.signal.aborted) {
       if (plan.tail) await this.follow()
-      else await this.pass(PATIENCE_MS)
+      else await this.pass(CLIENT_TIMEOUT_MS)
       await pause(ports.clock, plan.tail ? 100 : this.rng.below(REST_MS_MAX))
     }
   }
@@ -74,7 +74,7 @@ export class Reader {
 
   private async follow(): Promise<void> {
     const { judge, topic, plan, watcher } = this.options
-    const reading = judge.reading(topic.name)
+    const reading = judge.beginRead(topic.name)
     this.reached.clear()
     this.passes++
     try {
@@ -97,7 +97,7 @@ export class Reader {
   /** Reads the topic to its end. Resolves with an error code on failure. */
   async pass(timeoutMs: number): Promise<string | undefined> {
     const { judge, topic, plan, watcher } = this.options
-    const reading = judge.reading(topic.name)
+    const reading = judge.beginRead(topic.name)
     this.passes++
     let count = 0
     try {
@@ -123,7 +123,7 @@ export class Reader {
   }
 
   private record(
-    reading: Reading,
+    reading: ReadPass,
     partition: number,
     offset: number,
     value: Uint8Array | null,

@@ -8,22 +8,22 @@ import type { Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { POLICY_DEFAULTS } from '../../model/policy.ts'
 import { codeOf } from '../client-error.ts'
-import { Faults } from '../cluster/faults.ts'
+import { FaultInjector } from '../cluster/faults.ts'
 import type { Step } from '../cluster/step.ts'
-import { Judge } from '../judge.ts'
 import { Operator } from '../membership/operator.ts'
-import { type Loop, Stage } from '../stage.ts'
+import { RecordChecker } from '../record-checker.ts'
+import { type Loop, Simulation } from '../simulation.ts'
 import { brokersByRole, placed } from './aimed.ts'
 import { Brokers } from './brokers.ts'
-import { connect, PATIENCE_MS } from './client.ts'
+import { CLIENT_TIMEOUT_MS, connect } from './client.ts'
 import { DataFaults } from './data-faults.ts'
-import { Disks, type Due } from './disks.ts'
-import { Ends, missingOf } from './ends.ts'
+import { DiskChecker, type RequiredCopies } from './disk-checker.ts'
 import type { SegmentFiles } from './files.ts'
-import { PassingTopic } from './passing-topic.ts'
-import { CALM_AT_MS, type ReplicationPlan, RUN_MS, type TopicPlan } from './plan.ts'
+import { FAULTS_END_MS, type ReplicationPlan, RUN_MS, type TopicPlan } from './plan.ts'
 import { Reader } from './reader.ts'
+import { missingOf, SegmentChecker } from './segment-checker.ts'
 import type { AimedStep, DataStep, ReplicationStep } from './step.ts'
+import { TopicChurn } from './topic-churn.ts'
 import { Writer } from './writer.ts'
 
 export interface ReplicationOutcome {
@@ -62,18 +62,18 @@ export async function runReplication(
   return run.outcome()
 }
 
-class Run extends Stage {
+class Run extends Simulation {
   private readonly plan: ReplicationPlan
-  private readonly judge = new Judge()
+  private readonly judge = new RecordChecker()
   private readonly brokers: Brokers
-  private readonly faults: Faults
+  private readonly faults: FaultInjector
   private readonly dataFaults: DataFaults
   private readonly operator: Operator
-  private readonly disks: Disks
-  private readonly ends: Ends
+  private readonly disks: DiskChecker
+  private readonly ends: SegmentChecker
   private readonly writers: readonly Writer[]
   private readonly readers: readonly Reader[]
-  private readonly passing: PassingTopic
+  private readonly passing: TopicChurn
   private readonly flipped = new Set<number>()
   /** Topic ids by name. */
   private readonly ids = new Map<string, TopicId>()
@@ -85,7 +85,7 @@ class Run extends Stage {
     this.brokers = new Brokers(world, plan, this)
     const machines = this.brokers.all
     const clients = [...plan.writers, ...plan.readers, { host: 'p1' }].map(({ host }) => host)
-    this.faults = new Faults({
+    this.faults = new FaultInjector({
       world,
       machines,
       hosts: [...machines.map(({ host }) => host), ...clients, 'operator'],
@@ -107,8 +107,8 @@ class Run extends Stage {
     })
     const mayLack = (broker: number): boolean => this.brokers.mayLack(broker)
     const mayBeWrong = (broker: number): boolean => this.flipped.has(broker)
-    this.disks = new Disks({ machines, watcher: this, mayLack, mayBeWrong })
-    this.ends = new Ends({
+    this.disks = new DiskChecker({ machines, watcher: this, mayLack, mayBeWrong })
+    this.ends = new SegmentChecker({
       machines,
       watcher: this,
       onDropped: (key, { policy }, { endEntry = 0, replicas }) =>
@@ -116,7 +116,7 @@ class Run extends Stage {
     })
     const passer = 'p1'
     const number = plan.writers.length
-    this.passing = new PassingTopic({ ...this.common(passer, 2000), host: passer, number })
+    this.passing = new TopicChurn({ ...this.common(passer, 2000), host: passer, number })
     this.writers = plan.writers.map((writer, number) => this.writer(writer, number))
     this.readers = plan.readers.map((reader, number) => this.reader(reader, number))
   }
@@ -151,7 +151,7 @@ class Run extends Stage {
           )
           return
         }
-        const due = (): Due => {
+        const due = (): RequiredCopies => {
           const holders = this.ends.holdersOf(id, partition, offset)
           return holders === undefined ? topic.minInsync : [holders]
         }
@@ -194,10 +194,10 @@ class Run extends Stage {
     const begin = clock.monotonic()
     for (const step of plan.steps) clock.after(step.atMs, () => this.take(step))
     const live = plan.mode === 'liveness'
-    clock.after(live ? CALM_AT_MS : RUN_MS, () => this.calm())
+    clock.after(live ? FAULTS_END_MS : RUN_MS, () => this.calm())
     const following = this.readers.map((reader) => reader.work(begin + RUN_MS))
     const writing = this.writers.map((writer) => writer.work(begin + RUN_MS))
-    writing.push(this.passing.work(begin + (live ? CALM_AT_MS : RUN_MS) - PATIENCE_MS))
+    writing.push(this.passing.work(begin + (live ? FAULTS_END_MS : RUN_MS) - CLIENT_TIMEOUT_MS))
     await this.untilAll('all writers have ended', writing, RUN_MS + START_MS_MAX)
     if (live) await this.proveAll()
     for (const reader of this.readers) reader.end()
@@ -272,13 +272,13 @@ class Run extends Stage {
   private calm(): void {
     this.say('the faults end')
     this.dataFaults.calm()
-    this.faults.calm()
+    this.faults.clearFaults()
     // A timed-out drain may apply after it was undone. The operator's polling corrects that.
     this.operator.start()
   }
 
   private look(): void {
-    this.ends.look()
+    this.ends.check()
     this.world.clock.after(LOOK_MS, () => this.look())
   }
 
@@ -287,7 +287,7 @@ class Run extends Stage {
   private async proveAll(): Promise<void> {
     const { brokers, world } = this
     const untilMs = world.clock.monotonic() + CONVERGE_MS
-    await this.untilWell(() => this.missing(), CONVERGE_MS)
+    await this.untilConverged(() => this.missing(), CONVERGE_MS)
     const proofs = this.writers.map((writer) => writer.prove(untilMs))
     await this.untilAll('everything can be written', proofs, CONVERGE_MS)
     const passes = this.readers.map((reader) => reader.pass(CONVERGE_MS))
@@ -295,7 +295,7 @@ class Run extends Stage {
     const caughtUp = (): boolean => this.readers.every((reader) => reader.caughtUp)
     await this.until('tailing consumers have caught up', caughtUp, CONVERGE_MS)
     // The writes above may have rolled segments.
-    await this.untilWell(() => this.missing(), CONVERGE_MS)
+    await this.untilConverged(() => this.missing(), CONVERGE_MS)
     this.say(`${brokers.all.length} brokers, ${this.ends.count} sealed segments, converged`)
   }
 

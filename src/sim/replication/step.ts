@@ -27,7 +27,7 @@ export type DataStep =
     }
 
 /** A fault that names brokers by role (aimed.ts), injected `afterMs` after roles are resolved. */
-export type StruckStep = Extract<
+export type RoleStep = Extract<
   Step | DataStep,
   { kind: 'cut' | 'slow-link' | 'power-cut' | 'slow-disk' | 'pause' | 'flip-log' | 'lose-files' }
 > & { readonly afterMs: number }
@@ -36,7 +36,7 @@ export type StruckStep = Extract<
 export interface AimedStep {
   readonly kind: 'aimed'
   readonly range: number
-  readonly steps: readonly StruckStep[]
+  readonly steps: readonly RoleStep[]
 }
 
 export type ReplicationStep = Exclude<Step, { kind: 'move' | 'hand-over' }> | DataStep | AimedStep

@@ -6,9 +6,9 @@ import type { Producer, RecordPlace } from '../../client/api.ts'
 import type { EastGuardClient } from '../../client/client.ts'
 import { pause } from '../../client/timing.ts'
 import { rejectionOf } from '../client-error.ts'
-import type { Judge } from '../judge.ts'
 import type { Watcher } from '../machine.ts'
-import { type ClientOptions, connect, PATIENCE_MS } from './client.ts'
+import type { RecordChecker } from '../record-checker.ts'
+import { CLIENT_TIMEOUT_MS, type ClientOptions, connect } from './client.ts'
 import type { TopicPlan, WriterPlan } from './plan.ts'
 
 const RECORDS_MAX = 10
@@ -20,7 +20,7 @@ export interface WriterOptions extends ClientOptions {
   readonly number: number
   readonly seed: number
   readonly nowMs: () => number
-  readonly judge: Judge
+  readonly judge: RecordChecker
   readonly watcher: Watcher
   /** Called synchronously on an acks=all acknowledgement. */
   readonly onAcknowledged: (name: string, topic: TopicPlan, place: RecordPlace) => void
@@ -42,7 +42,7 @@ export class Writer {
     this.client = connect(plan.host, options)
     this.producer = this.client.producer({
       acks: plan.acks,
-      deliveryTimeoutMs: PATIENCE_MS,
+      deliveryTimeoutMs: CLIENT_TIMEOUT_MS,
       lingerMs: this.rng.below(3),
     })
   }

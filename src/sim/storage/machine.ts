@@ -1,7 +1,7 @@
 // Broker settings for simulations. Files are small so that a light workload rotates them all.
 
 import { REPLICATION_DEFAULTS } from '../../broker/common/options.ts'
-import type { NativeDoorSettings } from '../../doors/native/settings.ts'
+import type { NativeListenerSettings } from '../../doors/native/settings.ts'
 import { minInsyncDefault, POLICY_DEFAULTS } from '../../model/policy.ts'
 import type { ServerSettings } from '../../server/types.ts'
 import { Machine, type Watcher } from '../machine.ts'
@@ -14,7 +14,7 @@ export const DATA_PORT = 2923
 const HTTP_PORT = 2924
 
 /** Limits sized for a few clients, with short timeouts. */
-export const DOOR_SETTINGS: NativeDoorSettings = {
+export const LISTENER_SETTINGS: NativeListenerSettings = {
   frameBytesMax: 4 * 1024 * 1024,
   connectionsMax: 100,
   requestsInFlightMax: 1000,
@@ -51,7 +51,7 @@ export function brokerSettings(host: string, sizes: SizeSettings): ServerSetting
     metadataTiming: { electionTimeoutMs: 1000, heartbeatMs: 200, timeoutMs: 8000 },
     reserveBytes: 256 * 1024,
     ...REPLICATION_DEFAULTS,
-    ...DOOR_SETTINGS,
+    ...LISTENER_SETTINGS,
   }
 }
 

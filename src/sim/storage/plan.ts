@@ -5,7 +5,7 @@
 import { type Prng, prng } from '../../base/prng.ts'
 import type { OperationKind } from '../ports/disk-faults.ts'
 
-type Trouble =
+type FaultKind =
   | 'kill'
   | 'power-cut'
   | 'crash-at-operation'
@@ -134,7 +134,7 @@ const FAILING: readonly OperationKind[] = [
   'remove',
   'syncDir',
 ]
-const TROUBLES: readonly Trouble[] = [
+const FAULT_KINDS: readonly FaultKind[] = [
   'kill',
   'power-cut',
   'power-cut',
@@ -186,7 +186,7 @@ export function storagePlan(seed: number): StoragePlan {
 }
 
 function steps(rng: Prng, topics: StoragePlan['topics'], producers: number): readonly TimedStep[] {
-  const kinds = TROUBLES.filter(() => rng.below(3) === 0)
+  const kinds = FAULT_KINDS.filter(() => rng.below(3) === 0)
   const made: Step[] = []
   for (let left = 10 + rng.below(30); left > 0; left--) {
     const topic = rng.below(topics.length)
@@ -220,7 +220,7 @@ function steps(rng: Prng, topics: StoragePlan['topics'], producers: number): rea
   }
   if (kinds.length > 0) {
     for (let left = 1 + rng.below(6); left > 0; left--) {
-      made.push(trouble(rng, kinds[rng.below(kinds.length)] as Trouble))
+      made.push(randomFault(rng, kinds[rng.below(kinds.length)] as FaultKind))
     }
   }
   return made.map((step) => ({ ...step, atMs: rng.below(RUN_MS) })).sort((a, b) => a.atMs - b.atMs)
@@ -233,7 +233,7 @@ function bytesOfRecords(rng: Prng): number {
   return rng.below(kind < 10 ? 9000 : 300)
 }
 
-function trouble(rng: Prng, kind: Trouble): Step {
+function randomFault(rng: Prng, kind: FaultKind): Step {
   const downMs = 1 + rng.below(200)
   const keep = rng.below(3) === 0 ? 'none' : 'some'
   const prefix = PREFIXES[rng.below(PREFIXES.length)] as string

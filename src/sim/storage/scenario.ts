@@ -5,9 +5,9 @@
 // Runs are deterministic. The outcome lists `violations` and the event trace (`story`).
 
 import { assert } from '../../base/assert.ts'
-import { Judge } from '../judge.ts'
 import type { Machine } from '../machine.ts'
-import { type Loop, Stage } from '../stage.ts'
+import { RecordChecker } from '../record-checker.ts'
+import { type Loop, Simulation } from '../simulation.ts'
 import { forgery, saltsOn } from './forgery.ts'
 import { storageMachine } from './machine.ts'
 import type { StoragePlan, TimedStep } from './plan.ts'
@@ -35,10 +35,10 @@ export async function runStorage(plan: StoragePlan, loop: Loop): Promise<Outcome
   return run.outcome()
 }
 
-class Run extends Stage {
+class Run extends Simulation {
   protected override readonly eventsMax: number = 2_000_000
   private readonly plan: StoragePlan
-  private readonly judge = new Judge()
+  private readonly judge = new RecordChecker()
   private readonly machine: Machine
   private readonly workload: Workload
   private troubledOperations = 0
@@ -54,7 +54,7 @@ class Run extends Stage {
     this.workload = new Workload(this.world, plan, this.judge, {
       say: (line) => this.say(line),
       violation: (what) => this.violation(what),
-      mayBeDamaged: () => this.machine.rotten,
+      mayBeDamaged: () => this.machine.isCorrupted,
       diskFailures: () => this.machine.disk.failures,
       forgery: () => forgery(this.salts),
     })
@@ -189,7 +189,7 @@ class Run extends Stage {
 
   private rot({ when, prefix, file, byte, bit, downMs }: TimedStep & { kind: 'rot' }): void {
     const { machine, workload } = this
-    const rot = (): void => machine.rot(prefix, file, byte, bit)
+    const rot = (): void => machine.flipBit(prefix, file, byte, bit)
     if (when === 'running') rot()
     else if (when === 'stopped') void machine.stop(downMs, rot)
     else if (workload.settled && machine.ready) {
@@ -204,7 +204,7 @@ class Run extends Stage {
   private calm(): void {
     this.say('the faults end')
     this.troubledOperations = this.machine.disk.operations
-    this.machine.calm()
+    this.machine.clearFaults()
   }
 
   outcome(): Outcome {

@@ -5,7 +5,7 @@ import type { TopicId } from '../../model/ids.ts'
 /** `unsure`: a creation or deletion is in flight or has an unknown outcome. */
 type State = 'absent' | 'present' | 'unsure'
 
-export class TopicLife {
+export class TopicState {
   readonly name: string
   readonly partitions: number
   readonly segmentEntries: number

@@ -5,15 +5,15 @@ import type { Producer } from '../../client/api.ts'
 import { EastGuardClient } from '../../client/client.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { asEastGuardError } from '../client-error.ts'
-import type { Judge } from '../judge.ts'
 import type { Watcher } from '../machine.ts'
+import type { RecordChecker } from '../record-checker.ts'
 import type { World } from '../world.ts'
 import { BROKER_HOST, BROKER_PORT } from './machine.ts'
 import type { Step, StoragePlan } from './plan.ts'
-import { TopicLife } from './topics.ts'
+import { TopicState } from './topics.ts'
 
 /** Longer than any fault, so a timeout indicates a hang. */
-const PATIENCE_MS = 60_000
+const TIMEOUT_MS = 60_000
 
 /** Larger than a WAL file in some plans. */
 const MESSAGE_BYTES_MAX = 128 * 1024
@@ -30,32 +30,32 @@ export interface ClientWatcher extends Watcher {
 type SendStep = Extract<Step, { kind: 'send' }>
 
 export class Workload {
-  readonly topics: readonly TopicLife[]
+  readonly topics: readonly TopicState[]
   /** Ids of deleted topics. */
   readonly deleted: TopicId[] = []
-  private readonly judge: Judge
+  private readonly judge: RecordChecker
   private readonly watcher: ClientWatcher
   private readonly client: EastGuardClient
   private readonly producers: readonly { readonly producer: Producer; readonly patient: boolean }[]
   private readonly pending = new Set<Promise<void>>()
 
-  constructor(world: World, plan: StoragePlan, judge: Judge, watcher: ClientWatcher) {
+  constructor(world: World, plan: StoragePlan, judge: RecordChecker, watcher: ClientWatcher) {
     this.judge = judge
     this.watcher = watcher
     this.client = new EastGuardClient(
       {
         seeds: [`${BROKER_HOST}:${BROKER_PORT}`],
         connectTimeoutMs: 100,
-        requestTimeoutMs: PATIENCE_MS,
+        requestTimeoutMs: TIMEOUT_MS,
         backoffMs: 5,
         backoffMaxMs: 50,
       },
       world.process('client').ports,
     )
-    this.topics = plan.topics.map((topic, i) => new TopicLife(`topic-${i}`, topic))
+    this.topics = plan.topics.map((topic, i) => new TopicState(`topic-${i}`, topic))
     this.producers = plan.producers.map(({ codec, lingerMs, deliveryTimeoutMs }) => ({
       producer: this.client.producer({ codec, lingerMs, deliveryTimeoutMs }),
-      patient: deliveryTimeoutMs >= PATIENCE_MS,
+      patient: deliveryTimeoutMs >= TIMEOUT_MS,
     }))
   }
 
@@ -95,7 +95,7 @@ export class Workload {
     this.judge.reject(name, maybeStored)
   }
 
-  private lives(topic: TopicLife, log: string): boolean {
+  private lives(topic: TopicState, log: string): boolean {
     return topic.state === 'present' && topic.log === log
   }
 
@@ -106,7 +106,7 @@ export class Workload {
     this.track(this.createWhenQuiet(topic))
   }
 
-  private async createWhenQuiet(topic: TopicLife): Promise<void> {
+  private async createWhenQuiet(topic: TopicState): Promise<void> {
     await Promise.all(topic.sending)
     this.watcher.say(`client: creates ${topic.log}`)
     try {
@@ -152,7 +152,7 @@ export class Workload {
   }
 
   private async changed(
-    topic: TopicLife,
+    topic: TopicState,
     what: string,
     change: Promise<unknown>,
     done: () => void = () => {},
@@ -179,7 +179,7 @@ export class Workload {
     this.track(this.deleteNow(topic))
   }
 
-  private async deleteNow(topic: TopicLife): Promise<void> {
+  private async deleteNow(topic: TopicState): Promise<void> {
     this.watcher.say(`client: deletes ${topic.log}`)
     const failuresBefore = this.watcher.diskFailures()
     try {
@@ -203,14 +203,14 @@ export class Workload {
     if (topic.state === 'present') this.track(this.readAll(topic))
   }
 
-  private async readAll(topic: TopicLife): Promise<void> {
+  private async readAll(topic: TopicState): Promise<void> {
     const { log } = topic
-    const reading = this.judge.reading(log)
+    const reading = this.judge.beginRead(log)
     const failuresBefore = this.watcher.diskFailures()
     const consumer = this.client.consumer({
       topic: topic.name,
       stopAtEnd: true,
-      unavailableTimeoutMs: PATIENCE_MS,
+      unavailableTimeoutMs: TIMEOUT_MS,
     })
     let count = 0
     try {
@@ -257,8 +257,8 @@ export class Workload {
     return code === 'DAMAGED' && this.watcher.mayBeDamaged()
   }
 
-  private topic(index: number): TopicLife {
-    return this.topics[index] as TopicLife
+  private topic(index: number): TopicState {
+    return this.topics[index] as TopicState
   }
 
   private track(work: Promise<void>): void {

@@ -14,7 +14,7 @@ export interface Evictable {
   evictOne(end: number): number
 }
 
-const SWEEP_LEAST = 1024
+const SWEEP_MIN = 1024
 
 interface Written {
   readonly tail: Evictable
@@ -28,20 +28,20 @@ export class CacheBudget {
   private written: Written[] = []
   private head = 0
   /** The queue length at which blocks that are no longer cached are purged from `written`. */
-  private sweepAt = SWEEP_LEAST
+  private sweepAt = SWEEP_MIN
 
   constructor(limitBytes: number) {
     this.limitBytes = limitBytes
   }
 
-  added(bytes: number): void {
+  onAdded(bytes: number): void {
     this.bytes += bytes
     this.unflushedBytes += bytes
     if (this.bytes > this.limitBytes) this.evict()
   }
 
   /** The entries of `tail` below `end` are now in the file, making `bytes` more evictable. */
-  wrote(tail: Evictable, end: number, bytes: number): void {
+  onFlushed(tail: Evictable, end: number, bytes: number): void {
     this.unflushedBytes -= bytes
     this.written.push({ tail, end })
     if (this.waiting > this.sweepAt) this.sweep()
@@ -49,7 +49,7 @@ export class CacheBudget {
   }
 
   /** Accounts for entries removed by truncation or segment deletion. */
-  dropped(bytes: number, unflushedBytes: number): void {
+  onDropped(bytes: number, unflushedBytes: number): void {
     this.bytes -= bytes
     this.unflushedBytes -= unflushedBytes
   }
@@ -63,7 +63,7 @@ export class CacheBudget {
   private sweep(): void {
     this.written = this.written.slice(this.head).filter(({ tail, end }) => tail.start < end)
     this.head = 0
-    this.sweepAt = Math.max(SWEEP_LEAST, 2 * this.written.length)
+    this.sweepAt = Math.max(SWEEP_MIN, 2 * this.written.length)
   }
 
   private evict(): void {

@@ -7,24 +7,24 @@
 // records" from a cache miss.
 
 import { assert } from '../../base/assert.ts'
-import { Fifo } from '../../base/fifo.ts'
+import { Deque } from '../../base/deque.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../model/entry.ts'
 import { type CacheBudget, ENTRY_OVERHEAD_BYTES } from './budget.ts'
 
 const NONE: readonly Entry[] = []
 
 interface PartitionTail {
-  readonly entries: Fifo<Entry>
+  readonly entries: Deque<Entry>
   /** Memory holds all of the partition's entries of this segment from this offset on. */
-  reachesBack: number
+  completeFrom: number
   /** The offset after the newest entry, if known. */
   nextOffset: number | undefined
 }
 
-export class Tail {
+export class TailCache {
   /** The number of the oldest entry held. */
   start: number
-  private readonly entries: Fifo<Entry> = new Fifo()
+  private readonly entries: Deque<Entry> = new Deque()
   private readonly partitions: Map<number, PartitionTail> = new Map()
   private readonly budget: CacheBudget
   /** Entries in the file when it was opened. If nonzero, it may hold uncached partitions. */
@@ -44,7 +44,7 @@ export class Tail {
     let tail = this.partitions.get(entry.partition)
     if (tail === undefined) {
       const reachesBack = this.openedAt === 0 ? 0 : entry.baseOffset
-      tail = { entries: new Fifo(), reachesBack, nextOffset: undefined }
+      tail = { entries: new Deque(), completeFrom: reachesBack, nextOffset: undefined }
       this.partitions.set(entry.partition, tail)
     }
     assert(
@@ -54,7 +54,7 @@ export class Tail {
     tail.nextOffset = entry.baseOffset + entry.recordCount
     tail.entries.push(entry)
     this.entries.push(entry)
-    this.budget.added(entryMemory(entry))
+    this.budget.onAdded(entryMemory(entry))
   }
 
   /** Entries [from, end) by number; all must be held. */
@@ -96,7 +96,7 @@ export class Tail {
   ): readonly Entry[] | undefined {
     const tail = this.partitions.get(partition)
     if (tail === undefined) return this.openedAt === 0 ? NONE : undefined
-    if (offset < tail.reachesBack) return undefined
+    if (offset < tail.completeFrom) return undefined
     return collect(tail.entries, offset, maxBytes, highWatermark)
   }
 
@@ -111,8 +111,8 @@ export class Tail {
     if (tail === undefined) {
       // Cache the empty result, so that polling an idle partition needs no index lookup.
       this.partitions.set(partition, {
-        entries: new Fifo(),
-        reachesBack: offset,
+        entries: new Deque(),
+        completeFrom: offset,
         nextOffset: undefined,
       })
       return NONE
@@ -127,7 +127,7 @@ export class Tail {
     this.start++
     const tail = this.partitions.get(entry.partition)
     assert(tail?.entries.shift() === entry, 'the oldest entry is the oldest of its partition')
-    tail.reachesBack = entry.baseOffset + entry.recordCount
+    tail.completeFrom = entry.baseOffset + entry.recordCount
     return entryMemory(entry)
   }
 
@@ -144,7 +144,7 @@ export class Tail {
       memory += entryMemory(entry)
       dropped += entry.batch.length
     }
-    this.budget.dropped(memory, memory)
+    this.budget.onDropped(memory, memory)
     return dropped
   }
 
@@ -160,7 +160,7 @@ export class Tail {
       this.start++
     }
     this.partitions.clear()
-    this.budget.dropped(memory, unflushed)
+    this.budget.onDropped(memory, unflushed)
   }
 }
 
@@ -169,7 +169,7 @@ export function entryMemory(entry: Entry): number {
 }
 
 function collect(
-  entries: Fifo<Entry>,
+  entries: Deque<Entry>,
   offset: number,
   maxBytes: number,
   highWatermark: number,

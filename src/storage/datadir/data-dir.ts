@@ -51,12 +51,12 @@ import {
   readNodeFile,
   writeNodeFile,
 } from './node-file.ts'
-import { RecordWriter } from './record-writer.ts'
+import { NodeFileWriter } from './node-file-writer.ts'
 
 const LOCK_FILE = 'lock'
 const ID_BYTES = 16
 /** Maximum peers whose latest boot is stored. The least recently seen is evicted. */
-const MET_MAX = 4096
+const PEER_BOOTS_MAX = 4096
 /** Maximum stored peer addresses. One reachable peer is enough to rejoin after a restart. */
 const PEERS_MAX = 64
 
@@ -84,9 +84,9 @@ export interface DataDir extends StartMemory {
   /** Written into the file headers of the journal and the WAL. */
   readonly identity: LogIdentity
   /** Durably records the node's cluster, which never changes afterwards. */
-  joined(cluster: NodeCluster): Promise<void>
+  saveCluster(cluster: NodeCluster): Promise<void>
   /** Durably stores peer addresses. After a failure, the next write includes them. */
-  keepPeers(peers: readonly Address[]): Promise<void>
+  savePeers(peers: readonly Address[]): Promise<void>
   /**
    * Records that the log has opened under `identity`. Await it before sending anything that depends
    * on that log. Calls must not overlap.
@@ -99,7 +99,7 @@ export interface DataDir extends StartMemory {
 }
 
 /** The error for a stale data directory, raised on detection and at every later boot. */
-export function refusedAsOld(node: NodeId, by: NodeId): EastGuardError {
+export function staleDataDirError(node: NodeId, by: NodeId): EastGuardError {
   return new EastGuardError(
     'DATA_DIR_MISMATCH',
     `this data directory is an older copy of node ${node}: broker ${by} has seen a boot that the directory does not record. ` +
@@ -135,14 +135,14 @@ export async function lockDataDir(options: DataDirOptions): Promise<LockedDataDi
     await checkRecord(options, await readExisting(disk), true)
   } catch (error) {
     await lock.release()
-    throw explained(error)
+    throw toDataDirError(error)
   }
   return { open: () => openLocked(options, lock, missing), close: () => lock.release() }
 }
 
 async function readExisting(disk: Disk): Promise<NodeRecord> {
   const found = await readNodeFile(disk).catch((error: unknown) => {
-    throw explained(error)
+    throw toDataDirError(error)
   })
   if (found !== undefined) return found
   return missing()
@@ -176,7 +176,7 @@ async function openLocked(
     return opened(disk, lock, starting, starts, found === undefined)
   } catch (error) {
     await lock.release()
-    throw explained(error)
+    throw toDataDirError(error)
   }
 }
 
@@ -193,12 +193,12 @@ async function takeLock(disk: Disk): Promise<DiskLock> {
         },
       )
     }
-    throw explained(error)
+    throw toDataDirError(error)
   }
 }
 
 /** Reports a disk error at start-up as DATA_DIR_UNUSABLE. */
-function explained(error: unknown): unknown {
+function toDataDirError(error: unknown): unknown {
   if (!(error instanceof DiskError)) return error
   const message = `the data directory cannot be used: ${error.message}`
   return new EastGuardError('DATA_DIR_UNUSABLE', message, { cause: error })
@@ -225,14 +225,14 @@ async function checkRecord(
   record: NodeRecord,
   exists: boolean,
 ): Promise<void> {
-  if (record.refusedBy !== undefined) throw refusedAsOld(record.nodeId, record.refusedBy)
+  if (record.refusedBy !== undefined) throw staleDataDirError(record.nodeId, record.refusedBy)
   const parts = [
     [options.journalDir, record.journalBoots],
     [options.walDir, record.walBoots],
   ] as const
   for (const [dir, boots] of parts) {
     const identity = await readLogIdentity(options.disk, dir)
-    const fault = exists ? partFault(identity, record, boots) : strangerFault(identity)
+    const fault = exists ? partFault(identity, record, boots) : orphanLogFault(identity)
     if (fault !== undefined) throw mismatch(dir, fault)
   }
 }
@@ -259,7 +259,7 @@ function partFault(
   return undefined
 }
 
-function strangerFault(identity: LogIdentity | undefined): string | undefined {
+function orphanLogFault(identity: LogIdentity | undefined): string | undefined {
   if (identity === undefined) return undefined
   return `belongs to node ${toHex(identity.nodeIdBytes)}, but ${NODE_FILE} is missing`
 }
@@ -276,7 +276,7 @@ function opened(
   fresh: boolean,
 ): DataDir {
   const { bootCount } = newestStart(starts)
-  const writer = new RecordWriter(disk, record)
+  const writer = new NodeFileWriter(disk, record)
   const met = new Map(record.met)
   let { cluster } = record
   let peers = addressesOf(record.peers)
@@ -290,12 +290,12 @@ function opened(
     starts,
     fresh,
     identity: { nodeIdBytes: fromHex(record.nodeId), bootCount },
-    joined: async (joined) => {
+    saveCluster: async (joined) => {
       assert(cluster === undefined, 'a node belongs to one cluster')
       await writer.change({ cluster: joined })
       cluster = joined
     },
-    keepPeers: async (now) => {
+    savePeers: async (now) => {
       const kept = now.slice(0, PEERS_MAX)
       const news = addressesOf(kept)
       // The addresses are unchanged, but may not be durable yet.
@@ -334,7 +334,7 @@ function keep(met: Map<NodeId, Start>, node: NodeId, start: Start): boolean {
   const isNews = known === undefined || start.bootCount > known.bootCount
   met.delete(node)
   met.set(node, isNews ? start : known)
-  if (met.size > MET_MAX) {
+  if (met.size > PEER_BOOTS_MAX) {
     for (const longestAgo of met.keys()) {
       met.delete(longestAgo)
       break

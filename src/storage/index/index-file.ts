@@ -11,19 +11,19 @@ import { type BlockHeader, blockEnd, getBlockHeader, putBlockHeader } from '../s
 import { SegmentIndex } from './segment-index.ts'
 
 /** Memory for the indexes of all segments of a broker. */
-const SHELF_BYTES_MAX: number = 64 * 1024 * 1024
+const INDEX_CACHE_BYTES_MAX: number = 64 * 1024 * 1024
 
 /** The loaded indexes, least recently used first. */
-export class IndexShelf {
+export class IndexCache {
   private readonly slots: Map<IndexSlot, number> = new Map()
   private readonly limitBytes: number
   private bytes = 0
 
-  constructor(limitBytes: number = SHELF_BYTES_MAX) {
+  constructor(limitBytes: number = INDEX_CACHE_BYTES_MAX) {
     this.limitBytes = limitBytes
   }
 
-  used(slot: IndexSlot, memoryBytes: number): void {
+  touch(slot: IndexSlot, memoryBytes: number): void {
     this.forget(slot)
     this.slots.set(slot, memoryBytes)
     this.bytes += memoryBytes
@@ -41,7 +41,7 @@ export class IndexShelf {
 }
 
 export class IndexSlot {
-  private readonly shelf: IndexShelf
+  private readonly shelf: IndexCache
   private readonly logFile: LogFile
   private readonly indexFile: LogFile
   private readonly seed: number
@@ -51,7 +51,7 @@ export class IndexSlot {
   /** Length of the index file's valid prefix. Undefined if unknown, which disables writes. */
   private writtenBytes: number | undefined
 
-  constructor(shelf: IndexShelf, logFile: LogFile, indexFile: LogFile, seed: number, log: Log) {
+  constructor(shelf: IndexCache, logFile: LogFile, indexFile: LogFile, seed: number, log: Log) {
     this.shelf = shelf
     this.logFile = logFile
     this.indexFile = indexFile
@@ -77,7 +77,7 @@ export class IndexSlot {
   /** Adds a block to the in-memory index. `write` persists its header. */
   add(block: BlockHeader): void {
     this.loaded?.add(block)
-    if (this.loaded !== undefined) this.shelf.used(this, this.loaded.memoryBytes)
+    if (this.loaded !== undefined) this.shelf.touch(this, this.loaded.memoryBytes)
   }
 
   /** Appends a header to the index file. A failure only means rescanning the .log later. */
@@ -108,7 +108,7 @@ export class IndexSlot {
   /** The index of the first `fileBytes()` bytes of the file; that may grow while it loads. */
   get(fileBytes: () => number): Promise<SegmentIndex> | SegmentIndex {
     if (this.loaded !== undefined) {
-      this.shelf.used(this, this.loaded.memoryBytes)
+      this.shelf.touch(this, this.loaded.memoryBytes)
       return this.loaded
     }
     this.loading ??= this.load(fileBytes, true).finally(() => {
@@ -182,7 +182,7 @@ export class IndexSlot {
       missingBytes += header.length
     }
     this.loaded = index
-    this.shelf.used(this, index.memoryBytes)
+    this.shelf.touch(this, index.memoryBytes)
     if (start !== undefined) this.writtenBytes = start + missingBytes
     if (start !== undefined && missingBytes > 0) await this.repair(missing, start)
     return index

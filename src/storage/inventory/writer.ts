@@ -7,7 +7,7 @@
 // the log store's periodic checkpoint if the WAL has moved.
 
 import { keyText } from '../../model/segment-key.ts'
-import { type Disk, foundNoRoom } from '../../ports/disk.ts'
+import { type Disk, isDiskFullError } from '../../ports/disk.ts'
 import type { StoredSegment } from '../segment/types.ts'
 import type { DataWal } from '../wal/data-wal.ts'
 import { type Inventory, type InventoryEntry, writeInventory } from './file.ts'
@@ -88,7 +88,7 @@ export class InventoryWriter {
     try {
       await writeInventory(this.env.disk, { releasedLsn, syncedLsn, segments: this.entries() })
     } catch (error) {
-      if (!foundNoRoom(error)) this.env.failed(error as Error)
+      if (!isDiskFullError(error)) this.env.failed(error as Error)
       return
     }
     this.written = { releasedLsn, syncedLsn }

@@ -33,7 +33,7 @@ const CARRIED = `${JOURNAL_DIR}/carried`
 const KIND_RECORD = 2
 /** Size of a record's shard and position fields. */
 const RECORD_HEAD_BYTES = 12
-const CARRIED_BYTES_LEAST = RECORD_HEAD_BYTES + 4
+const CARRIED_BYTES_MIN = RECORD_HEAD_BYTES + 4
 
 export interface JournalOptions {
   readonly disk: Disk
@@ -77,12 +77,12 @@ export interface Journal {
   /** What the next record's position will be. */
   readonly nextPosition: number
   /** The shard with the oldest uncovered record, if any. Its snapshot would free the most log. */
-  readonly holdsBack: number | undefined
+  readonly oldestPinningShard: number | undefined
   /** Whether `bytes` more can be appended. False only if the disk has no space for another file. */
   hasRoom(bytes: number): boolean
   readonly filesInUse: number
   /** From now on `sync` rejects with STORAGE_FULL where it would wait for space. */
-  hurry(): void
+  stopWaitingForSpace(): void
   close(): Promise<void>
 }
 
@@ -130,7 +130,7 @@ async function readAll(disk: Disk, mayHoldNothing: boolean = false): Promise<Fou
   const snapshots = await readSnapshots(disk)
   const records = await uncovered(disk, found, snapshots)
   const nothing = snapshots.size === 0 && records.length === 0
-  if (nothing && !mayHoldNothing) await refuseForgotten(disk)
+  if (nothing && !mayHoldNothing) await checkNotWiped(disk)
   return { found, snapshots, records }
 }
 
@@ -138,7 +138,7 @@ async function readAll(disk: Disk, mayHoldNothing: boolean = false): Promise<Fou
  * A wiped journal looks like a new one. A topic is journalled before it gets a directory, so topic
  * directories with an empty journal indicate damage and must not be garbage-collected.
  */
-async function refuseForgotten(disk: Disk): Promise<void> {
+async function checkNotWiped(disk: Disk): Promise<void> {
   const topics = await listTopics(disk)
   if (topics.length === 0) return
   const message = `the metadata journal is damaged: ${JOURNAL_DIR}/ is empty, but ${TOPICS_DIR}/ has data for ${topics.length} topic(s)`
@@ -226,7 +226,7 @@ function decodeCarried(content: Uint8Array | undefined): readonly ShardRecord[] 
   if (content === undefined) return []
   const r = new ByteReader(content)
   try {
-    return readList(r, CARRIED_BYTES_LEAST, () => ({
+    return readList(r, CARRIED_BYTES_MIN, () => ({
       shard: r.u32(),
       position: r.i64(),
       bytes: r.blob(),
@@ -274,7 +274,7 @@ class LoggedJournal implements Journal {
     return this.next
   }
 
-  get holdsBack(): number | undefined {
+  get oldestPinningShard(): number | undefined {
     let oldest: number | undefined
     let needed = this.next
     for (const [number, { first, last, covered }] of this.shards) {
@@ -318,8 +318,8 @@ class LoggedJournal implements Journal {
     return !this.log.blocked || this.log.hasRoom(RECORD_HEAD_BYTES + bytes)
   }
 
-  hurry(): void {
-    this.log.hurry()
+  stopWaitingForSpace(): void {
+    this.log.stopWaitingForSpace()
   }
 
   close(): Promise<void> {

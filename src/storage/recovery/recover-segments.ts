@@ -33,12 +33,12 @@ import { entryOf, type WalSegment, walContents } from './wal-contents.ts'
 const SETTLE_EVERY_BYTES = 32 * 1024 * 1024
 
 // Damage reasons are stored on disk and matched by text, so these two must not be reworded.
-const TOUCHED = 'entries of it may be among the lost records of the write-ahead log'
+const WAL_LOSS_REASON = 'entries of it may be among the lost records of the write-ahead log'
 export const END_UNKNOWN = 'the length of the segment cannot be verified'
 
 /** Whether this damage reason means that an unknown number of entries may be missing. */
 export function mayMissMore(reason: string): boolean {
-  return reason.includes(TOUCHED) || reason.includes(END_UNKNOWN)
+  return reason.includes(WAL_LOSS_REASON) || reason.includes(END_UNKNOWN)
 }
 
 export interface RecoveryEnv {
@@ -69,7 +69,7 @@ export async function recoverSegments(
   }
   await recoverHighWatermarks(catalog, segments)
   logLost(env.log, wal.lost)
-  if (untold) markTouched(env, segments, wal.lost)
+  if (untold) markAffectedByWalLoss(env, segments, wal.lost)
   markShort(env, segments)
   return segments
 }
@@ -194,7 +194,7 @@ async function secondPass(
       if (!segment.recover(entry)) {
         // Salvage entries after a gap, unless they can be copied from another replica.
         const lost = entry.entryNumber >= segment.end && segment.damage !== undefined
-        if (lost) strand(stranded, text, entry)
+        if (lost) queueSalvage(stranded, text, entry)
         continue
       }
       bytes += record.payload.length
@@ -205,7 +205,7 @@ async function secondPass(
     touched.clear()
     bytes = 0
   }
-  strandLost(env, segments, inWal, stranded)
+  salvageLostEntries(env, segments, inWal, stranded)
   for (const [text, entries] of stranded) {
     const { key, topicName } = inWal.get(text) as WalSegment
     await addSalvage(env.disk, segmentBase(topicName, key), placeOfKey(key), entries)
@@ -213,7 +213,7 @@ async function secondPass(
 }
 
 /** Marks the segments of lost WAL entries that are in no file, and records a hole for each. */
-function strandLost(
+function salvageLostEntries(
   { catalog, engine }: RecoveryEnv,
   segments: Map<string, StoredSegment>,
   inWal: ReadonlyMap<string, WalSegment>,
@@ -230,7 +230,7 @@ function strandLost(
       const { entryNumber } = entry
       if (entryNumber < (segments.get(text)?.end ?? 0) || entryNumber >= end) continue
       markDamaged(engine, segments, key, `entry ${entryNumber} of segment ${key.segment} is lost`)
-      strand(stranded, text, holeAt(entry, key))
+      queueSalvage(stranded, text, holeAt(entry, key))
     }
   }
 }
@@ -242,7 +242,7 @@ function holeAt(entry: Entry, key: SegmentKey): Entry {
 }
 
 /** Queues an entry that follows a gap for the .salvage file, before the WAL is reused. */
-function strand(stranded: Map<string, Entry[]>, text: string, entry: Entry): void {
+function queueSalvage(stranded: Map<string, Entry[]>, text: string, entry: Entry): void {
   const entries = stranded.get(text) ?? []
   entries.push({ ...entry, batch: entry.batch.slice() })
   stranded.set(text, entries)
@@ -258,13 +258,13 @@ function logLost(log: Log, lost: readonly LostSpan[]): void {
   }
 }
 
-function markTouched(
+function markAffectedByWalLoss(
   { catalog, engine }: RecoveryEnv,
   segments: Map<string, StoredSegment>,
   lost: readonly LostSpan[],
 ): void {
   const reasons = lost.map((span) => span.reason).join('; ')
-  const what = `${TOUCHED}: ${reasons}`
+  const what = `${WAL_LOSS_REASON}: ${reasons}`
   for (const { key, endEntry, elsewhere } of catalog.segments()) {
     const segment = segments.get(keyText(key))
     if (endEntry !== undefined && ((segment?.end ?? 0) >= endEntry || elsewhere === true)) continue

@@ -88,7 +88,7 @@ export async function walContents(catalog: Catalog, wal: LogRecovery): Promise<W
     told++
     note(keyOf(decoded.place))?.lost.push({ ...decoded.entry, batch: NOTHING })
   }
-  return { segments, untold: lostRecords(wal) > told + untoldGaps(segments) }
+  return { segments, untold: lostRecords(wal) > told + countGapEntries(segments) }
 }
 
 function lostRecords(wal: LogRecovery): number {
@@ -100,7 +100,7 @@ function lostRecords(wal: LogRecovery): number {
 }
 
 /** Counts entries missing within segments, except those already identified by an envelope. */
-function untoldGaps(segments: ReadonlyMap<string, WalSegment>): number {
+function countGapEntries(segments: ReadonlyMap<string, WalSegment>): number {
   let missing = 0
   for (const { first, end, count, lost } of segments.values()) {
     if (count === 0) continue

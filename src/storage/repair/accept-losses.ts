@@ -3,7 +3,7 @@
 import { keyText } from '../../model/segment-key.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { readInventory, writeInventory } from '../inventory/file.ts'
-import type { Finding } from './judge-segment.ts'
+import type { Finding } from './assess-segment.ts'
 
 export async function acceptLosses(disk: Disk, findings: readonly Finding[]): Promise<void> {
   const inventory = await readInventory(disk)

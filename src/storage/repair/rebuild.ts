@@ -17,7 +17,7 @@ import { buildBlock } from '../segment/block.ts'
 import { blockEnd, encodeHeaderPage, HEADER_PAGE_BYTES } from '../segment/format.ts'
 import { readSalvage } from '../segment/salvage.ts'
 import { fillsOf, type Gap, type Placed } from './losses.ts'
-import type { LeftEntry } from './survey-segment.ts'
+import type { SurvivingEntry } from './scan-segment.ts'
 
 const BLOCK_BYTES = 1024 * 1024
 const BLOCK_ENTRIES = 4096
@@ -29,7 +29,7 @@ export interface Rebuild {
   readonly firstPartition: number
   readonly firstOffset: number
   /** In entry order. None may be in the WAL only: recovery must have written them to files. */
-  readonly entries: readonly LeftEntry[]
+  readonly entries: readonly SurvivingEntry[]
   readonly gaps: readonly Gap[]
 }
 
@@ -99,7 +99,7 @@ async function* blocksOf(disk: Disk, what: Rebuild): AsyncGenerator<readonly Ent
 }
 
 /** Yields surviving entries and holes by entry number. */
-function* inOrder(what: Rebuild): Generator<LeftEntry | Placed> {
+function* inOrder(what: Rebuild): Generator<SurvivingEntry | Placed> {
   const { entries, gaps, firstPartition } = what
   let nextOffset = what.firstOffset
   let next = 0
@@ -124,7 +124,7 @@ function* inOrder(what: Rebuild): Generator<LeftEntry | Placed> {
 }
 
 async function entryOf(
-  left: LeftEntry,
+  left: SurvivingEntry,
   log: DiskFile | undefined,
   salvaged: ReadonlyMap<number, Entry>,
 ): Promise<Entry> {

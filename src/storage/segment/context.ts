@@ -1,7 +1,7 @@
 // Resources shared by all segments of a broker.
 
 import type { CacheBudget } from '../cache/budget.ts'
-import type { IndexShelf } from '../index/index-file.ts'
+import type { IndexCache } from '../index/index-file.ts'
 import type { Segment } from '../segment-log.ts'
 import type { Wal } from '../wal/types.ts'
 import type { OpenFiles } from './file.ts'
@@ -11,15 +11,15 @@ import type { SegmentEnv } from './types.ts'
 /** The flusher as a segment sees it. */
 export interface FlushRequests {
   /** The segment has its first unsynced entry. */
-  dirtied(segment: Segment): void
+  onDirty(segment: Segment): void
   /** More of the segment's entries can be flushed. */
-  advanced(segment: Segment): void
+  onFlushable(segment: Segment): void
   /** The segment's file was synced, so more of the WAL may be released. */
-  synced(segment: Segment): void
+  onSynced(segment: Segment): void
   /** Pauses the segment's flushing and waits for a running job. Rejects if the disk has failed. */
-  hold(segment: Segment): Promise<void>
+  pause(segment: Segment): Promise<void>
   /** Resumes flushing, and schedules a write and sync of the remaining entries. */
-  letGo(segment: Segment): void
+  resume(segment: Segment): void
   /** The disk failed: nothing is written to any file any more, and the broker must stop. */
   fail(error: unknown): void
   /** Unregisters the segment after waiting for a running job. */
@@ -31,7 +31,7 @@ export interface SegmentContext {
   readonly wal: Wal
   readonly budget: CacheBudget
   readonly openFiles: OpenFiles
-  readonly shelf: IndexShelf
+  readonly shelf: IndexCache
   readonly ahead: ReadAhead
   readonly flusher: FlushRequests
   /** Lets other work of the event loop run. */

@@ -3,11 +3,11 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { Entry } from '../../model/entry.ts'
-import type { Tail } from '../cache/tail.ts'
+import type { TailCache } from '../cache/tail.ts'
 import type { SegmentLog } from '../types.ts'
 
 /** Throws DAMAGED if the entries do not continue the segment. */
-export function checkCopies(segment: SegmentLog, tail: Tail, entries: readonly Entry[]): void {
+export function checkCopies(segment: SegmentLog, tail: TailCache, entries: readonly Entry[]): void {
   const { key, end, endEntry = Number.POSITIVE_INFINITY } = segment
   const offsets = new Map<number, number>()
   for (const [i, { entryNumber, partition, baseOffset, recordCount }] of entries.entries()) {

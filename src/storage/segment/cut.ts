@@ -17,32 +17,36 @@ import type { LogFile } from './file.ts'
 const POSITION_BYTES = 8
 
 /** The block, possibly empty, that replaces everything from `position` on. */
-export interface Cut {
+export interface Truncation {
   readonly position: number
   readonly block: Uint8Array
 }
 
 /** Writes the redo file, which commits the truncation even if the broker crashes. */
-export async function writeCut(disk: Disk, base: string, { position, block }: Cut): Promise<void> {
+export async function writeTruncationRedo(
+  disk: Disk,
+  base: string,
+  { position, block }: Truncation,
+): Promise<void> {
   const head = new Uint8Array(POSITION_BYTES)
   putI64(head, 0, position)
   await writeChecked(disk, `${base}.cut`, concatBytes([head, block]))
 }
 
 /** Completes an interrupted truncation if a .cut file exists. */
-export async function finishCut(disk: Disk, base: string, file: LogFile): Promise<void> {
+export async function resumeTruncation(disk: Disk, base: string, file: LogFile): Promise<void> {
   const content = await readChecked(disk, `${base}.cut`)
   if (content === undefined) return
   const cut = { position: getI64(content, 0), block: content.subarray(POSITION_BYTES) }
-  await doCut(disk, base, file, cut)
+  await applyTruncation(disk, base, file, cut)
 }
 
 /** Applies the truncation and removes the .cut file. */
-export async function doCut(
+export async function applyTruncation(
   disk: Disk,
   base: string,
   file: LogFile,
-  { position, block }: Cut,
+  { position, block }: Truncation,
 ): Promise<void> {
   if (block.length > 0) await file.write([block], position)
   await file.truncate(position + block.length)

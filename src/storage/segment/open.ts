@@ -56,7 +56,7 @@ export async function openSegmentFile(
     await file.truncate(0)
     return { fileBytes: 0, entryEnd: 0, entryBytes: 0, damage: undefined, absent: true }
   }
-  if (what !== undefined && !(await doWithout(place, file))) {
+  if (what !== undefined && !(await canIgnoreHeaderPage(place, file))) {
     const damage = `${file.path} is damaged: ${what}`
     return { fileBytes: 0, entryEnd: 0, entryBytes: 0, damage, absent: false }
   }
@@ -83,7 +83,7 @@ async function pageFault(place: SegmentPlace, file: LogFile): Promise<string | u
  * Whether a corrupt header page can be ignored. A valid first block header also proves the
  * segment's identity, which seeds its checksum.
  */
-async function doWithout(place: SegmentPlace, file: LogFile): Promise<boolean> {
+async function canIgnoreHeaderPage(place: SegmentPlace, file: LogFile): Promise<boolean> {
   if (headerPageChecks(await file.read(0, HEADER_PAGE_BYTES))) return false
   return (await file.readBlockHeader(HEADER_PAGE_BYTES, placeSeed(place))) !== undefined
 }

@@ -109,7 +109,7 @@ function checkSpan(
 }
 
 /** Read-ahead state for one partition. */
-export interface AheadSlot {
+export interface ReadAheadSlot {
   /** The expected offset of the next read. */
   offset: number
   /** Entries from `offset` on that were fetched already. */
@@ -120,9 +120,9 @@ export interface AheadSlot {
 
 /** All read-ahead of a broker: the slots in use, least recently used first. */
 export class ReadAhead {
-  private readonly slots: Set<AheadSlot> = new Set()
+  private readonly slots: Set<ReadAheadSlot> = new Set()
 
-  used(slot: AheadSlot): void {
+  used(slot: ReadAheadSlot): void {
     this.slots.delete(slot)
     this.slots.add(slot)
     if (this.slots.size <= AHEAD_SLOTS_MAX) return
@@ -133,15 +133,15 @@ export class ReadAhead {
     }
   }
 
-  forget(slot: AheadSlot): void {
+  forget(slot: ReadAheadSlot): void {
     this.slots.delete(slot)
   }
 }
 
 /** The read-ahead of one segment: a slot per partition that is being read. */
-export class SegmentAhead {
+export class SegmentReadAhead {
   private readonly all: ReadAhead
-  private readonly slots: Map<number, AheadSlot> = new Map()
+  private readonly slots: Map<number, ReadAheadSlot> = new Map()
   /** Reads about `bytes` from the file. Empty at the end of the partition's data. */
   private readonly fetch: (
     partition: number,
@@ -168,11 +168,11 @@ export class SegmentAhead {
   }
 
   /** Records that a reader consumed offsets [from, offset), and keeps the unused `rest`. */
-  took(partition: number, from: number, offset: number, rest: readonly Entry[]): void {
+  onConsumed(partition: number, from: number, offset: number, rest: readonly Entry[]): void {
     let slot = this.slots.get(partition)
     const sequential = slot?.offset === from && rest.length === 0
     if (slot === undefined) {
-      const made: AheadSlot = {
+      const made: ReadAheadSlot = {
         offset,
         entries: rest,
         pending: undefined,
@@ -189,7 +189,7 @@ export class SegmentAhead {
     if (sequential && slot.pending === undefined) this.fill(partition, slot)
   }
 
-  private fill(partition: number, slot: AheadSlot): void {
+  private fill(partition: number, slot: ReadAheadSlot): void {
     const { offset } = slot
     slot.pending = this.fetch(partition, offset, AHEAD_BYTES).then(
       (entries) => {

@@ -18,7 +18,7 @@ import {
   readEntries,
   readFailed,
   readPieces,
-  SegmentAhead,
+  SegmentReadAhead,
 } from './reader.ts'
 
 /** Maximum cached entries per chunk of a scan. */
@@ -26,13 +26,13 @@ export const SCAN_ENTRIES = 1024
 
 export class SegmentReads {
   private readonly segment: Segment
-  private readonly ahead: SegmentAhead
+  private readonly ahead: SegmentReadAhead
   private readonly fileBytes: () => number
 
   constructor(segment: Segment, ahead: ReadAhead) {
     this.segment = segment
     this.fileBytes = () => segment.writer.fileBytes
-    this.ahead = new SegmentAhead(ahead, (partition, offset, bytes) =>
+    this.ahead = new SegmentReadAhead(ahead, (partition, offset, bytes) =>
       this.fetch(partition, offset, bytes),
     )
   }
@@ -65,7 +65,7 @@ export class SegmentReads {
         next = entry.baseOffset + entry.recordCount
         taken++
       }
-      if (inFile) this.ahead.took(partition, from, next, part.slice(taken))
+      if (inFile) this.ahead.onConsumed(partition, from, next, part.slice(taken))
       // Stop at the byte limit, the high watermark or the end of the cache.
       if (taken < part.length || !inFile || bytes >= maxBytes) return entries
     }

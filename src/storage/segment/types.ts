@@ -39,7 +39,7 @@ export interface SegmentEnv {
   /** A write or sync failed for a reason other than a full disk. The broker must stop. */
   failed(error: Error): void
   /** Unflushed bytes have shrunk. */
-  roomAgain(): void
+  onCapacityAvailable(): void
 }
 
 export interface OpenSegment {
@@ -77,7 +77,7 @@ export interface StoredSegment extends SegmentLog, WalTarget {
   /** Takes the segment out of service. Reasons from repeated calls accumulate. */
   markDamaged(what: string): void
   /** Clears the damage mark. */
-  acquitted(): void
+  clearDamage(): void
   /** Stops background work and releases memory, WAL and handles. The caller removes the files. */
   retire(): Promise<void>
 }
@@ -90,7 +90,7 @@ export interface SegmentEngine {
   /** Memory used by unflushed entries, overhead included. */
   readonly unflushedBytes: number
   /** Call after a WAL rotation. If too many files are in use, flushes to free the oldest. */
-  walGrew(): void
+  onWalRotated(): void
   /** Writes all entries below the high watermark of every segment to its file and syncs it. */
   flush(): Promise<void>
   /** Lets running work end and closes all files. Flushes nothing. */

@@ -7,12 +7,12 @@ import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../model/entry.ts'
-import { foundNoRoom } from '../../ports/disk.ts'
-import { entryMemory, Tail } from '../cache/tail.ts'
+import { isDiskFullError } from '../../ports/disk.ts'
+import { entryMemory, TailCache } from '../cache/tail.ts'
 import { directoryOf } from '../checked-file.ts'
 import type { Segment, SegmentFiles } from '../segment-log.ts'
 import { buildBlock } from './block.ts'
-import { type Cut, doCut, writeCut } from './cut.ts'
+import { applyTruncation, type Truncation, writeTruncationRedo } from './cut.ts'
 import { BLOCK_ENTRIES_MAX, blockEnd, encodeHeaderPage, HEADER_PAGE_BYTES } from './format.ts'
 import { segmentBase } from './paths.ts'
 import { readFailed } from './reader.ts'
@@ -45,7 +45,7 @@ export class SegmentWriter {
   }
 
   /** Adopts an existing file. Set `unconfirmed` if it may contain unsynced data. */
-  opened(fileBytes: number, entryEnd: number, unconfirmed: boolean = false): void {
+  onOpened(fileBytes: number, entryEnd: number, unconfirmed: boolean = false): void {
     this.unconfirmed = unconfirmed
     this.fileBytes = fileBytes
     this.writtenEnd = entryEnd
@@ -57,10 +57,10 @@ export class SegmentWriter {
     return this.segment.end > this.syncedEnd
   }
 
-  appended(): void {
+  onAppended(): void {
     if (this.dirtySince === undefined) {
       this.dirtySince = this.segment.context.env.clock.monotonic()
-      this.segment.context.flusher.dirtied(this.segment)
+      this.segment.context.flusher.onDirty(this.segment)
     }
   }
 
@@ -107,13 +107,13 @@ export class SegmentWriter {
     const block = await buildBlock(segment.place, entries, position, segment.context.turn)
     if (made) await files.log.write([encodeHeaderPage(segment.place), ...block.buffers], 0)
     else await files.log.write(block.buffers, position)
-    this.wrote(entries, blockEnd(block.header))
+    this.onBlockWritten(entries, blockEnd(block.header))
     files.index.add(block.header)
     await files.index.write(block.headerBytes)
     return true
   }
 
-  private wrote(entries: readonly Entry[], fileBytes: number): void {
+  private onBlockWritten(entries: readonly Entry[], fileBytes: number): void {
     const { segment } = this
     const { budget, env } = segment.context
     let memory = 0
@@ -126,8 +126,8 @@ export class SegmentWriter {
     this.fileBytes = fileBytes
     this.writtenEnd += entries.length
     this.dirtySince = env.clock.monotonic()
-    budget.wrote(segment.tail, this.writtenEnd, memory)
-    env.roomAgain()
+    budget.onFlushed(segment.tail, this.writtenEnd, memory)
+    env.onCapacityAvailable()
   }
 
   /** Makes all written blocks durable. A failure is fatal. */
@@ -152,7 +152,7 @@ export class SegmentWriter {
     this.unsyncedBytes = 0
     this.unconfirmed = false
     if (!this.dirty) this.dirtySince = undefined
-    segment.context.flusher.synced(segment)
+    segment.context.flusher.onSynced(segment)
   }
 
   async settle(): Promise<void> {
@@ -186,7 +186,7 @@ export class SegmentWriter {
 }
 
 /** A truncation whose .cut file has been written. */
-export interface BegunCut extends Cut {
+export interface PendingTruncation extends Truncation {
   /** Size of the truncated entries in bytes. */
   readonly dropped: number
 }
@@ -195,16 +195,16 @@ export interface BegunCut extends Cut {
  * Truncates the file at entry `end` and clears the cache. After STORAGE_FULL, the next call
  * resumes. If the file was already modified, reads of it fail until that call succeeds.
  */
-export async function cutSegment(segment: Segment, end: number): Promise<void> {
-  segment.begunCut ??= await beginCut(segment, end)
+export async function truncateSegment(segment: Segment, end: number): Promise<void> {
+  segment.begunCut ??= await beginTruncation(segment, end)
   segment.cuts++
-  segment.cutting = endCut(segment, end, segment.begunCut)
+  segment.cutting = endTruncation(segment, end, segment.begunCut)
   await segment.cutting
   const { files, writer } = segment
   await files?.index.rebuild(() => writer.fileBytes).catch(unreadable)
 }
 
-async function beginCut(segment: Segment, end: number): Promise<BegunCut> {
+async function beginTruncation(segment: Segment, end: number): Promise<PendingTruncation> {
   const { writer, files, context } = segment
   assert(
     files !== undefined && end < writer.writtenEnd,
@@ -231,28 +231,28 @@ async function beginCut(segment: Segment, end: number): Promise<BegunCut> {
     block = concatBytes(buffers)
   }
   const cut = { position, block, dropped }
-  await writeCut(context.env.disk, files.base, cut).catch(noRoom)
+  await writeTruncationRedo(context.env.disk, files.base, cut).catch(noRoom)
   return cut
 }
 
-async function endCut(segment: Segment, end: number, cut: BegunCut): Promise<void> {
+async function endTruncation(segment: Segment, end: number, cut: PendingTruncation): Promise<void> {
   const { writer, files, context } = segment
   assert(files !== undefined, 'a segment being truncated must have a file')
-  await doCut(context.env.disk, files.base, files.log, cut).catch(noRoom)
+  await applyTruncation(context.env.disk, files.base, files.log, cut).catch(noRoom)
   segment.begunCut = undefined
   segment.cutting = undefined
   segment.tail.clear(writer.writtenEnd)
-  segment.tail = new Tail(context.budget, end)
+  segment.tail = new TailCache(context.budget, end)
   segment.reads.forgetAhead()
   segment.end = end
   segment.durableEnd = Math.min(segment.durableEnd, end)
   segment.bytes -= cut.dropped
-  writer.opened(cut.position + cut.block.length, end)
+  writer.onOpened(cut.position + cut.block.length, end)
 }
 
 /** Rethrows a full disk as the retriable STORAGE_FULL. */
 function noRoom(error: unknown): never {
-  if (!foundNoRoom(error)) throw error
+  if (!isDiskFullError(error)) throw error
   throw new EastGuardError('STORAGE_FULL', error.message, { cause: error })
 }
 

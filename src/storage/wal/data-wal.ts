@@ -93,8 +93,8 @@ class GroupedWal implements DataWal {
   get blocked(): boolean {
     return this.log.blocked
   }
-  hurry(): void {
-    this.log.hurry()
+  stopWaitingForSpace(): void {
+    this.log.stopWaitingForSpace()
   }
   close(): Promise<void> {
     return this.log.close()

@@ -13,7 +13,7 @@
 import { assert } from '../../base/assert.ts'
 import { getU32 } from '../../base/bytes.ts'
 import type { Clock } from '../../ports/clock.ts'
-import { type Disk, type DiskFile, foundNoRoom } from '../../ports/disk.ts'
+import { type Disk, type DiskFile, isDiskFullError } from '../../ports/disk.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Random } from '../../ports/random.ts'
 import {
@@ -84,7 +84,7 @@ export class LogFiles {
   private held: readonly IdleFile[]
   private readonly spares: IdleFile[]
   private nextSequence: number
-  private tending: Promise<void> | undefined
+  private preparing: Promise<void> | undefined
   private noSpace = false
   private stopped = false
   /** Where the next group goes in the current file. */
@@ -146,7 +146,7 @@ export class LogFiles {
    * and `onSpace` says when to try again.
    */
   async rotate(firstLsn: number, floorLsn: number, groupBytes: number): Promise<boolean> {
-    if (this.spares.length === 0) await this.tend()
+    if (this.spares.length === 0) await this.prepareSpares()
     const spare = this.spares.shift()
     if (spare === undefined) return false
     const { disk, identity, generation, random } = this.options
@@ -183,7 +183,7 @@ export class LogFiles {
     this.released.push(...this.held)
     this.held = []
     this.options.onRotated()
-    void this.tend()
+    void this.prepareSpares()
     return true
   }
 
@@ -206,7 +206,7 @@ export class LogFiles {
       await file.sync()
       return bytes
     } catch (error) {
-      if (!foundNoRoom(error)) throw error
+      if (!isDiskFullError(error)) throw error
       await file.truncate(spare.bytes)
       return undefined
     }
@@ -220,27 +220,27 @@ export class LogFiles {
       this.closed.shift()
       oldest = this.closed[0]
     }
-    void this.tend()
+    void this.prepareSpares()
   }
 
   /** Recycles released files and preallocates spares in the background, one at a time. */
-  private tend(): Promise<void> {
-    this.tending ??= this.tendAll().finally(() => {
-      this.tending = undefined
+  private prepareSpares(): Promise<void> {
+    this.preparing ??= this.prepareAll().finally(() => {
+      this.preparing = undefined
     })
-    return this.tending
+    return this.preparing
   }
 
-  private async tendAll(): Promise<void> {
+  private async prepareAll(): Promise<void> {
     try {
-      while (!this.stopped && (await this.tendOne())) this.options.onSpace()
+      while (!this.stopped && (await this.prepareOne())) this.options.onSpace()
     } catch (error) {
       this.options.onFailed(error as Error)
     }
   }
 
   /** Recycles, deletes or creates one file. False if no progress is possible. */
-  private async tendOne(): Promise<boolean> {
+  private async prepareOne(): Promise<boolean> {
     const file = this.released.shift()
     if (file !== undefined) {
       await (this.spares.length < SPARES_MAX ? this.reuse(file) : this.discard(file))
@@ -252,7 +252,7 @@ export class LogFiles {
       await this.make()
       return true
     } catch (error) {
-      if (!foundNoRoom(error)) throw error
+      if (!isDiskFullError(error)) throw error
       await this.options.disk.remove(`${this.options.dir}/${TEMPORARY_NAME}`)
       this.options.log.warn(
         'No disk space for the next log file; writing stops when this one is full',
@@ -270,7 +270,7 @@ export class LogFiles {
     this.options.clock.after(RETRY_MS, () => {
       if (this.stopped) return
       this.noSpace = false
-      void this.tend().then(() => this.options.onSpace())
+      void this.prepareSpares().then(() => this.options.onSpace())
     })
   }
 
@@ -293,7 +293,7 @@ export class LogFiles {
       if (bytes > fileBytes) await open.truncate(fileBytes)
       else await open.allocate(fileBytes)
     } catch (error) {
-      if (!foundNoRoom(error)) throw error
+      if (!isDiskFullError(error)) throw error
       await open.truncate(bytes)
       length = bytes
     }
@@ -313,7 +313,7 @@ export class LogFiles {
     await disk.remove(temporary)
     const file = await disk.open(temporary, { mode: 'create-new' })
     try {
-      await this.takeSpace(file)
+      await this.preallocate(file)
       await writeHeader(file, {
         version: LOG_FORMAT_VERSION,
         identity,
@@ -335,7 +335,7 @@ export class LogFiles {
   }
 
   /** Preallocates in steps with pauses, so that commits do not wait for one large sync. */
-  private async takeSpace(file: DiskFile): Promise<void> {
+  private async preallocate(file: DiskFile): Promise<void> {
     const { clock, fileBytes } = this.options
     for (let at = 0; at < fileBytes; ) {
       const beganMs = clock.monotonic()
@@ -355,12 +355,12 @@ export class LogFiles {
 
   /** Waits for background recycling and preallocation. */
   async settled(): Promise<void> {
-    await this.tending
+    await this.preparing
   }
 
   async close(): Promise<void> {
     this.stopped = true
-    await this.tending
+    await this.preparing
     await this.open?.durable.close()
   }
 }

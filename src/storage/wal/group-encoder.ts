@@ -8,7 +8,7 @@ import { FRAME_BYTES, GROUP_BYTES, type GroupHeader, putFrame, putGroup } from '
 
 /** Smaller tails are copied, which is cheaper than another buffer in the vectored write. */
 const COPY_BELOW = 4096
-const SLAB_BYTES_LEAST = 16 * 1024
+const SLAB_BYTES_MIN = 16 * 1024
 
 /** A record's encoding: a head written into the slab, followed by an existing tail buffer. */
 export interface RecordShape<Target, Item> {
@@ -38,7 +38,7 @@ export class GroupEncoder<Target, Item> {
   /** `slabBytes` bounds what `begin` and `add` may put into the slab: the group's size is enough. */
   begin(slabBytes: number, firstLsn: number, header: GroupHeader, salt: number): void {
     if (slabBytes > this.slab.length) {
-      this.slab = new Uint8Array(Math.max(slabBytes, 2 * this.slab.length, SLAB_BYTES_LEAST))
+      this.slab = new Uint8Array(Math.max(slabBytes, 2 * this.slab.length, SLAB_BYTES_MIN))
     }
     this.buffers = []
     putGroup(this.slab, 0, firstLsn, header, salt)

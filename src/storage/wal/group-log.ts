@@ -68,7 +68,7 @@ export class GroupLog<Target, Item> {
   /** No space for the next file. */
   private stalled = false
   /** Set at shutdown: waiters fail instead of waiting for disk space. */
-  private hurried = false
+  private failWhenFull = false
   private markTimer = false
   /** Monotonic time at which the log last became idle. */
   private idleSinceMs = 0
@@ -88,7 +88,7 @@ export class GroupLog<Target, Item> {
     this.hooks = hooks
     this.encoder = new GroupEncoder(hooks)
     this.files = new LogFiles(
-      { ...options, onSpace: () => this.space(), onFailed: (error) => this.fail(error) },
+      { ...options, onSpace: () => this.onSpace(), onFailed: (error) => this.fail(error) },
       used,
       spares,
     )
@@ -156,7 +156,7 @@ export class GroupLog<Target, Item> {
   whenSynced(lsn: number): Promise<void> {
     if (this.failure !== undefined) return Promise.reject(this.failure)
     if (lsn < this.syncedEnd) return Promise.resolve()
-    if (this.stalled && this.hurried) return Promise.reject(noSpace())
+    if (this.stalled && this.failWhenFull) return Promise.reject(noSpace())
     return new Promise((resolve, reject) => {
       // In LSN order: callers wait for what was appended last.
       assert((this.waiters.at(-1)?.lsn ?? 0) <= lsn, 'waiters come in LSN order')
@@ -199,7 +199,7 @@ export class GroupLog<Target, Item> {
       if (!(await this.files.rotate(this.firstQueuedLsn, this.floor, least))) {
         // The records keep their LSNs and wait for disk space.
         this.stalled = true
-        if (this.hurried) this.refuse(noSpace())
+        if (this.failWhenFull) this.rejectWaiters(noSpace())
         return
       }
     }
@@ -335,7 +335,7 @@ export class GroupLog<Target, Item> {
     }
   }
 
-  private space(): void {
+  private onSpace(): void {
     this.stalled = false
     this.commit()
     this.options.onSpace()
@@ -344,20 +344,20 @@ export class GroupLog<Target, Item> {
   private fail(error: Error): void {
     if (this.failure !== undefined) return
     this.failure = error
-    this.refuse(error)
+    this.rejectWaiters(error)
     this.options.onFailed(error)
   }
 
-  private refuse(error: Error): void {
+  private rejectWaiters(error: Error): void {
     const waiters = this.waiters
     this.waiters = []
     for (const waiter of waiters) waiter.reject(error)
   }
 
   /** See Wal. */
-  hurry(): void {
-    this.hurried = true
-    if (this.stalled) this.refuse(noSpace())
+  stopWaitingForSpace(): void {
+    this.failWhenFull = true
+    if (this.stalled) this.rejectWaiters(noSpace())
   }
 
   /** Resolves when the queue is synced, the disk is full or the log has failed. */
@@ -372,17 +372,17 @@ export class GroupLog<Target, Item> {
   }
 
   async close(): Promise<void> {
-    this.hurry()
+    this.stopWaitingForSpace()
     await this.drain()
     this.closing = true
-    if (this.stalled) this.tellLeft()
+    if (this.stalled) this.logDroppedRecords()
     await this.marking
     if (this.failure === undefined) await this.mark()
     await this.files.close()
     if (this.failure !== undefined) throw this.failure
   }
 
-  private tellLeft(): void {
+  private logDroppedRecords(): void {
     const { dir, log } = this.options
     const records = this.items.length - this.head
     const what =

@@ -67,7 +67,7 @@ export async function beginRecordLog(found: RecoveredLog, options: LogOptions): 
     get blocked() {
       return log.blocked
     },
-    hurry: () => log.hurry(),
+    stopWaitingForSpace: () => log.stopWaitingForSpace(),
     close: () => log.close(),
   }
 }

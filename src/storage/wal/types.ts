@@ -54,7 +54,7 @@ export interface Wal {
    * For shutdown: current and future waits for disk space reject with STORAGE_FULL. The records are
    * still written if space appears before the log closes.
    */
-  hurry(): void
+  stopWaitingForSpace(): void
   /** Commits the queue if there is space, writes a final sync mark and closes the files. */
   close(): Promise<void>
 }
@@ -74,7 +74,7 @@ export interface RecordLog {
   /** True while the disk has no space for the next file. */
   readonly blocked: boolean
   /** See Wal. */
-  hurry(): void
+  stopWaitingForSpace(): void
   close(): Promise<void>
 }
 

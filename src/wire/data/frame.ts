@@ -40,7 +40,7 @@ export const DATA_VERSION = 2
 
 const FIRST_KIND = 32
 /** Target frame size, to limit head-of-line blocking. A larger entry gets its own frame. */
-export const DATA_FRAME_BYTES_ENOUGH: number = MIB
+export const DATA_FRAME_BYTES_TARGET: number = MIB
 /** Largest accepted frame, excluding the length field: the largest entry plus headroom. */
 export const DATA_FRAME_BYTES_MAX: number = BATCH_BYTES_MAX + ENVELOPE_BYTES + 2 * MIB
 

@@ -158,7 +158,7 @@ interface Slice {
 }
 
 /** Small control messages. */
-export type DataWord =
+export type DataControlMessage =
   | Open
   | Opened
   | Acks
@@ -168,6 +168,6 @@ export type DataWord =
   | StageDropped
   | Fetch
 /** Messages that carry entries or range state. */
-export type DataLoad = Append | Stage | Fetched
-export type DataMessage = DataWord | DataLoad
+export type DataPayloadMessage = Append | Stage | Fetched
+export type DataMessage = DataControlMessage | DataPayloadMessage
 export type DataFrame = DataMessage | Pacing | Slice

@@ -12,7 +12,7 @@
 import { getI64, getU32, putI64, putU32 } from '../../base/bytes.ts'
 import { ByteReader, Truncated } from '../../base/cursor.ts'
 import { EastGuardError, ERRORS, type ErrorCode, errorCodeOf } from '../../base/errors.ts'
-import { fewBytes } from '../../base/slab.ts'
+import { allocBytes } from '../../base/slab.ts'
 import { LENGTH_BYTES } from '../../model/frame-reader.ts'
 import { redirects } from '../../model/redirect.ts'
 import {
@@ -38,7 +38,7 @@ export function consumeDataHead(
   nextOffset: number,
   batchBytes: number,
 ): Uint8Array {
-  const head = fewBytes(CONSUME_DATA_HEAD_BYTES)
+  const head = allocBytes(CONSUME_DATA_HEAD_BYTES)
   const status = error === undefined ? 0 : ERRORS[error].number
   const length = CONSUME_DATA_HEAD_BYTES - LENGTH_BYTES + batchBytes
   putResponseHeader(head, 0, length, OPERATION.CONSUME_DATA, requestId, status)
@@ -60,7 +60,7 @@ export function consumeEndFrame(
   const bytes = redirect.length
   const head = consumeDataHead(requestId, end.error, index, -1, -1, nextOffset, bytes)
   if (bytes === 0) return head
-  const frame = fewBytes(head.length + bytes)
+  const frame = allocBytes(head.length + bytes)
   frame.set(head)
   frame.set(redirect, head.length)
   return frame

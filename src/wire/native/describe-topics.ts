@@ -11,7 +11,7 @@ import { ERRORS, type ErrorCode, errorCodeOf } from '../../base/errors.ts'
 import type { TopicView } from '../../model/metadata.ts'
 import { type Message, readBounded } from './message.ts'
 import { OPERATION } from './operations.ts'
-import { briefTopicView, readTopicView, topicViewBytesMost, writeTopicView } from './topic-view.ts'
+import { briefTopicView, readTopicView, topicViewBytesMax, writeTopicView } from './topic-view.ts'
 
 export const DESCRIBE_TOPICS_MAX = 1000
 export const DESCRIBE_BYTES_MAX: number = 16 * 1024 * 1024
@@ -69,7 +69,7 @@ function writeDescription(w: ByteWriter, item: TopicDescription): void {
     w.text(item.message.slice(0, MESSAGE_CHARACTERS_MAX)).text(item.name)
     return
   }
-  const brief = item.brief === true || w.size + topicViewBytesMost(item.topic) > DESCRIBE_BYTES_MAX
+  const brief = item.brief === true || w.size + topicViewBytesMax(item.topic) > DESCRIBE_BYTES_MAX
   w.u16(0).bool(brief)
   writeTopicView(w, brief ? briefTopicView(item.topic) : item.topic)
 }

@@ -13,7 +13,7 @@ import { assert } from '../../base/assert.ts'
 import { getU16, getU32, putHex, putI64, putU16, putU32 } from '../../base/bytes.ts'
 import { ByteWriter } from '../../base/cursor.ts'
 import { EastGuardError, ERRORS, errorCodeOf } from '../../base/errors.ts'
-import { fewBytes } from '../../base/slab.ts'
+import { allocBytes } from '../../base/slab.ts'
 import { LENGTH_BYTES } from '../../model/frame-reader.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
@@ -173,7 +173,7 @@ export function producedFrame(requestId: number, results: readonly ProduceResult
   const tails = results.map(tailOf)
   let length = RESPONSE_HEADER_BYTES + 2
   for (const tail of tails) length += PRODUCE_RESULT_BYTES + tail.length
-  const frame = fewBytes(length)
+  const frame = allocBytes(length)
   putResponseHeader(frame, 0, length - LENGTH_BYTES, OPERATION.PRODUCE, requestId, 0)
   putU16(frame, 12, results.length)
   let at = 14

@@ -21,7 +21,7 @@ export function statusOf(error: EastGuardError): Redirecting & { readonly error:
   return redirects(code) ? { error: code, redirect: redirectIn(error) } : { error: code }
 }
 
-const BROKER_BYTES_LEAST = 20
+const BROKER_BYTES_MIN = 20
 
 /** Writes nothing unless the item's error is a redirect. */
 export function writeRedirect(w: ByteWriter, { error, redirect }: Redirecting): void {
@@ -46,7 +46,7 @@ export function readRedirect(
 ): { readonly redirect?: Redirect } {
   if (!redirects(error)) return {}
   const segment = r.i64()
-  const brokers = readList(r, BROKER_BYTES_LEAST, () => ({
+  const brokers = readList(r, BROKER_BYTES_MIN, () => ({
     nodeId: nodeId(toHex(r.raw(16))),
     address: { host: r.text(), port: r.u16() },
   }))

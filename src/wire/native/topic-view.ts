@@ -11,7 +11,7 @@ import { nodeId, topicId } from '../../model/ids.ts'
 import type { RangeView, SegmentView, TopicView } from '../../model/metadata.ts'
 import { readWholePolicy, writePolicy } from './policy.ts'
 
-const SEGMENT_BYTES_LEAST = 59
+const SEGMENT_BYTES_MIN = 59
 const NONE = -1
 
 const writeI64 = (w: ByteWriter, value: number): void => {
@@ -32,13 +32,13 @@ export function writeTopicView(w: ByteWriter, topic: TopicView): void {
 }
 
 /** Upper bound on the encoded size of a view. */
-export function topicViewBytesMost(topic: TopicView): number {
+export function topicViewBytesMax(topic: TopicView): number {
   let bytes = 2048 + 8 * topic.logStartOffsets.length
   for (const range of topic.ranges) {
     bytes += 25 + 4 * (range.parents.length + range.children.length)
     for (const s of range.segments) {
       // UTF-8 needs at most three bytes per UTF-16 code unit.
-      bytes += SEGMENT_BYTES_LEAST + 3 * (s.digest?.length ?? 0)
+      bytes += SEGMENT_BYTES_MIN + 3 * (s.digest?.length ?? 0)
       bytes += 16 * s.replicas.length + 8 * s.firstOffsets.length
     }
   }
@@ -98,7 +98,7 @@ function readRange(r: ByteReader): RangeView {
     endPartition: r.u32(),
     parents: readList(r, 4, readU32),
     children: readList(r, 4, readU32),
-    segments: readList(r, SEGMENT_BYTES_LEAST, readSegment),
+    segments: readList(r, SEGMENT_BYTES_MIN, readSegment),
   }
 }
 

@@ -13,7 +13,7 @@ import { unreachable } from '../../base/assert.ts'
 import { type ByteReader, type ByteWriter, Truncated } from '../../base/cursor.ts'
 import { readNodeIds, writeNodeIds } from '../../model/id-bytes.ts'
 import type { Entry, Members, Payload } from '../../model/raft.ts'
-import { readKept } from './fields.ts'
+import { readBlobCopy } from './fields.ts'
 
 const EMPTY = 0
 const COMMAND = 1
@@ -51,7 +51,7 @@ export function readPayload(r: ByteReader): Payload {
     case EMPTY:
       return { kind: 'empty' }
     case COMMAND:
-      return { kind: 'command', id: r.text(), data: readKept(r) }
+      return { kind: 'command', id: r.text(), data: readBlobCopy(r) }
     case MEMBERS:
       return { kind: 'members', id: r.text(), members: readMembers(r) }
     default:

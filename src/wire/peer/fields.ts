@@ -68,7 +68,7 @@ export function readLeader(r: ByteReader): ShardLeader | undefined {
 }
 
 /** Copies a long-lived blob, because a view would keep the whole frame in memory. */
-export function readKept(r: ByteReader): Uint8Array {
+export function readBlobCopy(r: ByteReader): Uint8Array {
   return new Uint8Array(r.blob())
 }
 

@@ -39,7 +39,7 @@ export const FRAME = {
 /** Largest accepted frame, excluding the length field. */
 export const PEER_FRAME_BYTES_MAX: number = 16 * MIB
 /** A new frame is started at this size, to bound delivery latency. */
-const FRAME_BYTES_ENOUGH: number = MIB
+const FRAME_BYTES_TARGET: number = MIB
 /** Largest message that is sure to fit into a partly filled frame. */
 export const PEER_MESSAGE_BYTES_MAX: number = PEER_FRAME_BYTES_MAX - 2 * MIB
 
@@ -48,10 +48,10 @@ const CRC_AT = 4
 const KIND_AT = 8
 const BODY_AT = 9
 /** Frame overhead (checksum and kind), excluding the length field. */
-export const PEER_FRAME_BYTES_AROUND: number = BODY_AT - LENGTH_BYTES
+export const PEER_FRAME_OVERHEAD_BYTES: number = BODY_AT - LENGTH_BYTES
 
 /** Peeks at a frame's kind; undefined if too few bytes have arrived. */
-export function kindAhead(begin: Uint8Array): number | undefined {
+export function peekKind(begin: Uint8Array): number | undefined {
   return begin[KIND_AT]
 }
 
@@ -59,7 +59,7 @@ function open(kind: number, capacity?: number): ByteWriter {
   return new ByteWriter(capacity).u32(0).u32(0).u8(kind)
 }
 
-function seal(w: ByteWriter): Uint8Array {
+function finishFrame(w: ByteWriter): Uint8Array {
   const { size } = w
   w.setU32(0, size - LENGTH_BYTES)
   w.setU32(CRC_AT, crc32cOf(w.finish(), KIND_AT, size))
@@ -70,7 +70,7 @@ function seal(w: ByteWriter): Uint8Array {
 export function frameOf(kind: number, write: (w: ByteWriter) => void): Uint8Array {
   const w = open(kind)
   write(w)
-  return seal(w)
+  return finishFrame(w)
 }
 
 /** Parses a frame without its length field. Throws Truncated on a checksum mismatch. */
@@ -100,11 +100,11 @@ export function messageFrames(messages: readonly PeerMessage[]): MessageFrames {
       w.truncate(before)
       tooLarge++
     }
-    if (w.size < FRAME_BYTES_ENOUGH) continue
-    frames.push(seal(w))
+    if (w.size < FRAME_BYTES_TARGET) continue
+    frames.push(finishFrame(w))
     w = open(FRAME.MESSAGES)
   }
-  if (w.size > BODY_AT) frames.push(seal(w))
+  if (w.size > BODY_AT) frames.push(finishFrame(w))
   return { frames, tooLarge }
 }
 

@@ -10,30 +10,30 @@ import { FRAME, frameOf } from './frame.ts'
 
 const KEY_VERSION = 1
 export const KEY_NAME_BYTES = 16
-export const KEY_CHANCE_BYTES = 32
+export const KEY_NONCE_BYTES = 32
 
 export interface KeyHello {
   /** The key id. */
   readonly name: Uint8Array
-  readonly chance: Uint8Array
+  readonly nonce: Uint8Array
 }
 
-export function keyHelloFrame({ name, chance }: KeyHello): Uint8Array {
-  return frameOf(FRAME.KEY_HELLO, (w: ByteWriter) => w.u8(KEY_VERSION).raw(name).raw(chance))
+export function keyHelloFrame({ name, nonce }: KeyHello): Uint8Array {
+  return frameOf(FRAME.KEY_HELLO, (w: ByteWriter) => w.u8(KEY_VERSION).raw(name).raw(nonce))
 }
 export function readKeyHello(r: ByteReader): KeyHello {
   const version = r.u8()
   if (version !== KEY_VERSION) throw new Truncated(`unsupported key hello version ${version}`)
-  const hello = { name: r.raw(KEY_NAME_BYTES), chance: r.raw(KEY_CHANCE_BYTES) }
+  const hello = { name: r.raw(KEY_NAME_BYTES), nonce: r.raw(KEY_NONCE_BYTES) }
   r.done()
   return hello
 }
 
-export function keyWelcomeFrame(chance: Uint8Array): Uint8Array {
-  return frameOf(FRAME.KEY_WELCOME, (w: ByteWriter) => w.raw(chance))
+export function keyWelcomeFrame(nonce: Uint8Array): Uint8Array {
+  return frameOf(FRAME.KEY_WELCOME, (w: ByteWriter) => w.raw(nonce))
 }
 export function readKeyWelcome(r: ByteReader): Uint8Array {
-  const chance = r.raw(KEY_CHANCE_BYTES)
+  const nonce = r.raw(KEY_NONCE_BYTES)
   r.done()
-  return chance
+  return nonce
 }

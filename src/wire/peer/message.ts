@@ -20,8 +20,8 @@ import type { NodeId } from '../../model/ids.ts'
 import { REFUSALS, type Refusal } from '../../model/raft.ts'
 import { readEntries, readMembers, writeEntries, writeMembers } from './entry.ts'
 import {
+  readBlobCopy,
   readChoice,
-  readKept,
   readLeader,
   readNumber,
   readOptional,
@@ -125,7 +125,7 @@ function readShardMessage(r: ByteReader, kind: ShardKind, from: NodeId, to: Node
         proposer: r.text(),
         number: readNumber(r),
         below: readNumber(r),
-        command: readKept(r),
+        command: readBlobCopy(r),
       }
     case 'propose-answer':
       return {

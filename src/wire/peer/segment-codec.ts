@@ -102,7 +102,7 @@ export function writeSegmentMessage(w: ByteWriter, message: SegmentMessage): voi
     writeList(w, message.shards, writeShard)
     writeList(w, message.withheld, writeKey)
   } else if (message.kind === 'troubles') {
-    writeList(w, message.troubles, writeTrouble)
+    writeList(w, message.troubles, writeAlert)
   } else {
     writeKey(w, message.key)
     writeOfSegment(w, message)
@@ -166,7 +166,7 @@ export function readSegmentMessage(r: ByteReader, kind: SegmentMessage['kind']):
       withheld: readList(r, KEY_BYTES_MIN, readKey),
     }
   }
-  if (kind === 'troubles') return { kind, troubles: readList(r, KEY_BYTES_MIN + 3, readTrouble) }
+  if (kind === 'troubles') return { kind, troubles: readList(r, KEY_BYTES_MIN + 3, readAlert) }
   return readOfSegment(r, kind)
 }
 
@@ -312,11 +312,11 @@ function readReport(r: ByteReader): StageReport {
   }
 }
 
-function writeTrouble(w: ByteWriter, { key, text, stuck = false }: RangeAlert): void {
+function writeAlert(w: ByteWriter, { key, text, stuck = false }: RangeAlert): void {
   writeKey(w, key)
   w.text(text).bool(stuck)
 }
-function readTrouble(r: ByteReader): RangeAlert {
+function readAlert(r: ByteReader): RangeAlert {
   return { key: readKey(r), text: r.text(), stuck: r.bool() }
 }
 

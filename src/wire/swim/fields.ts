@@ -19,9 +19,9 @@ import { type ByteReader, type ByteWriter, readItems, Truncated } from '../../ba
 import { ID_BYTES, readClusterId, readNodeId, writeId } from '../../model/id-bytes.ts'
 import { isShardCount } from '../../model/shards.ts'
 import {
+  type BootIdentity,
   HOST_BYTES_MAX,
   INCARNATION_MAX,
-  type Life,
   MEMBER_STATES,
   NAME_BYTES_MAX,
   type NamedCluster,
@@ -45,7 +45,7 @@ export const UPDATE_BYTES_MAX: number =
 
 export function updateBytes({ member, suspectedBy }: Update): number {
   const { name, cluster, client, data, hostLabel, rackLabel } = member.profile
-  let texts = besideBytes(client, cluster) + besideBytes(data, cluster)
+  let texts = extraHostBytes(client, cluster) + extraHostBytes(data, cluster)
   for (const text of [name, cluster.host, hostLabel, rackLabel]) {
     texts += utf8(text).length
   }
@@ -84,10 +84,10 @@ export function readCluster(r: ByteReader): NamedCluster {
   return { id, foundedMs, shards, lone: r.bool() }
 }
 
-export function writeLife(w: ByteWriter, { boot, nonce }: Life): void {
+export function writeLife(w: ByteWriter, { boot, nonce }: BootIdentity): void {
   w.u32(boot).u32(nonce)
 }
-export function readLife(r: ByteReader): Life {
+export function readLife(r: ByteReader): BootIdentity {
   return { boot: r.u32(), nonce: r.u32() }
 }
 
@@ -99,27 +99,27 @@ export function readAddress(r: ByteReader): Address {
   return { host: readText(r, HOST_BYTES_MAX), port: r.u16() }
 }
 
-function writeBeside(w: ByteWriter, { host, port }: Address, other: Address): void {
+function writeCompactAddress(w: ByteWriter, { host, port }: Address, other: Address): void {
   const same = host === other.host
   w.bool(same)
   if (!same) writeText(w, host, HOST_BYTES_MAX)
   w.u16(port)
 }
-function readBeside(r: ByteReader, other: Address): Address {
+function readCompactAddress(r: ByteReader, other: Address): Address {
   const host = r.bool() ? undefined : readText(r, HOST_BYTES_MAX)
   if (host === other.host) throw new Truncated(`the host ${host} is encoded twice`)
   return { host: host ?? other.host, port: r.u16() }
 }
 /** Extra bytes needed when the host differs from that of `other`. */
-function besideBytes({ host }: Address, other: Address): number {
+function extraHostBytes({ host }: Address, other: Address): number {
   return host === other.host ? 0 : 1 + utf8(host).length
 }
 
 function writeProfile(w: ByteWriter, profile: Profile): void {
   writeText(w, profile.name, NAME_BYTES_MAX)
   writeAddress(w, profile.cluster)
-  writeBeside(w, profile.client, profile.cluster)
-  writeBeside(w, profile.data, profile.cluster)
+  writeCompactAddress(w, profile.client, profile.cluster)
+  writeCompactAddress(w, profile.data, profile.cluster)
   writeText(w, profile.hostLabel, NAME_BYTES_MAX)
   writeText(w, profile.rackLabel, NAME_BYTES_MAX)
   w.i64(profile.capacityBytes).i64(profile.loadBytes)
@@ -130,8 +130,8 @@ function readProfile(r: ByteReader): Profile {
   return {
     name,
     cluster,
-    client: readBeside(r, cluster),
-    data: readBeside(r, cluster),
+    client: readCompactAddress(r, cluster),
+    data: readCompactAddress(r, cluster),
     hostLabel: readText(r, NAME_BYTES_MAX),
     rackLabel: readText(r, NAME_BYTES_MAX),
     capacityBytes: r.u53(),

@@ -18,7 +18,7 @@ import { ByteReader, ByteWriter, readItems, Truncated } from '../../base/cursor.
 import { ID_BYTES, readNodeId, writeId } from '../../model/id-bytes.ts'
 import {
   PACKET_BYTES_MAX,
-  PACKET_SEAL_BYTES,
+  PACKET_ENCRYPTION_BYTES,
   type Packet,
   type PacketBody,
 } from '../../model/swim.ts'
@@ -50,13 +50,13 @@ const KINDS: readonly PacketBody['kind'][] = [
   'refused',
 ]
 
-export const PLAIN_BYTES_MAX: number = PACKET_BYTES_MAX - PACKET_SEAL_BYTES
+export const PLAIN_BYTES_MAX: number = PACKET_BYTES_MAX - PACKET_ENCRYPTION_BYTES
 /** Fixed overhead: checksum, version, kind, sender and the two counts. */
-const AROUND_BODY: number = 4 + 2 + CLUSTER_BYTES + ID_BYTES + LIFE_BYTES + 2
+const OVERHEAD_BYTES: number = 4 + 2 + CLUSTER_BYTES + ID_BYTES + LIFE_BYTES + 2
 
 /** Bytes left for piggybacked updates and hints in a packet with this body. */
-export function packetRoom(body: PacketBody): number {
-  return PLAIN_BYTES_MAX - AROUND_BODY - bodyBytes(body)
+export function packetCapacity(body: PacketBody): number {
+  return PLAIN_BYTES_MAX - OVERHEAD_BYTES - bodyBytes(body)
 }
 
 function bodyBytes(body: PacketBody): number {

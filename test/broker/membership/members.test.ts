@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { foundedByMistake } from '../../../src/broker/membership/news.ts'
+import { foundedByMistake } from '../../../src/broker/membership/event-log.ts'
 import { agreed, idOf, Net, SHARDS } from './support.ts'
 
 test('a broker without seeds founds a cluster, and writes it down before it has joined', async () => {

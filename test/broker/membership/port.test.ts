@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
-import { ask } from '../../../src/broker/membership/ask.ts'
 import { type ClusterPort, openClusterPort } from '../../../src/broker/membership/cluster-port.ts'
+import { requestSync } from '../../../src/broker/membership/request-sync.ts'
 import { syncFrame } from '../../../src/broker/membership/sync-frames.ts'
 import { KeyRefusals } from '../../../src/broker/transport/encryption/refusals.ts'
 import type { Address, Connection, Streams } from '../../../src/ports/streams.ts'
@@ -135,9 +135,11 @@ test('whoever is asked and does not answer is waited for as long as was said, an
   let failure = ''
   const { signal } = new AbortController()
   const request = new Uint8Array(100)
-  ask({ ports, to: addressOf('hole'), request, timeoutMs: 700, signal }).catch((error: unknown) => {
-    failure = String(error)
-  })
+  requestSync({ ports, to: addressOf('hole'), request, timeoutMs: 700, signal }).catch(
+    (error: unknown) => {
+      failure = String(error)
+    },
+  )
   await net.run(690)
   assert.deepEqual([failure, open], ['', 1])
   await net.run(20)

@@ -52,7 +52,7 @@ async function open(disk: Disk, boot: number = 1, snapshotBytes: number = 1e6): 
     onLead: () => {},
     onFailed,
   })
-  await log.allFresh()
+  await log.catchUpAll()
   return { log, journal, failures }
 }
 

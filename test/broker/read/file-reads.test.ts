@@ -2,11 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import {
-  FileReads,
-  type ReadingClient,
-  readingClient,
-} from '../../../src/broker/read/file-reads.ts'
+import { FileReads, newReadAccount, type ReadAccount } from '../../../src/broker/read/file-reads.ts'
 
 const MIB = 1024 * 1024
 
@@ -15,7 +11,7 @@ class Disk {
   /** Names of the reads under way, and how each ends. */
   readonly begun = new Map<string, () => void>()
 
-  ask(client: ReadingClient, name: string, bytes: number, reader: object = {}): void {
+  ask(client: ReadAccount, name: string, bytes: number, reader: object = {}): void {
     void this.reads.run(client, reader, bytes, () => {
       return new Promise<void>((resolve) => this.begun.set(name, resolve))
     })
@@ -33,7 +29,7 @@ class Disk {
 
 test('clients take turns, so that one that reads little does not wait for all that another asks for', async () => {
   const disk = new Disk()
-  const [greedy, other, small] = [readingClient(), readingClient(), readingClient()]
+  const [greedy, other, small] = [newReadAccount(), newReadAccount(), newReadAccount()]
   for (let i = 1; i <= 50; i++) disk.ask(greedy, `g${i}`, 4 * MIB)
   for (let i = 1; i <= 50; i++) disk.ask(other, `o${i}`, 4 * MIB)
   disk.ask(small, 's', MIB)
@@ -46,9 +42,9 @@ test('clients take turns, so that one that reads little does not wait for all th
 
 test('a read that is larger than all that may be read goes alone', async () => {
   const disk = new Disk()
-  disk.ask(readingClient(), 'a', MIB)
-  disk.ask(readingClient(), 'large', 64 * MIB)
-  disk.ask(readingClient(), 'b', MIB)
+  disk.ask(newReadAccount(), 'a', MIB)
+  disk.ask(newReadAccount(), 'large', 64 * MIB)
+  disk.ask(newReadAccount(), 'b', MIB)
   assert.equal(await disk.names(), 'a')
   assert.equal(await disk.end('a'), 'large')
   assert.equal(await disk.end('large'), 'b')
@@ -56,16 +52,16 @@ test('a read that is larger than all that may be read goes alone', async () => {
 
 test('nothing more is read for a client that is behind, nor what was given up', async () => {
   const disk = new Disk()
-  const client = readingClient()
+  const client = newReadAccount()
   const reader = {}
   disk.ask(client, 'a', 8 * MIB)
   disk.ask(client, 'b', 8 * MIB, reader)
   disk.ask(client, 'c', 8 * MIB)
   assert.equal(await disk.names(), 'a')
-  disk.reads.setBehind(client, true)
+  disk.reads.setPaused(client, true)
   assert.equal(await disk.end('a'), '')
-  disk.reads.giveUp(client, reader)
-  disk.reads.setBehind(client, false)
+  disk.reads.cancel(client, reader)
+  disk.reads.setPaused(client, false)
   assert.equal(await disk.names(), 'c')
   await disk.end('c')
   assert.equal(disk.reads.bytes, 0)

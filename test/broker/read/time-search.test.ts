@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CODECS } from '../../../src/base/codec.ts'
 import { DecompressionBudget } from '../../../src/base/compression/budget.ts'
-import { refuseGrowth } from '../../../src/base/compression/refusal.ts'
+import { outputLimitError } from '../../../src/base/compression/refusal.ts'
 import { TimeSearch } from '../../../src/broker/read/time-search.ts'
 import { nodeCompute } from '../../../src/io/compute/node-compute.ts'
 import { BatchBuilder, NOT_IDEMPOTENT } from '../../../src/model/batch/encode.ts'
@@ -59,7 +59,7 @@ test('concurrent decompressions share one budget', async () => {
     peak = Math.max(peak, reserved)
     await new Promise((resolve) => setImmediate(resolve))
     reserved -= maxBytes
-    if (maxBytes < 200 * MIB) throw refuseGrowth(200 * MIB, maxBytes)
+    if (maxBytes < 200 * MIB) throw outputLimitError(200 * MIB, maxBytes)
   }
   await Promise.all(Array.from({ length: 32 }, () => budget.run(work)))
   assert.equal(peak, (256 + 4 * 8) * MIB)

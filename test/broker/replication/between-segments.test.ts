@@ -19,7 +19,7 @@ function lateWatermark(rig: Rig, to: NodeId, highWatermark: number): void {
     kind: 'watermarks',
     of: [{ channel: FIRST_CHANNEL, highWatermark }],
   }
-  rig.node(to).broker.received(A, 1, message)
+  rig.node(to).broker.onDataMessage(A, 1, message)
 }
 
 async function rollTo(rig: Rig, placement: readonly NodeId[]): Promise<void> {

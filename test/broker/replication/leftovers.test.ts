@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { storePackage } from '../../../src/broker/staging/stager.ts'
+import { storeSnapshot } from '../../../src/broker/staging/stager.ts'
 import { A, B, C, Rig } from './rig.ts'
 
 test('of a package whose segment another token has opened while it was being written nothing is kept', async () => {
@@ -14,15 +14,15 @@ test('of a package whose segment another token has opened while it was being wri
   const key = { ...rig.key, segment: 2 }
   const tail = rig.node(A).store.find(rig.key)?.readEntries(0, 1024) ?? []
   let written = (): void => {}
-  const stage = store.stagePackage.bind(store)
-  store.stagePackage = async (...of) => {
+  const stage = store.stageSnapshot.bind(store)
+  store.stageSnapshot = async (...of) => {
     await new Promise<void>((resolve) => {
       written = resolve
     })
     await stage(...of)
   }
   const pack = { key, token: 'in vain', state: new Uint8Array(3), tailFrom: 0, tail }
-  const stored = storePackage(context, pack)
+  const stored = storeSnapshot(context, pack)
   rig.node(A).replicas.giveEndAsked(rig.key, 0, 'policy')
   await rig.until('the successor is open', () => rig.segments().length === 2)
   written()

@@ -9,9 +9,9 @@ import type {
   FlowOptions,
 } from '../../../src/broker/transport/data/types.ts'
 import type { NodeId } from '../../../src/model/ids.ts'
-import { readDataMessage } from '../../../src/wire/data/load.ts'
-import type { DataWord, Opened } from '../../../src/wire/data/types.ts'
-import { wordFrame } from '../../../src/wire/data/word.ts'
+import { controlFrame } from '../../../src/wire/data/control-messages.ts'
+import { readDataMessage } from '../../../src/wire/data/payload-messages.ts'
+import type { DataControlMessage, Opened } from '../../../src/wire/data/types.ts'
 
 type Way = FlowOptions['way']
 
@@ -80,13 +80,13 @@ class NetLinks implements DataLinks {
     }
   }
 
-  send(to: NodeId, message: DataWord): boolean {
+  send(to: NodeId, message: DataControlMessage): boolean {
     if (message.kind === 'opened') this.net.channels.push(message)
     if (!this.net.linked(this, to)) {
       if (OUT.has(message.kind)) this.net.dial(this, to)
       return false
     }
-    this.net.deliver(this, to, wordFrame(message))
+    this.net.deliver(this, to, controlFrame(message))
     return true
   }
 

@@ -10,7 +10,7 @@ import type { DataLinks, FlowOptions } from '../../../src/broker/transport/data/
 import { SEGMENT_TIMING } from '../../../src/core/segment/types.ts'
 import { nodeId, topicId } from '../../../src/model/ids.ts'
 import { placeOfKey } from '../../../src/model/segment-key.ts'
-import type { DataWord, Stage } from '../../../src/wire/data/types.ts'
+import type { DataControlMessage, Stage } from '../../../src/wire/data/types.ts'
 import { Model } from '../../storage/segment/rig.ts'
 import { type ManualClock, manualClock } from '../../storage/support/ports.ts'
 
@@ -39,14 +39,14 @@ function stageOf(order: number, segment: number): Stage {
 
 interface World {
   readonly receiver: SnapshotReceiver
-  readonly told: DataWord[]
+  readonly told: DataControlMessage[]
   /** Of each package that is being stored: it is durable. */
   readonly writes: (() => void)[]
   readonly clock: ManualClock
 }
 
 function world(): World {
-  const told: DataWord[] = []
+  const told: DataControlMessage[] = []
   const writes: (() => void)[] = []
   const clock = manualClock()
   const context = {
@@ -57,7 +57,7 @@ function world(): World {
     store: { stagePackage: () => new Promise<void>((resolve) => writes.push(resolve)) },
   } as unknown as RangeContext
   const links = {
-    send: (_to: unknown, word: DataWord) => told.push(word) > 0,
+    send: (_to: unknown, word: DataControlMessage) => told.push(word) > 0,
   } as unknown as DataLinks
   return { receiver: new SnapshotReceiver(context, links), told, writes, clock }
 }
@@ -66,7 +66,7 @@ test('a package that an earlier connection brought is no answer to the number th
   const { receiver, told, writes } = world()
   receiver.receive(HOLDER, stageOf(1, 2))
   // The holder restarts: its orders begin at 1 again.
-  receiver.link(HOLDER)
+  receiver.onLinkChanged(HOLDER)
   receiver.receive(HOLDER, stageOf(1, 5))
   writes[0]?.()
   await turn()
@@ -79,7 +79,7 @@ test('a package that an earlier connection brought is no answer to the number th
 test('a package that comes again while it is being written is not written twice at a time', async () => {
   const { receiver, told, writes } = world()
   receiver.receive(HOLDER, stageOf(1, 2))
-  receiver.link(HOLDER)
+  receiver.onLinkChanged(HOLDER)
   receiver.receive(HOLDER, stageOf(1, 2))
   assert.equal(writes.length, 1)
   writes[0]?.()
@@ -93,7 +93,7 @@ test('of a package that was given up nothing is kept', async () => {
   const [first, rest] = [whole.state.subarray(0, 1), whole.state.subarray(1)]
   receiver.receive(HOLDER, { ...whole, state: first, last: false })
   receiver.receive(HOLDER, { ...whole, order: 2, state: first, last: false })
-  receiver.dropped(HOLDER, { kind: 'stage-dropped', order: 1 })
+  receiver.onDropped(HOLDER, { kind: 'stage-dropped', order: 1 })
   // Nor is there anything to go on with.
   receiver.receive(HOLDER, { ...whole, state: rest, stateOffset: 1 })
   assert.equal(writes.length, 0)
@@ -122,7 +122,7 @@ function announced(order: number, stateBytes: number): Stage {
   return { ...stageOf(order, order), stateBytes, last: false }
 }
 
-function refusals(told: readonly DataWord[]): readonly number[] {
+function refusals(told: readonly DataControlMessage[]): readonly number[] {
   return told.map((word) => {
     assert.equal(word.kind, 'stage-stored')
     assert.match(word.failed ?? '', /memory limit/)
@@ -149,16 +149,16 @@ test('room is there again when a holder gives up what it sent, its link breaks, 
   const { receiver, told, writes } = world()
   const large = announced(1, 256 * MIB - 3)
   receiver.receive(HOLDER, large)
-  receiver.dropped(HOLDER, { kind: 'stage-dropped', order: 1 })
+  receiver.onDropped(HOLDER, { kind: 'stage-dropped', order: 1 })
   receiver.receive(HOLDER, { ...large, order: 2 })
-  receiver.link(HOLDER)
+  receiver.onLinkChanged(HOLDER)
   receiver.receive(ANOTHER, announced(3, 200 * MIB))
   receiver.receive(HOLDER, { ...stageOf(4, 2), last: false, stateBytes: 56 * MIB })
   assert.deepEqual(told, [])
   const rest = new Uint8Array(56 * MIB - 3)
   receiver.receive(HOLDER, { ...stageOf(4, 2), stateBytes: 56 * MIB, state: rest, stateOffset: 3 })
   // It is still in memory while it is being written, and when its link has broken.
-  receiver.link(HOLDER)
+  receiver.onLinkChanged(HOLDER)
   receiver.receive(HOLDER, announced(5, MIB))
   assert.deepEqual(refusals(told), [5])
   writes[0]?.()
@@ -204,7 +204,7 @@ class SlowLink {
   /** How the package that was sent ended. */
   outcome: string | undefined
   moved = 0
-  readonly words: DataWord[] = []
+  readonly words: DataControlMessage[] = []
   private readonly flows: FlowOptions[] = []
 
   constructor() {
@@ -216,7 +216,7 @@ class SlowLink {
         const close = (): void => void this.flows.splice(this.flows.indexOf(flow), 1)
         return { ready: () => {}, close }
       },
-      send: (_to: unknown, word: DataWord) => this.words.push(word) > 0,
+      send: (_to: unknown, word: DataControlMessage) => this.words.push(word) > 0,
     }
     this.sender = new SnapshotSender(
       context as unknown as RangeContext,
@@ -256,7 +256,7 @@ test('a package is waited for as long as the link takes of it, and then as long 
   assert.equal(link.moved, 40 * MIB)
   await link.passes(stageTimeoutMs + 9000)
   assert.equal(link.outcome, undefined)
-  link.sender.stored(HOLDER, { kind: 'stage-stored', order: 1, failed: undefined })
+  link.sender.onStored(HOLDER, { kind: 'stage-stored', order: 1, failed: undefined })
   await turn()
   assert.equal(link.outcome, 'stored')
 })
@@ -283,8 +283,8 @@ test('a package of which the link takes no more is given up, and so is one that 
   broken.store(40 * MIB)
   await broken.passes(3000)
   for (let i = 0; i < 4; i++) {
-    broken.sender.link(HOLDER, false)
-    broken.sender.link(HOLDER, true)
+    broken.sender.onLinkChanged(HOLDER, false)
+    broken.sender.onLinkChanged(HOLDER, true)
     await broken.passes(2000)
   }
   assert.match(broken.outcome ?? '', /made no progress/)

@@ -84,7 +84,7 @@ function world(tailFrom?: number): World {
 
 /** Time goes on until it is whole, or has had every chance to be. */
 async function repaired({ repairs, clock, topic, store }: World): Promise<boolean> {
-  repairs.topicChanged(topic, undefined)
+  repairs.onTopicChanged(topic, undefined)
   for (let round = 0; round < 20; round++) {
     for (let i = 0; i < 20; i++) await new Promise((resolve) => setImmediate(resolve))
     const log = store.find(KEY)
@@ -150,7 +150,7 @@ test('a damaged tail here is as none: others keep it too', async () => {
   w.store.loadTail = () => Promise.reject(new EastGuardError('DAMAGED', 'a bit was flipped'))
   w.others.set(`${THIRD}${TOKEN}`, entries().slice(8))
   assert.ok(await repaired(w))
-  await until(() => w.repairs.underWay === 0)
+  await until(() => w.repairs.pendingCount === 0)
 })
 
 test('the log says of a repair which topic, why, and from whom', async () => {
@@ -168,7 +168,7 @@ test('the log says of a repair which topic, why, and from whom', async () => {
     }
     w.others.set(OTHER, entries())
     assert.ok(await repaired(w))
-    await until(() => w.repairs.underWay === 0)
+    await until(() => w.repairs.pendingCount === 0)
     const copied = damage === undefined ? END - kept : END
     assert.deepEqual(w.log.lines.at(-1), {
       level: 'info',

@@ -128,16 +128,16 @@ test('a follower takes its own next entry from its leader, and nothing else', as
   assert.ok(taken !== undefined)
   const next = { ...taken, entryNumber: 1, baseOffset: 1 }
   const refused = [
-    follower.take(C, [next]),
-    follower.take(A, [taken]),
-    follower.take(A, [{ ...next, entryNumber: 2 }]),
-    follower.take(A, [{ ...next, baseOffset: 0 }]),
-    follower.take(A, [{ ...next, baseOffset: 2 }]),
-    follower.take(A, [{ ...next, partition: 2 }]),
+    follower.append(C, [next]),
+    follower.append(A, [taken]),
+    follower.append(A, [{ ...next, entryNumber: 2 }]),
+    follower.append(A, [{ ...next, baseOffset: 0 }]),
+    follower.append(A, [{ ...next, baseOffset: 2 }]),
+    follower.append(A, [{ ...next, partition: 2 }]),
   ]
   for (const why of refused) assert.ok(why !== undefined)
   assert.equal(rig.entriesAt(B, 1), 1)
-  assert.equal(follower.take(A, [next]), undefined)
+  assert.equal(follower.append(A, [next]), undefined)
   assert.equal(rig.entriesAt(B, 1), 2)
 })
 
@@ -149,7 +149,7 @@ test('a follower opens its segment to the leader alone, under the token that com
   const asked = async (from: NodeId, boot: number, token: string): Promise<string> => {
     channels.length = 0
     const open = { kind: 'open', channel: 77, key, token, end: 1, highWatermark: 0 } as const
-    rig.node(B).broker.received(from, boot, open)
+    rig.node(B).broker.onDataMessage(from, boot, open)
     await rig.until('B answers', () => channels.some(({ channel }) => channel === 77))
     return channels.find(({ channel }) => channel === 77)?.result.kind ?? ''
   }
@@ -364,7 +364,7 @@ test('who reads a copy when it is given away is sent to others, and not out of r
   const key = { ...rig.key, segment: 1 }
   const cursor = broker.partitions.cursor(key.topicId, 0, 0)
   assert.ok(!(cursor instanceof EastGuardError))
-  cursor.passed(await cursor.next(1))
+  cursor.advance(await cursor.next(1))
   const log = store.find(key)
   assert.ok(log !== undefined)
   log.cold = true

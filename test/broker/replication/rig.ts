@@ -103,7 +103,9 @@ export class Rig {
     // One log, of which each broker has its own view of changes.
     metadata.propose = (command) => this.metadata.propose(command)
     metadata.onChange = (listener) => this.metadata.onChange(listener)
-    const data = this.net.join(id, boot, (from, of, message) => broker?.received(from, of, message))
+    const data = this.net.join(id, boot, (from, of, message) =>
+      broker?.onDataMessage(from, of, message),
+    )
     const ports = {
       clock: this.clock,
       random: seededRandom(1000 * boot + this.nodes.size),
@@ -245,7 +247,7 @@ export class Rig {
         const entries = await cursor.next(1024)
         if (entries.length === 0) return offsets
         for (const entry of entries) offsets.push(entry.baseOffset)
-        cursor.passed(entries)
+        cursor.advance(entries)
       }
     } catch (error) {
       if (offsets.length > 0 && error instanceof EastGuardError) return offsets

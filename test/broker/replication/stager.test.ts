@@ -49,7 +49,7 @@ class World {
     this.stager = new Stager(context as unknown as RangeContext, {
       store: (_node, pack, moved) =>
         new Promise<void>((stored) => this.sent.push({ pack, moved, stored })),
-      giveUp: (token) => this.givenUp.push(token),
+      cancel: (token) => this.givenUp.push(token),
     })
   }
 
@@ -111,7 +111,7 @@ test('what is sent to slow replicas takes no more than its room: others are made
   await world.order('one', 9)
   assert.deepEqual(world.ranges, [1, 2, 3, 4, 9])
   // Nobody wants it any more: it is passed over.
-  world.stager.forget({ ...KEY, range: 5 })
+  world.stager.cancel({ ...KEY, range: 5 })
   world.sent[1]?.stored()
   await turn()
   assert.deepEqual(world.ranges, [1, 2, 3, 4, 9, 6])
@@ -132,7 +132,7 @@ test('packages under a token that was given up are sent no further', async () =>
   world.sent[0]?.stored()
   await turn()
   assert.deepEqual(world.told, [])
-  world.stager.forget(KEY)
+  world.stager.cancel(KEY)
   assert.deepEqual(world.givenUp, ['one', 'two'])
 })
 
@@ -141,7 +141,7 @@ async function staging(): Promise<{ rig: Rig; givenUp: string[] }> {
   const rig = await Rig.make({ segmentEntries: 1 })
   let asked = 0
   for (const id of [B, C]) {
-    rig.node(id).store.stagePackage = () => {
+    rig.node(id).store.stageSnapshot = () => {
       asked++
       return new Promise(() => {})
     }
@@ -149,9 +149,9 @@ async function staging(): Promise<{ rig: Rig; givenUp: string[] }> {
   void rig.produce(A, '0')
   await rig.until('it is staged', () => asked === 2)
   const givenUp: string[] = []
-  const roads = rig.node(A).broker['stager']['roads']
-  const giveUp = roads.giveUp.bind(roads)
-  roads.giveUp = (token) => {
+  const roads = rig.node(A).broker['stager']['transport']
+  const giveUp = roads.cancel.bind(roads)
+  roads.cancel = (token) => {
     givenUp.push(token)
     giveUp(token)
   }

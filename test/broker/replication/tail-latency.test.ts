@@ -7,7 +7,7 @@ import { CLIENT_PORT } from '../../../src/sim/cluster/machines.ts'
 import type { Machine } from '../../../src/sim/machine.ts'
 import { Brokers } from '../../../src/sim/replication/brokers.ts'
 import { replicationPlan } from '../../../src/sim/replication/plan.ts'
-import { Stage } from '../../../src/sim/stage.ts'
+import { Simulation } from '../../../src/sim/simulation.ts'
 import { watched } from '../../sim/run.ts'
 import { quantile } from '../transport/data/support.ts'
 
@@ -22,7 +22,7 @@ const LOADS = [
   { what: 'lone records', records: 20, everyMs: 70 },
 ] as const
 
-class Run extends Stage {
+class Run extends Simulation {
   private readonly brokers = new Brokers(this.world, replicationPlan(SEED), this)
   /** By offset. */
   private readonly sentMs: number[] = []

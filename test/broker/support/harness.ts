@@ -9,8 +9,8 @@ import type { MetadataListener, MetadataLog } from '../../../src/broker/metadata
 import type { Command, ResultOf } from '../../../src/core/metadata/commands.ts'
 import { apply, emptyState } from '../../../src/core/metadata/machine.ts'
 import type { MetadataState } from '../../../src/core/metadata/types.ts'
-import { NativeDoor } from '../../../src/doors/native/door.ts'
-import type { NativeDoorSettings } from '../../../src/doors/native/settings.ts'
+import { NativeListener } from '../../../src/doors/native/listener.ts'
+import type { NativeListenerSettings } from '../../../src/doors/native/settings.ts'
 import { nodeCompute } from '../../../src/io/compute/node-compute.ts'
 import { systemRandom } from '../../../src/io/random/system-random.ts'
 import { nodeStreams } from '../../../src/io/tcp/node-streams.ts'
@@ -59,7 +59,7 @@ export class MemoryMetadata implements MetadataLog {
   async close(): Promise<void> {}
 }
 
-export const SETTINGS: NativeDoorSettings = {
+export const SETTINGS: NativeListenerSettings = {
   frameBytesMax: 4 * MIB,
   connectionsMax: 100,
   requestsInFlightMax: 1000,
@@ -88,7 +88,7 @@ export interface Running {
 
 /** Time stands until the test moves its clock. */
 export async function runBroker(
-  settings: Partial<NativeDoorSettings> = {},
+  settings: Partial<NativeListenerSettings> = {},
   from: Partial<Pick<Running, 'clock' | 'store' | 'metadata'>> = {},
 ): Promise<Running> {
   const { clock = manualClock() } = from
@@ -112,7 +112,7 @@ export async function runBroker(
   await settleRecovered(parts)
   const { metrics } = parts.ports
   const ports = { streams: nodeStreams, clock, metrics }
-  const door = new NativeDoor({ ...ports, log: ownPorts.log }, { ...SETTINGS, ...settings })
+  const door = new NativeListener({ ...ports, log: ownPorts.log }, { ...SETTINGS, ...settings })
   const advertised = await door.listen({ host: '127.0.0.1', port: 0 })
   const broker = new Broker(
     {

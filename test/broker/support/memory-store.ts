@@ -227,7 +227,7 @@ export class MemoryStore implements LogStore {
   }
 
   async flush(): Promise<void> {}
-  hurry(): void {}
+  stopWaitingForSpace(): void {}
 
   isFull = false
   readonly freeBytes: number = 2 ** 40
@@ -242,7 +242,7 @@ export class MemoryStore implements LogStore {
     this.states.set(`${keyText(key)}.${token}`, state.slice())
   }
 
-  async stagePackage(key: SegmentKey, token: string, staged: StagedPackage): Promise<void> {
+  async stageSnapshot(key: SegmentKey, token: string, staged: StagedPackage): Promise<void> {
     await this.stageState(key, token, staged.state)
     const { tail } = staged
     if (tail !== undefined) this.tails.set(`${keyText(tail.of)}.${token}`, [...tail.entries])
@@ -260,7 +260,7 @@ export class MemoryStore implements LogStore {
     return { states: stagedFiles(this.states), tails: stagedFiles(this.tails) }
   }
 
-  async acquit(key: SegmentKey, end: number): Promise<boolean> {
+  async clearDamageIfIntact(key: SegmentKey, end: number): Promise<boolean> {
     const log = this.find(key)
     if (log === undefined || log.durableEnd < end || log.goodTo < end) return false
     log.damage = undefined

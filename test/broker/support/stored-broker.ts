@@ -9,7 +9,7 @@ import { Broker } from '../../../src/broker/broker.ts'
 import { REPLICATION_DEFAULTS } from '../../../src/broker/common/options.ts'
 import { ACKS_ALL } from '../../../src/broker/common/sinks.ts'
 import { WallClocks } from '../../../src/broker/common/wall-clocks.ts'
-import { settleRecovered, sweepStrays } from '../../../src/broker/maintenance/recovery.ts'
+import { finishDeletions, settleRecovered } from '../../../src/broker/maintenance/recovery.ts'
 import { catalogOf } from '../../../src/broker/metadata/catalog.ts'
 import { openShardedLog } from '../../../src/broker/metadata/sharded-log.ts'
 import type { MetadataLog } from '../../../src/broker/metadata/types.ts'
@@ -95,7 +95,7 @@ export async function openStored(
       onLead: () => {},
       onFailed,
     })
-    await metadata.allFresh()
+    await metadata.catchUpAll()
     let broker: Broker | undefined
     const store = await openLogStore({
       disk,
@@ -103,7 +103,7 @@ export async function openStored(
       identity,
       catalog: catalogOf(metadata.state, dataDir.nodeId),
       options: { ...SMALL, ...options },
-      listener: { roomAgain: () => broker?.roomAgain(), failed: onFailed },
+      listener: { onCapacityAvailable: () => broker?.onCapacityAvailable(), failed: onFailed },
     })
     const { nodeId } = dataDir
     const control = controlAlone({ ...ports, nodeId, metadata })
@@ -113,7 +113,7 @@ export async function openStored(
     await dataDir.confirm('journal')
     await dataDir.confirm('wal')
     broker = new Broker(brokerOptions(dataDir.nodeId, 'cd'.repeat(16)), parts)
-    await sweepStrays(parts)
+    await finishDeletions(parts)
     const running = broker
     const close = async (): Promise<void> => {
       await running.stop()
@@ -229,7 +229,7 @@ export async function readAll(
       if (cursor.offset >= until) return { batches, error: undefined, end }
       const entries = await cursor.next(1 << 20)
       if (entries.length === 0) return { batches, error: undefined, end }
-      cursor.passed(entries)
+      cursor.advance(entries)
       for (const { baseOffset, recordCount, batch } of entries) {
         const hex = Buffer.from(batch).toString('hex')
         batches.push({ offset: baseOffset, records: recordCount, hex })

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { type Prng, prng } from '../../../src/base/prng.ts'
 import { type ShardStep, shardSteps } from '../../../src/core/placement/shard-step.ts'
-import { changed } from '../../../src/core/raft/members.ts'
+import { applyMembersChange } from '../../../src/core/raft/members.ts'
 import { type NodeId, nodeId } from '../../../src/model/ids.ts'
 import type { Members } from '../../../src/model/raft.ts'
 import { shardPlan } from '../../../src/model/ring.ts'
@@ -52,7 +52,7 @@ function take(world: World, step: ShardStep): void {
     world.leader = step.node
     return
   }
-  const next = changed(world.members, step)
+  const next = applyMembersChange(world.members, step)
   assert.ok(next !== undefined, `${step.kind} ${step.node} makes sense`)
   assert.ok(step.kind !== 'remove' || step.node !== world.leader, 'a leader hands over first')
   const before = spare(world)

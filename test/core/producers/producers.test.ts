@@ -167,7 +167,7 @@ test('a range remembers so many producers, in whichever partitions; then the one
 test('a state takes no more bytes than is reckoned with', () => {
   const one = leader()
   for (let i = 0; i < 6; i++) for (const id of [1, 2]) one.store(id, 0, i)
-  assert.equal(one.state.encode().length, one.state.encodedBytesMost)
+  assert.equal(one.state.encode().length, one.state.encodedBytesMax)
 })
 
 test('a producer that expires with a batch pending comes back when that commits', () => {

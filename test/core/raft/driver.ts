@@ -248,7 +248,7 @@ export class Machine {
 
   handOver(to: NodeId): void {
     this.turn((raft) => {
-      if (raft.handOver(to, this.now) !== undefined) return
+      if (raft.transferLeadership(to, this.now) !== undefined) return
       this.world.say(`${name(this.member)} hands over to ${name(to)}`)
     })
   }

@@ -121,7 +121,7 @@ export class Script {
 
   handOver(letter: string, to: string): unknown {
     const what = `is told to hand over to ${to}`
-    return this.act(letter, what, (raft, now) => raft.handOver(idOf(to), now))
+    return this.act(letter, what, (raft, now) => raft.transferLeadership(idOf(to), now))
   }
 
   cut(from: string, to: string): void {

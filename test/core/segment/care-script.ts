@@ -80,7 +80,7 @@ export class CareScript {
       confirmedMs: this.nowMs,
       token: () => `token${++this.tokens}`,
     })
-    care.brokers(this.candidates())
+    care.updateBrokers(this.candidates())
     return care
   }
 
@@ -115,7 +115,8 @@ export class CareScript {
     const until = this.nowMs + ms
     while (this.nowMs < until) {
       this.nowMs += TICK_MS
-      if (this.confirmed) this.care.confirmed(this.leader, this.nowMs, this.boots.get(this.leader))
+      if (this.confirmed)
+        this.care.onLeaseConfirmed(this.leader, this.nowMs, this.boots.get(this.leader))
       this.tick()
     }
   }
@@ -174,7 +175,7 @@ export class CareScript {
     this.line(
       `${name} gives an end under attempt ${given.attempt}: ${given.end}, high watermark ${given.highWatermark}${who}`,
     )
-    this.care.gave(idOf(name), this.bootOf(name), given, this.nowMs)
+    this.care.onLeaderEnd(idOf(name), this.bootOf(name), given, this.nowMs)
     this.tick()
   }
 
@@ -190,13 +191,13 @@ export class CareScript {
     this.line(
       `${name} answers the fence, in start ${answer.boot}: ${end}, high watermark ${answer.highWatermark}${unsure}`,
     )
-    this.care.fenceAnswered(idOf(name), answer, this.nowMs)
+    this.care.onFenceAnswer(idOf(name), answer, this.nowMs)
     this.tick()
   }
 
   unfit(name: string, why: EndReason): void {
     this.line(`${name} cannot go on: ${why}`)
-    this.care.unfit(idOf(name), this.bootOf(name), why)
+    this.care.onReplicaUnfit(idOf(name), this.bootOf(name), why)
     this.tick()
   }
 
@@ -205,7 +206,7 @@ export class CareScript {
     const { to, token } = this.last('stage')
     this.line(`${nameOf(to)} says that all have ${token}`)
     const outcome = { nextOffsets: [1], stateDigest: `digest of ${token}` }
-    this.care.staged(to, token, outcome, this.nowMs)
+    this.care.onStageReport(to, token, outcome, this.nowMs)
     this.tick()
   }
 
@@ -213,7 +214,7 @@ export class CareScript {
     const { to, token } = this.last('stage')
     this.line(`${nameOf(to)} says that ${by.split('').join(' and ')} did not store ${token}`)
     const failed = by.split('').map((one) => ({ node: idOf(one), why: 'silent' }))
-    this.care.staged(to, token, { failed }, this.nowMs)
+    this.care.onStageReport(to, token, { failed }, this.nowMs)
     this.tick()
   }
 
@@ -236,13 +237,13 @@ export class CareScript {
 
   apply(segment: ReconcilerView['segment']): void {
     this.view = { ...this.view, segment }
-    this.care.applied(this.view, this.nowMs)
+    this.care.onMetadataApplied(this.view, this.nowMs)
     this.tick()
   }
 
   outcome(outcome: 'applied' | 'refused' | 'unknown'): void {
     this.line(`the proposal: ${outcome}`)
-    this.care.proposed(outcome, this.nowMs)
+    this.care.onProposalOutcome(outcome, this.nowMs)
     this.tick()
   }
 

@@ -31,17 +31,17 @@ test('a lease ends at its broker before the coordinator counts it as ended, what
           nowMs += afterMs
           const one = (list: number[]): number => list.splice(pick % list.length, 1)[0] ?? 0
           if (kind === 'ask') {
-            book.requested(++seq, nowMs * pace)
+            book.onRequestSent(++seq, nowMs * pace)
             asked.push(seq)
           } else if (kind === 'confirm' && asked.length > 0) {
             answers.push(one(asked))
             confirmedMs = nowMs
           } else if (answers.length > 0) {
             const answered = one(answers)
-            if (kind === 'answer') book.answered(answered, [{ shard: SHARD, index: 1 }], [])
+            if (kind === 'answer') book.onAnswer(answered, [{ shard: SHARD, index: 1 }], [])
           }
           const countedMs = Math.max(nowMs, confirmedMs + leaseGraceMs)
-          assert.equal(book.leased(SHARD, KEY, 1, countedMs * pace), false)
+          assert.equal(book.hasLease(SHARD, KEY, 1, countedMs * pace), false)
         }
       },
     ),

@@ -19,14 +19,14 @@ class LeaseScript {
 
   constructor(note: string) {
     this.lines = [`# ${note}`]
-    this.desk.leads(SHARD, 0)
+    this.desk.onElected(SHARD, 0)
   }
 
   /** `index`: what the coordinator has applied. */
   asks(atMs: number, index: number, how: { oldestSyncMs?: number; fenced?: boolean } = {}): this {
     const { oldestSyncMs = 0, fenced = false } = how
     const seq = ++this.seq
-    this.book.requested(seq, atMs)
+    this.book.onRequestSent(seq, atMs)
     this.line(atMs, `A asks for lease ${seq}; its oldest sync is ${oldestSyncMs} ms old`)
     const ask = { from: A, boot: 1, oldestSyncMs, shards: [SHARD] }
     const { shards } = this.desk.request(ask, atMs + LINK_MS)
@@ -34,7 +34,7 @@ class LeaseScript {
     const but = fenced ? ', but for the fenced segment' : ''
     const since = this.desk.lastConfirmedMs(SHARD, A)
     this.line(atMs + LINK_MS, `    -> A: ${verdict}${but} (the coordinator counts from ${since})`)
-    this.book.answered(
+    this.book.onAnswer(
       seq,
       shards.map((shard) => ({ shard, index })),
       fenced ? [KEY] : [],
@@ -43,7 +43,7 @@ class LeaseScript {
   }
 
   produce(atMs: number, applied: number): this {
-    const leased = this.book.leased(SHARD, KEY, applied, atMs)
+    const leased = this.book.hasLease(SHARD, KEY, applied, atMs)
     this.line(
       atMs,
       `A, at index ${applied}, ${leased ? 'accepts a produce' : 'holds a produce back'}`,

@@ -18,7 +18,7 @@ test('a leader appends nothing while an end of its own may commit', () => {
   const segment = leader()
   segment.roll('full')
   assert.equal(segment.mode, 'frozen')
-  assert.throws(() => segment.appended(0), AssertionFailed)
+  assert.throws(() => segment.onAppended(0), AssertionFailed)
 })
 
 test('a leader takes no end back while what comes behind it is being handed on', () => {
@@ -27,7 +27,7 @@ test('a leader takes no end back while what comes behind it is being handed on',
   segment.roll('full')
   segment.tick(0)
   for (let now = 0; now < 10 * frozenTimeoutMs; now += 1000) {
-    segment.handsOn(now)
+    segment.extendRollTimeout(now)
     segment.tick(now + 999)
     assert.equal(segment.wantsCancel, false)
   }
@@ -37,23 +37,23 @@ test('a leader takes no end back while what comes behind it is being handed on',
 
 test('a leader goes on under the attempt that it learned of, and gives its next end under it', () => {
   const segment = leader()
-  segment.learned({ state: 'open', attempt: 3 })
+  segment.onMetadataChanged({ state: 'open', attempt: 3 })
   segment.roll('full')
   assert.equal(segment.given?.attempt, 3)
-  segment.learned({ state: 'open', attempt: 3 })
+  segment.onMetadataChanged({ state: 'open', attempt: 3 })
   assert.equal(segment.mode, 'frozen')
-  segment.learned({ state: 'open', attempt: 4 })
+  segment.onMetadataChanged({ state: 'open', attempt: 4 })
   segment.roll('full')
   assert.equal(segment.given?.attempt, 4)
 })
 
 test('a follower that acknowledges steadily has not failed, however far behind it is', () => {
   const segment = leader()
-  for (let i = 0; i < 100; i++) segment.appended(0)
-  segment.durable(100)
-  segment.acked(B, 100, 0)
+  for (let i = 0; i < 100; i++) segment.onAppended(0)
+  segment.onDurable(100)
+  segment.onAck(B, 100, 0)
   for (let i = 1; i <= 50; i++) {
-    segment.acked(C, i, i * 700)
+    segment.onAck(C, i, i * 700)
     segment.tick(i * 700)
     assert.equal(segment.mode, 'open')
   }
@@ -62,9 +62,9 @@ test('a follower that acknowledges steadily has not failed, however far behind i
 test('a follower that was long idle has its whole time for what comes next', () => {
   const segment = leader()
   segment.tick(60_000)
-  segment.appended(60_000)
-  segment.durable(1)
-  segment.acked(B, 1, 60_000)
+  segment.onAppended(60_000)
+  segment.onDurable(1)
+  segment.onAck(B, 1, 60_000)
   segment.tick(60_700)
   assert.equal(segment.mode, 'open')
   segment.tick(60_750)
@@ -76,9 +76,9 @@ test('a follower that was long idle has its whole time for what comes next', () 
 
 test('time in which the leader stood still counts against no follower', () => {
   const segment = leader()
-  segment.appended(0)
-  segment.durable(1)
-  segment.acked(B, 1, 0)
+  segment.onAppended(0)
+  segment.onDurable(1)
+  segment.onAck(B, 1, 0)
   segment.tick(400)
   segment.tick(3000, 2600)
   segment.tick(3300, 0)
@@ -93,9 +93,9 @@ test('time in which the leader stood still counts against no follower', () => {
 test('a leader asks that its end be taken back only when it could go on', () => {
   const cancels = (fails: boolean): boolean => {
     const segment = leader()
-    segment.appended(0)
-    for (const node of [B, C]) if (node === B || !fails) segment.acked(node, 1, 0)
-    segment.durable(1)
+    segment.onAppended(0)
+    for (const node of [B, C]) if (node === B || !fails) segment.onAck(node, 1, 0)
+    segment.onDurable(1)
     segment.roll('full')
     for (let now = 0; now <= 10_000; now += 50) segment.tick(now)
     assert.equal(segment.mode, 'frozen')
@@ -107,19 +107,19 @@ test('a leader asks that its end be taken back only when it could go on', () => 
 
 test('a leader cannot be sealed above what it appended, nor acknowledge for a stranger', () => {
   const segment = leader()
-  assert.throws(() => segment.learned({ state: 'sealed', endEntry: 1 }), AssertionFailed)
-  assert.throws(() => segment.acked(A, 1, 0), AssertionFailed)
+  assert.throws(() => segment.onMetadataChanged({ state: 'sealed', endEntry: 1 }), AssertionFailed)
+  assert.throws(() => segment.onAck(A, 1, 0), AssertionFailed)
 })
 
 test('a follower takes nothing behind its fence, and tells of no fence that is not durable', () => {
   const segment = new SegmentFollower({ leader: A, next: 0, fencedByRestart: false })
-  segment.took()
+  segment.onAppended()
   segment.fence()
   assert.equal(segment.answer, undefined)
-  assert.throws(() => segment.took(), AssertionFailed)
-  segment.durable(1)
+  assert.throws(() => segment.onAppended(), AssertionFailed)
+  segment.onDurable(1)
   assert.equal(segment.answer, undefined)
-  segment.fenceDurable()
+  segment.onFenceDurable()
   assert.deepEqual(segment.answer, { end: 1, highWatermark: 0 })
 })
 
@@ -132,10 +132,10 @@ test('a high watermark that is above what a restarted follower has is told, and 
 
 test('a sync that ends after the seal does not count what the seal has cut off', () => {
   const segment = new SegmentFollower({ leader: A, next: 0, fencedByRestart: false })
-  for (let i = 0; i < 3; i++) segment.took()
+  for (let i = 0; i < 3; i++) segment.onAppended()
   segment.fence()
   segment.seal(2)
-  segment.durable(3)
-  segment.fenceDurable()
+  segment.onDurable(3)
+  segment.onFenceDurable()
   assert.deepEqual([segment.next, segment.durableEnd], [2, 2])
 })

@@ -9,7 +9,7 @@
 // A line that begins with # says what the script does.
 
 import { SegmentFollower } from '../../../src/core/segment/follower.ts'
-import { SegmentLeader, type SegmentNews } from '../../../src/core/segment/leader.ts'
+import { type CommittedSegmentState, SegmentLeader } from '../../../src/core/segment/leader.ts'
 import { type EndReason, type LeadersEnd, SEGMENT_TIMING } from '../../../src/core/segment/types.ts'
 import type { NodeId } from '../../../src/model/ids.ts'
 
@@ -71,7 +71,7 @@ export class Script {
         continue
       }
       const entry = leader.end
-      leader.appended(this.now)
+      leader.onAppended(this.now)
       this.say(`${player.letter} appends entry ${entry}`)
       this.queued(player, () => player.unsynced.entries++)
       for (const to of this.players) if (to.follower !== undefined) this.sends(to, entry)
@@ -121,14 +121,14 @@ export class Script {
   }
 
   /** What the shard's log says, as all come to know it. */
-  commits(news: SegmentNews): void {
+  commits(news: CommittedSegmentState): void {
     const what =
       news.state === 'sealed'
         ? `the segment is sealed at ${news.endEntry}`
         : `the attempt is now ${news.attempt}`
     this.say(`committed: ${what}`)
     for (const { leader, follower } of this.players) {
-      leader?.learned(news)
+      leader?.onMetadataChanged(news)
       if (news.state === 'sealed') follower?.seal(news.endEntry)
     }
     this.settle()
@@ -143,7 +143,8 @@ export class Script {
     player.unsynced = { entries: 0, fence: false }
     player.slow = false
     this.say(`${letter} starts again with ${player.follower.next} entries, fenced`)
-    if (player.leader === undefined) leader.leader?.failed(player.id, 'its broker has restarted')
+    if (player.leader === undefined)
+      leader.leader?.onFollowerFailed(player.id, 'its broker has restarted')
     player.leader = undefined
     this.settle()
   }
@@ -157,14 +158,14 @@ export class Script {
 
   refuses(letter: string, why: string): void {
     this.say(`${letter} -> A  no: ${why}`)
-    this.leading().leader.failed(idOf(letter), why)
+    this.leading().leader.onFollowerFailed(idOf(letter), why)
     this.settle()
   }
 
   /** An acknowledgement that was long on its way. */
   late(letter: string, end: number): void {
     this.say(`${letter} -> A  durable up to ${end}   (late)`)
-    this.leading().leader.acked(idOf(letter), end, this.now)
+    this.leading().leader.onAck(idOf(letter), end, this.now)
     this.settle()
   }
 
@@ -201,10 +202,10 @@ export class Script {
     if (check !== 'take') {
       const why = check?.refuse ?? 'not here'
       this.say(`${to.letter} -> A  no: ${why}`)
-      return leader.failed(to.id, why)
+      return leader.onFollowerFailed(to.id, why)
     }
-    to.follower?.took()
-    to.follower?.heard(leader.highWatermark)
+    to.follower?.onAppended()
+    to.follower?.onHighWatermark(leader.highWatermark)
     this.queued(to, () => to.unsynced.entries++)
   }
 
@@ -216,9 +217,9 @@ export class Script {
   private sync(player: Player): void {
     const { leader, follower, unsynced } = player
     const before = leader?.durableEnd ?? follower?.ackable ?? 0
-    leader?.durable(leader.durableEnd + unsynced.entries)
-    follower?.durable(follower.durableEnd + unsynced.entries)
-    if (unsynced.fence) follower?.fenceDurable()
+    leader?.onDurable(leader.durableEnd + unsynced.entries)
+    follower?.onDurable(follower.durableEnd + unsynced.entries)
+    if (unsynced.fence) follower?.onFenceDurable()
     if (unsynced.fence) {
       const end = leader?.durableEnd ?? follower?.answer?.end
       const highWatermark = leader?.highWatermark ?? follower?.answer?.highWatermark
@@ -229,7 +230,7 @@ export class Script {
     const [head] = this.players
     if (follower !== undefined && follower.ackable > before && head?.leader !== undefined) {
       this.say(`${player.letter} -> A  durable up to ${follower.ackable}`)
-      head.leader.acked(player.id, follower.ackable, this.now)
+      head.leader.onAck(player.id, follower.ackable, this.now)
     }
   }
 
@@ -241,7 +242,7 @@ export class Script {
     const { mode, given, highWatermark, failedReplicas, wantsCancel } = leader
     if (highWatermark > this.hwTold) this.say(`A: everything below ${highWatermark} is committed`)
     this.hwTold = Math.max(this.hwTold, highWatermark)
-    for (const { follower } of this.players) follower?.heard(highWatermark)
+    for (const { follower } of this.players) follower?.onHighWatermark(highWatermark)
     if (mode !== this.modeTold) {
       const failed = failedReplicas.map(({ node, why }) => `, ${node} failed: ${why}`)
       this.say(`A is ${mode}${mode === 'holding' ? failed.join('') : ''}`)

@@ -106,9 +106,9 @@ test('with a short repair delay a replica is asked often enough to show its prog
   const repairDelayMs = 4000
   const inspections = new Inspections({ ...SEGMENT_TIMING, repairDelayMs })
   for (let nowMs = 0; nowMs < 30_000; nowMs += 100) {
-    assert.equal(inspections.stalled(idOf('A'), nowMs, repairDelayMs), false)
+    assert.equal(inspections.isStalled(idOf('A'), nowMs, repairDelayMs), false)
     for (const node of inspections.due([idOf('A')], [], nowMs)) {
-      inspections.answered(node, { kind: 'reading', digested: nowMs }, nowMs)
+      inspections.onAnswer(node, { kind: 'reading', digested: nowMs }, nowMs)
     }
   }
 })

@@ -76,7 +76,7 @@ export class World {
     const until = this.nowMs + ms
     while (this.nowMs < until) {
       this.nowMs += stepMs
-      this.care.brokers(this.candidates(), this.nowMs)
+      this.care.updateBrokers(this.candidates(), this.nowMs)
       for (const effect of this.care.tick(this.nowMs)) this.does(effect)
     }
   }
@@ -135,7 +135,7 @@ export class World {
     // What is only said again is no news, unless the segment was read for it.
     if (answer.kind === 'whole' || text !== this.said.get(node)) this.line(text)
     this.said.set(node, text)
-    this.care.inspected(node, answer, this.nowMs, this.boots.get(node) ?? 0)
+    this.care.onInspectAnswer(node, answer, this.nowMs, this.boots.get(node) ?? 0)
   }
 
   note(text: string): void {
@@ -149,7 +149,7 @@ export class World {
   private apply(segment: SealedView['segment']): void {
     this.line(`the log: ${this.told.at(-1)}; on ${segment.replicas.map(nameOf).join('')}`)
     this.view = { ...this.view, segment }
-    this.care.applied(this.view)
+    this.care.onMetadataApplied(this.view)
   }
 }
 

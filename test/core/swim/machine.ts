@@ -9,10 +9,10 @@ import { type PacketSizes, SWIM_SETTINGS, type SwimSettings } from '../../../src
 import { type NodeId, nodeId } from '../../../src/model/ids.ts'
 import type { ClusterIdentity, Profile } from '../../../src/model/swim.ts'
 import { HINT_BYTES, updateBytes } from '../../../src/wire/swim/fields.ts'
-import { packetRoom } from '../../../src/wire/swim/packet.ts'
+import { packetCapacity } from '../../../src/wire/swim/packet.ts'
 import { Observed, type Truth } from './truth.ts'
 
-export const SIZES: PacketSizes = { room: packetRoom, update: updateBytes, hint: HINT_BYTES }
+export const SIZES: PacketSizes = { room: packetCapacity, update: updateBytes, hint: HINT_BYTES }
 
 /** The defaults, but for what would only make the trouble longer. */
 export const SETTINGS: SwimSettings = {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { connect } from 'node:net'
 import { test } from 'node:test'
-import { NativeDoor } from '../../../src/doors/native/door.ts'
+import { NativeListener } from '../../../src/doors/native/listener.ts'
 import { systemClock } from '../../../src/io/clock/system-clock.ts'
 import { nodeStreams } from '../../../src/io/tcp/node-streams.ts'
 import { simLog } from '../../../src/sim/ports/log.ts'
@@ -11,7 +11,7 @@ import { SETTINGS } from '../../broker/support/harness.ts'
 test('whoever comes before there is a broker to serve is turned away at once, and the port is taken', async () => {
   const clock = systemClock({ keepAlive: false })
   const ports = { streams: nodeStreams, clock, log: simLog(), metrics: simMetrics() }
-  const door = new NativeDoor(ports, SETTINGS)
+  const door = new NativeListener(ports, SETTINGS)
   const { port } = await door.listen({ host: '127.0.0.1', port: 0 })
   const socket = connect(port, '127.0.0.1')
   socket.resume()

@@ -14,7 +14,7 @@ import {
   BatchBuilder,
   type BatchFinish,
   NOT_IDEMPOTENT,
-  recordBytesMost,
+  recordBytesMax,
   TIMESTAMP_MAX,
 } from '../../../src/model/batch/encode.ts'
 import {
@@ -128,7 +128,7 @@ describe('a batch of records', () => {
           for (const r of given.slice(0, count)) {
             const before = builder.size
             builder.append(r.key, r.value, r.headers, r.timestamp)
-            const most = recordBytesMost(r.key, r.value, r.headers)
+            const most = recordBytesMax(r.key, r.value, r.headers)
             assert.ok(builder.size - before <= most)
           }
           const { size, recordsSize } = builder

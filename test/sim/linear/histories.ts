@@ -2,8 +2,14 @@
 // an exhaustive search for an order, the checker's own judge.
 
 import fc from 'fast-check'
-import { answered, NOTHING_YET, type State, unanswered } from '../../../src/sim/linear/model.ts'
-import type { Attempt, Facts, History, Operation, Outcome } from '../../../src/sim/linear/types.ts'
+import { answered, INITIAL_STATE, type State, unanswered } from '../../../src/sim/linear/model.ts'
+import type {
+  Attempt,
+  History,
+  Operation,
+  Outcome,
+  PolicyValues,
+} from '../../../src/sim/linear/types.ts'
 
 export const NAME = 'orders'
 
@@ -35,8 +41,8 @@ const anyOperation: fc.Arbitrary<Operation> = fc.oneof(
     arbitrary: fc.record({
       kind: fc.constant('alter' as const),
       changes: fc.oneof(
-        value.map((a): Facts => ({ a })),
-        value.map((b): Facts => ({ b })),
+        value.map((a): PolicyValues => ({ a })),
+        value.map((b): PolicyValues => ({ b })),
       ),
     }),
   },
@@ -112,7 +118,7 @@ export function historyOf(intents: readonly Intent[]): History {
 
 /** A history that has an order: each operation takes effect at its moment. */
 export function play(intents: readonly Intent[]): Played {
-  let state = NOTHING_YET
+  let state = INITIAL_STATE
   const attempts: Omit<Attempt, 'process'>[] = []
   for (const [i, { operation, earlyMs, lateMs, fate }] of intents.entries()) {
     const atMs = (i + 1) * STEP_MS
@@ -157,7 +163,7 @@ export function orderOf(history: History): readonly Attempt[] | undefined {
     }
     return undefined
   }
-  return go(NOTHING_YET, [])
+  return go(INITIAL_STATE, [])
 }
 
 function isOpen({ outcome, returnMs }: Attempt): boolean {

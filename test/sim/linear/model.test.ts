@@ -6,8 +6,8 @@ import { apply, emptyState } from '../../../src/core/metadata/machine.ts'
 import type { MetadataState, Topic } from '../../../src/core/metadata/types.ts'
 import type { NodeId, TopicId } from '../../../src/model/ids.ts'
 import { MIB, POLICY_DEFAULTS, type TopicPolicy } from '../../../src/model/policy.ts'
-import { answered, NOTHING_YET } from '../../../src/sim/linear/model.ts'
-import type { Facts, Operation, Outcome } from '../../../src/sim/linear/types.ts'
+import { answered, INITIAL_STATE } from '../../../src/sim/linear/model.ts'
+import type { Operation, Outcome, PolicyValues } from '../../../src/sim/linear/types.ts'
 import { anyIntent, NAME } from './histories.ts'
 
 // The model and the metadata machine were written apart. Here they are asked the same.
@@ -17,7 +17,7 @@ test('what the metadata machine answers, one command after another, is what the 
   fc.assert(
     fc.property(fc.array(anyIntent(0, 0), { maxLength: 30 }), (intents) => {
       const machine = emptyState()
-      let state = NOTHING_YET
+      let state = INITIAL_STATE
       for (const [i, { operation }] of intents.entries()) {
         const outcome = ask(machine, operation, i)
         const next = answered(state, operation, outcome)
@@ -87,13 +87,13 @@ function outcomeOf(result: Result): Outcome {
 }
 
 /** Two keys that may be anything, for `a` and `b`. */
-function policyOf({ a, b }: Facts): Partial<TopicPolicy> {
+function policyOf({ a, b }: PolicyValues): Partial<TopicPolicy> {
   return {
     ...(typeof a === 'number' && { segmentEntries: a * 100 }),
     ...(typeof b === 'number' && { segmentBytes: b * MIB }),
   }
 }
 
-function factsOf({ policy }: Topic): Facts {
+function factsOf({ policy }: Topic): PolicyValues {
   return { a: policy.segmentEntries / 100, b: policy.segmentBytes / MIB }
 }

@@ -5,7 +5,7 @@ import { EastGuardError, type ErrorCode } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
 import { clusterId, type NodeId, nodeId } from '../../../src/model/ids.ts'
 import {
-  inPast,
+  isInBootHistory,
   newestStart,
   STARTS_MAX,
   type Start,
@@ -88,7 +88,7 @@ test('the first start makes an identity, and each later one keeps it and counts'
   assert.ok(first.fresh)
   assert.equal(first.bootCount, 1)
   assert.equal(first.cluster, undefined)
-  await first.joined(CLUSTER)
+  await first.saveCluster(CLUSTER)
   assert.deepEqual(first.cluster, CLUSTER)
   await first.close()
   const second = await start(disk)
@@ -379,7 +379,7 @@ test('a crash at each operation of a start and of what it remembers loses nothin
         assert.ok(met !== undefined && met.bootCount >= one.bootCount, `operation ${operation}`)
       }
       // What a peer can have met is in the past.
-      for (const one of [...before, ...(told ?? [])]) assert.ok(inPast(one, dir.starts))
+      for (const one of [...before, ...(told ?? [])]) assert.ok(isInBootHistory(one, dir.starts))
       continue
     }
     sim.crash({ keepUnsynced: 'some' })

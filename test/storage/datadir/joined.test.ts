@@ -30,8 +30,8 @@ for (const founder of [true, false]) {
     const second = await open(disk)
     assert.equal(second.cluster, undefined)
     const cluster = { ...CLUSTER, founder }
-    await second.joined(cluster)
-    await assert.rejects(second.joined({ ...cluster, shards: 8 }), /one cluster/)
+    await second.saveCluster(cluster)
+    await assert.rejects(second.saveCluster({ ...cluster, shards: 8 }), /one cluster/)
     for (const dir of [second, await reopened(second, disk)]) assert.deepEqual(dir.cluster, cluster)
   })
 }
@@ -48,7 +48,7 @@ test('a crash while the cluster is written down leaves all of it or nothing, and
     const dir = await open(sim.mount())
     const at = sim.operations + operation
     const ended = await untilCrash(sim, at, CUT, () =>
-      dir.joined({ ...CLUSTER, founder: true }).then(() => true),
+      dir.saveCluster({ ...CLUSTER, founder: true }).then(() => true),
     )
     const again = await open(sim.mount())
     if (again.cluster !== undefined) {
@@ -68,14 +68,14 @@ test('where the others are is kept, the last of it, and written only when it has
     { host: '::1', port: 2922 },
     { host: 'b', port: 2932 },
   ]
-  await first.keepPeers([a])
-  await first.keepPeers([a, b])
+  await first.savePeers([a])
+  await first.savePeers([a, b])
   const { operations } = sim
-  await first.keepPeers([b, a])
+  await first.savePeers([b, a])
   assert.equal(sim.operations, operations)
   const again = await reopened(first, sim.mount())
   assert.deepEqual(again.peers, [a, b])
-  await again.keepPeers([])
+  await again.savePeers([])
   assert.deepEqual((await reopened(again, sim.mount())).peers, [])
 })
 
@@ -84,8 +84,8 @@ test('where the others are is written when it is said again, if the disk was ful
   const first = await open(sim.mount())
   const peers = [{ host: 'b', port: 2932 }]
   const room = sim.fail({ operation: 'write', path: 'node.json', fault: 'full' })
-  await assert.rejects(first.keepPeers(peers))
+  await assert.rejects(first.savePeers(peers))
   room()
-  await first.keepPeers(peers)
+  await first.savePeers(peers)
   assert.deepEqual((await reopened(first, sim.mount())).peers, peers)
 })

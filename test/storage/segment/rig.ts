@@ -104,7 +104,7 @@ export function rig(
     recordEnd,
     synced: async () => wal.sync(),
     failed: (error) => void failures.push(error),
-    roomAgain: () => {},
+    onCapacityAvailable: () => {},
   })
   return { engine, clock, wal, failures }
 }

@@ -133,7 +133,7 @@ test('with no space, nobody waits for a log whose owner stops, and all that was 
   for (let i = 0; i < 100; i++) log.append(KIND, payloadOf(log.nextLsn))
   const refused = assert.rejects(log.sync(), { code: 'STORAGE_FULL' })
   await settle()
-  log.hurry()
+  log.stopWaitingForSpace()
   await refused
   log.append(KIND, payloadOf(log.nextLsn))
   await assert.rejects(log.sync(), { code: 'STORAGE_FULL' })

@@ -6,10 +6,14 @@ import { holeBatch } from '../../../src/model/batch/hole.ts'
 import type { Entry, SegmentPlace } from '../../../src/model/entry.ts'
 import { topicId } from '../../../src/model/ids.ts'
 import { placeOfKey, type SegmentKey } from '../../../src/model/segment-key.ts'
+import { controlFrame } from '../../../src/wire/data/control-messages.ts'
 import { encodeEntries } from '../../../src/wire/data/entries.ts'
-import { appendFrame, fetchedFrame, stageFrame } from '../../../src/wire/data/load.ts'
-import type { DataLoad, DataMessage, DataWord } from '../../../src/wire/data/types.ts'
-import { wordFrame } from '../../../src/wire/data/word.ts'
+import { appendFrame, fetchedFrame, stageFrame } from '../../../src/wire/data/payload-messages.ts'
+import type {
+  DataControlMessage,
+  DataMessage,
+  DataPayloadMessage,
+} from '../../../src/wire/data/types.ts'
 
 const u32 = fc.nat(0xffff_ffff)
 const u53 = fc.maxSafeNat()
@@ -66,7 +70,9 @@ const entries = fc
   .map(([of, some]) => ({ place: some.length === 0 ? undefined : placeOfKey(of), entries: some }))
 
 /** By kind, so that the compiler misses one that is forgotten. */
-const WORDS: { readonly [K in DataWord['kind']]: fc.Arbitrary<Extract<DataWord, { kind: K }>> } = {
+const WORDS: {
+  readonly [K in DataControlMessage['kind']]: fc.Arbitrary<Extract<DataControlMessage, { kind: K }>>
+} = {
   open: fc.record({
     kind: fc.constant('open'),
     channel: u32,
@@ -110,7 +116,9 @@ const WORDS: { readonly [K in DataWord['kind']]: fc.Arbitrary<Extract<DataWord, 
   }),
 }
 
-const LOADS: { readonly [K in DataLoad['kind']]: fc.Arbitrary<Extract<DataLoad, { kind: K }>> } = {
+const LOADS: {
+  readonly [K in DataPayloadMessage['kind']]: fc.Arbitrary<Extract<DataPayloadMessage, { kind: K }>>
+} = {
   append: entries.chain((some) =>
     fc.record({
       kind: fc.constant('append'),
@@ -150,8 +158,8 @@ const LOADS: { readonly [K in DataLoad['kind']]: fc.Arbitrary<Extract<DataLoad, 
   ),
 }
 
-const word: fc.Arbitrary<DataWord> = fc.oneof(...Object.values(WORDS))
-export const load: fc.Arbitrary<DataLoad> = fc.oneof(...Object.values(LOADS))
+const word: fc.Arbitrary<DataControlMessage> = fc.oneof(...Object.values(WORDS))
+export const load: fc.Arbitrary<DataPayloadMessage> = fc.oneof(...Object.values(LOADS))
 export const dataMessage: fc.Arbitrary<DataMessage> = fc.oneof(word, load)
 
 const NOWHERE: SegmentPlace = { topicIdBytes: new Uint8Array(16), range: 0, segment: 0 }
@@ -165,9 +173,9 @@ function buffersOf(message: DataMessage): readonly Uint8Array[] {
   if (message.kind === 'append') return appendFrame(message, encoded(message))
   if (message.kind === 'stage') return stageFrame(message, encoded(message))
   if (message.kind === 'fetched') return fetchedFrame(message, encoded(message))
-  return [wordFrame(message)]
+  return [controlFrame(message)]
 }
 
-function encoded({ place, entries: some }: DataLoad): ReturnType<typeof encodeEntries> {
+function encoded({ place, entries: some }: DataPayloadMessage): ReturnType<typeof encodeEntries> {
   return encodeEntries(place ?? NOWHERE, some)
 }

@@ -4,10 +4,10 @@ import fc from 'fast-check'
 import { Truncated } from '../../../src/base/cursor.ts'
 import { topicId } from '../../../src/model/ids.ts'
 import { placeOfKey } from '../../../src/model/segment-key.ts'
+import { controlFrame } from '../../../src/wire/data/control-messages.ts'
 import { encodeEntries } from '../../../src/wire/data/entries.ts'
 import { frameOf } from '../../../src/wire/data/frame.ts'
-import { appendFrame, readDataMessage } from '../../../src/wire/data/load.ts'
-import { wordFrame } from '../../../src/wire/data/word.ts'
+import { appendFrame, readDataMessage } from '../../../src/wire/data/payload-messages.ts'
 import { plain } from '../native/messages.ts'
 import { batchOf, dataMessage, entryOf, key, load, written } from './arbitraries.ts'
 
@@ -33,7 +33,7 @@ describe('a message on the data port', () => {
   it('comes back as it was written when it is a mark or a receipt', () => {
     for (const kind of ['mark', 'receipt'] as const) {
       const pacing = { kind, bytes: Number.MAX_SAFE_INTEGER }
-      assert.deepEqual(readDataMessage(wordFrame(pacing).subarray(LENGTH_BYTES)), pacing)
+      assert.deepEqual(readDataMessage(controlFrame(pacing).subarray(LENGTH_BYTES)), pacing)
     }
   })
 

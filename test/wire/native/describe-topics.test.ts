@@ -17,7 +17,7 @@ import {
 } from '../../../src/wire/native/header.ts'
 import {
   briefTopicView,
-  topicViewBytesMost,
+  topicViewBytesMax,
   writeTopicView,
 } from '../../../src/wire/native/topic-view.ts'
 import { plain, topicArbitrary } from './messages.ts'
@@ -92,7 +92,7 @@ describe('a description', () => {
       fc.property(topicArbitrary, (topic) => {
         const w = new ByteWriter()
         writeTopicView(w, topic)
-        assert.ok(w.size <= topicViewBytesMost(topic))
+        assert.ok(w.size <= topicViewBytesMax(topic))
       }),
     )
   })

@@ -5,9 +5,9 @@ import type { Address } from '../../../src/base/address.ts'
 import { toHex } from '../../../src/base/bytes.ts'
 import { clusterId, type NodeId, nodeId } from '../../../src/model/ids.ts'
 import {
+  type BootIdentity,
   HOST_BYTES_MAX,
   INCARNATION_MAX,
-  type Life,
   NAME_BYTES_MAX,
   type NamedCluster,
   SHARDS_MAX,
@@ -30,7 +30,7 @@ export const address: fc.Arbitrary<Address> = fc.record({
   host: text(HOST_BYTES_MAX),
   port: fc.nat(0xffff),
 })
-export const life: fc.Arbitrary<Life> = fc.record({ boot: u32, nonce: u32 })
+export const life: fc.Arbitrary<BootIdentity> = fc.record({ boot: u32, nonce: u32 })
 export const cluster: fc.Arbitrary<NamedCluster> = fc.record({
   id: id.map(clusterId),
   foundedMs: fc.maxSafeNat(),

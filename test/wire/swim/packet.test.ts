@@ -6,7 +6,7 @@ import { Truncated } from '../../../src/base/cursor.ts'
 import {
   INCARNATION_MAX,
   PACKET_BYTES_MAX,
-  PACKET_SEAL_BYTES,
+  PACKET_ENCRYPTION_BYTES,
   type Packet,
   type PacketBody,
   type Update,
@@ -14,7 +14,7 @@ import {
 import { HINT_BYTES, updateBytes } from '../../../src/wire/swim/fields.ts'
 import {
   PLAIN_BYTES_MAX,
-  packetRoom,
+  packetCapacity,
   readPacket,
   writePacket,
 } from '../../../src/wire/swim/packet.ts'
@@ -45,7 +45,7 @@ const packet: fc.Arbitrary<Packet> = fc
     hints: fc.array(hint, { maxLength: 60 }),
   })
   .map(({ life: one, updates, hints, ...rest }) => {
-    let room = packetRoom(rest.body)
+    let room = packetCapacity(rest.body)
     const fit: Update[] = []
     for (const news of updates) {
       if (updateBytes(news) > room) continue
@@ -64,7 +64,7 @@ it('a packet is read as it was written, and is never larger than a datagram may 
   fc.assert(
     fc.property(packet, (p) => {
       const bytes = writePacket(p)
-      assert.ok(bytes.length + PACKET_SEAL_BYTES <= PACKET_BYTES_MAX)
+      assert.ok(bytes.length + PACKET_ENCRYPTION_BYTES <= PACKET_BYTES_MAX)
       assert.deepEqual(readPacket(bytes), structuredClone(p))
     }),
   )
@@ -74,7 +74,7 @@ it('the sizes that packets are packed by are those that are written', () => {
   fc.assert(
     fc.property(packet, (p) => {
       const counted = p.updates.reduce((sum, one) => sum + updateBytes(one), 0)
-      const free = packetRoom(p.body) - counted - p.hints.length * HINT_BYTES
+      const free = packetCapacity(p.body) - counted - p.hints.length * HINT_BYTES
       assert.equal(writePacket(p).length, PLAIN_BYTES_MAX - free)
     }),
   )

@@ -3,7 +3,7 @@
 
 import { encodeSnapshot } from '../../../core/metadata/snapshot.ts'
 import type { Clock } from '../../../ports/clock.ts'
-import { foundNoRoom } from '../../../ports/disk.ts'
+import { isDiskFullError } from '../../../ports/disk.ts'
 import type { Log } from '../../../ports/log.ts'
 import type { Journal } from '../../../storage/journal/journal.ts'
 import type { RaftReplica } from './raft-replica.ts'
@@ -47,7 +47,7 @@ export class Checkpoints {
   tick(): void {
     const { journal } = this.host
     if (journal.filesInUse <= FILES_MAX) return
-    const oldest = journal.holdsBack
+    const oldest = journal.oldestPinningShard
     if (oldest !== undefined) this.start(oldest)
   }
 
@@ -72,7 +72,7 @@ export class Checkpoints {
       this.lastBytes.set(shard, await replica.checkpoint())
       this.fullUntilMs = undefined
     } catch (error) {
-      if (!foundNoRoom(error)) {
+      if (!isDiskFullError(error)) {
         this.host.failed(error as Error)
         return
       }

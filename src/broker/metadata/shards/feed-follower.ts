@@ -9,9 +9,9 @@ import type { Feed, FeedSnapshot, PeerMessage } from '../../../wire/peer/types.t
 import { entriesFault, stateFault } from './message-validation.ts'
 import type { ShardStateMachine } from './shard-state-machine.ts'
 
-const ASK_MS = 2000
+const RENEW_MS = 2000
 /** Switch to another source after this long without a message. */
-const LOST_MS = 2 * ASK_MS
+const LOST_MS = 2 * RENEW_MS
 const RETRY_MS = 200
 
 interface Following {
@@ -55,7 +55,7 @@ export class FeedFollower {
     const source = silent || leader === undefined ? (feed.source ?? host.anyone()) : leader
     const before = feed.source
     feed.source = silent && source === before ? host.anyone() : source
-    feed.askDueMs = now + (feed.source === undefined || silent ? RETRY_MS : ASK_MS)
+    feed.askDueMs = now + (feed.source === undefined || silent ? RETRY_MS : RENEW_MS)
     // Another source's snapshot may differ byte for byte, so discard the partial one.
     if (feed.source !== before) feed.incoming = undefined
     this.request(copy, feed)
@@ -76,7 +76,7 @@ export class FeedFollower {
   }
 
   /** Switches to the new leader, which has the most recent entries. */
-  leaderChanged(shard: number): void {
+  onLeaderChanged(shard: number): void {
     const feed = this.following.get(shard)
     if (feed === undefined) return
     const now = this.host.clock.monotonic()
@@ -86,15 +86,19 @@ export class FeedFollower {
   }
 
   /** Applies a feed message. Returns the reason if it is invalid; the next request retries. */
-  told(from: NodeId, copy: ShardStateMachine, message: Feed | FeedSnapshot): string | undefined {
-    if (message.kind === 'feed-snapshot') return this.toldSnapshot(from, copy, message)
+  onMessage(
+    from: NodeId,
+    copy: ShardStateMachine,
+    message: Feed | FeedSnapshot,
+  ): string | undefined {
+    if (message.kind === 'feed-snapshot') return this.onSnapshotChunk(from, copy, message)
     const fault = entriesFault(message.entries)
-    if (fault === undefined) this.toldEntries(from, copy, message)
+    if (fault === undefined) this.onEntries(from, copy, message)
     return fault
   }
 
-  private toldEntries(from: NodeId, copy: ShardStateMachine, { entries }: Feed): void {
-    const feed = this.heard(from, copy.shard)
+  private onEntries(from: NodeId, copy: ShardStateMachine, { entries }: Feed): void {
+    const feed = this.touch(from, copy.shard)
     if (feed === undefined) return
     const first = entries[0]?.index ?? 0
     if (first > copy.appliedIndex + 1) this.ask(copy, feed, this.host.clock.monotonic())
@@ -102,12 +106,12 @@ export class FeedFollower {
     if ((feed.incoming?.index ?? 0) <= copy.appliedIndex) feed.incoming = undefined
   }
 
-  private toldSnapshot(
+  private onSnapshotChunk(
     from: NodeId,
     copy: ShardStateMachine,
     part: FeedSnapshot,
   ): string | undefined {
-    const feed = this.heard(from, copy.shard)
+    const feed = this.touch(from, copy.shard)
     if (feed === undefined || from !== feed.source) return undefined
     const { index, term, members, totalBytes, offset, bytes } = part
     if (offset === 0) feed.incoming = { index, parts: [], bytes: 0 }
@@ -116,7 +120,7 @@ export class FeedFollower {
     incoming.parts.push(bytes)
     incoming.bytes += bytes.length
     if (incoming.bytes < totalBytes) {
-      feed.askDueMs = this.host.clock.monotonic() + ASK_MS
+      feed.askDueMs = this.host.clock.monotonic() + RENEW_MS
       this.request(copy, feed)
       return undefined
     }
@@ -128,14 +132,14 @@ export class FeedFollower {
   }
 
   /** Drops a source that can no longer serve the feed. */
-  ended(from: NodeId, shard: number): void {
+  onFeedEnd(from: NodeId, shard: number): void {
     const feed = this.following.get(shard)
     if (feed?.source !== from) return
     feed.source = undefined
     feed.askDueMs = this.host.clock.monotonic() + RETRY_MS
   }
 
-  private heard(from: NodeId, shard: number): Following | undefined {
+  private touch(from: NodeId, shard: number): Following | undefined {
     const feed = this.following.get(shard)
     if (feed === undefined) return undefined
     if (from === feed.source) feed.heardAtMs = this.host.clock.monotonic()

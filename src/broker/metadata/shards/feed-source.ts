@@ -24,7 +24,7 @@ export class FeedSource {
   }
 
   /** Starts or renews a subscription. `applied` is the local applied index. */
-  asked(
+  onRequest(
     node: NodeId,
     replica: RaftReplica,
     applied: number,
@@ -47,7 +47,7 @@ export class FeedSource {
   }
 
   /** Pushes newly applied entries to subscribers. */
-  advanced(replica: RaftReplica, applied: number, now: number): void {
+  onAdvanced(replica: RaftReplica, applied: number, now: number): void {
     const all = this.followers.get(replica.shard)
     if (all === undefined) return
     for (const [node, follower] of all) {

@@ -13,7 +13,7 @@ export function journaledState(recovered: ReadonlyMap<number, RecoveredShard>): 
   const all = emptyState()
   for (const [shard, found] of recovered) {
     const { snapshot, entries } = restoreShard(shard, found)
-    const copy = new ShardStateMachine(shard, NOBODY)
+    const copy = new ShardStateMachine(shard, NO_LISTENER)
     if (snapshot !== undefined) copy.install(snapshot)
     copy.apply(entries)
     for (const topic of copy.state.topics.values()) putTopic(all, topic)
@@ -21,4 +21,4 @@ export function journaledState(recovered: ReadonlyMap<number, RecoveredShard>): 
   return all
 }
 
-const NOBODY = { changed: () => {}, applied: () => {}, advanced: () => {} }
+const NO_LISTENER = { changed: () => {}, applied: () => {}, advanced: () => {} }

@@ -6,12 +6,12 @@ import { TERMS_AHEAD_MAX } from './message-validation.ts'
 
 export class LeaderCache {
   private readonly known: (ShardLeader | undefined)[]
-  private readonly onNews: (shard: number) => void
+  private readonly onNewLeader: (shard: number) => void
 
   /** The callback fires when a leader with a higher term is recorded. */
   constructor(shards: number, onNews: (shard: number) => void) {
     this.known = Array.from({ length: shards })
-    this.onNews = onNews
+    this.onNewLeader = onNews
   }
 
   get(shard: number): ShardLeader | undefined {
@@ -24,6 +24,6 @@ export class LeaderCache {
     // An implausibly high term would mask every real leader from then on.
     if (leader.term > before + TERMS_AHEAD_MAX) return
     this.known[shard] = leader
-    this.onNews(shard)
+    this.onNewLeader(shard)
   }
 }

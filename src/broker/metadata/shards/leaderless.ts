@@ -2,16 +2,16 @@
 
 import type { Log } from '../../../ports/log.ts'
 
-const TELL_MS = 5000
-const LOOK_MS = 500
+const WARN_AFTER_MS = 5000
+const CHECK_INTERVAL_MS = 500
 
-export class Leaderless {
+export class LeaderlessMonitor {
   private readonly log: Log
   private readonly count: () => number
-  private lookAtMs = 0
+  private nextCheckMs = 0
   /** Time since which every check has found a leaderless shard. */
   private sinceMs: number | undefined
-  private told = false
+  private warned = false
 
   /** `count` returns the current number of leaderless shards. */
   constructor(log: Log, count: () => number) {
@@ -20,23 +20,23 @@ export class Leaderless {
   }
 
   tick(now: number): void {
-    if (now < this.lookAtMs) return
-    this.lookAtMs = now + LOOK_MS
+    if (now < this.nextCheckMs) return
+    this.nextCheckMs = now + CHECK_INTERVAL_MS
     const shards = this.count()
-    if (shards === 0) this.well()
+    if (shards === 0) this.onHealthy()
     else this.missing(shards, now)
   }
 
-  private well(): void {
-    if (this.told) this.log.info('all metadata shards on this broker have a leader again')
+  private onHealthy(): void {
+    if (this.warned) this.log.info('all metadata shards on this broker have a leader again')
     this.sinceMs = undefined
-    this.told = false
+    this.warned = false
   }
 
   private missing(shards: number, now: number): void {
     this.sinceMs ??= now
-    if (this.told || now - this.sinceMs < TELL_MS) return
-    this.told = true
+    if (this.warned || now - this.sinceMs < WARN_AFTER_MS) return
+    this.warned = true
     this.log.warn('metadata shards have no leader: a quorum of their replicas is unreachable', {
       shards,
     })

@@ -15,13 +15,13 @@ import type { ShardsOptions } from './types.ts'
 /** Largest plausible term jump. Exhausting the terms would leave a shard leaderless forever. */
 export const TERMS_AHEAD_MAX: number = 2 ** 20
 
-const TOLD_EVERY_MS = 60_000
-const TOLD_MAX = 256
+const LOG_INTERVAL_MS = 60_000
+const LOG_KEYS_MAX = 256
 
 export class InvalidMessageReporter {
   private readonly ports: Pick<ShardsOptions['ports'], 'clock' | 'log'>
   private readonly count: Counter
-  private readonly seldom = new LogRateLimiter(TOLD_EVERY_MS, TOLD_MAX)
+  private readonly rateLimiter = new LogRateLimiter(LOG_INTERVAL_MS, LOG_KEYS_MAX)
 
   constructor(ports: ShardsOptions['ports']) {
     this.ports = ports
@@ -31,9 +31,9 @@ export class InvalidMessageReporter {
     )
   }
 
-  dropped(from: NodeId, shard: number, why: string): void {
+  report(from: NodeId, shard: number, why: string): void {
     this.count.add(1)
-    const more = this.seldom.next(from, this.ports.clock.monotonic())
+    const more = this.rateLimiter.next(from, this.ports.clock.monotonic())
     if (more === undefined) return
     this.ports.log.warn(
       'dropped an invalid metadata message: the sender runs a newer version or is not part of this cluster. Upgrade this broker, or set cluster_key',

@@ -1,17 +1,17 @@
 // Deduplicates resent proposals within a leader's term. Each proposal carries a low-water mark
 // (`below`) under which the proposer knows every outcome, so only proposals in flight are tracked.
 
-interface FromOne {
+interface ProposerState {
   below: number
   readonly taken: Set<number>
 }
 
 export class ProposalDeduplicator {
   private term = 0
-  private readonly from = new Map<string, FromOne>()
+  private readonly from = new Map<string, ProposerState>()
 
   /** Whether the proposal was already accepted in this term. */
-  knows(term: number, proposer: string, number: number, below: number): boolean {
+  isDuplicate(term: number, proposer: string, number: number, below: number): boolean {
     if (term !== this.term) {
       this.term = term
       this.from.clear()
@@ -28,7 +28,7 @@ export class ProposalDeduplicator {
     this.of(proposer).taken.add(number)
   }
 
-  private of(proposer: string): FromOne {
+  private of(proposer: string): ProposerState {
     let one = this.from.get(proposer)
     if (one === undefined) {
       one = { below: 0, taken: new Set() }

@@ -124,7 +124,7 @@ export class Proposals {
   }
 
   /** Retries the shard's proposals after a leader change. */
-  leaderChanged(shard: number): void {
+  onLeaderChanged(shard: number): void {
     const now = this.host.clock.monotonic()
     for (const pending of this.pending.values()) {
       if (pending.shard === shard) this.attempt(pending, now)
@@ -139,22 +139,22 @@ export class Proposals {
     if (over) return this.refuse(pending, 'the term of the proposing leader has ended')
     if (leader === undefined) {
       pending.dueMs = now + ASK_MS
-      this.askWhoLeads(pending)
+      this.lookUpLeader(pending)
       return
     }
     pending.dueMs = now + OFFER_AGAIN_MS
     if (offered === undefined) pending.offered = { term: leader.term, times: 1, taken: false }
     else {
       // Still no outcome, so the presumed leader may be down.
-      this.askWhoLeads(pending)
+      this.lookUpLeader(pending)
       if (offered.term !== leader.term || offered.taken) return
       offered.times++
     }
     const answer = host.offer(leader.node, this.offerOf(pending, leader.term, pending.command))
-    if (answer !== undefined) this.answered(answer)
+    if (answer !== undefined) this.onResponse(answer)
   }
 
-  private askWhoLeads(pending: Pending): void {
+  private lookUpLeader(pending: Pending): void {
     const someone = this.host.anyone()
     if (someone !== undefined) this.host.offer(someone, this.offerOf(pending, 0, EMPTY))
   }
@@ -165,7 +165,7 @@ export class Proposals {
     return { shard, term, proposer, number, below: first?.number ?? number, command }
   }
 
-  answered({ number, term, refusal }: ProposeAnswer): void {
+  onResponse({ number, term, refusal }: ProposeAnswer): void {
     const id = proposalId(this.host.proposer, number)
     const pending = this.pending.get(id)
     const offered = pending?.offered
@@ -184,7 +184,7 @@ export class Proposals {
     pending.reject(new EastGuardError('STORAGE_FULL', 'there is no space for more metadata'))
   }
 
-  applied(id: ProposalId, result: Result): void {
+  onApplied(id: ProposalId, result: Result): void {
     const pending = this.pending.get(id)
     if (pending === undefined) return
     this.forget(id)
@@ -192,14 +192,14 @@ export class Proposals {
   }
 
   /** Retries proposals lost in a term change; fails those a snapshot may hide (`jumped`). */
-  advanced(copy: ShardStateMachine, jumped: boolean): void {
+  onAdvanced(copy: ShardStateMachine, jumped: boolean): void {
     if (!jumped && this.terms.get(copy.shard) === copy.appliedTerm) return
     this.terms.set(copy.shard, copy.appliedTerm)
     const now = this.host.clock.monotonic()
     for (const [id, pending] of this.pending) {
       const { shard, offered } = pending
       if (shard !== copy.shard || offered === undefined) continue
-      if (jumped && copy.appliedTerm >= offered.term) this.lose(id, pending)
+      if (jumped && copy.appliedTerm >= offered.term) this.rejectAsUnknown(id, pending)
       else if (copy.appliedTerm > offered.term) {
         pending.offered = undefined
         this.attempt(pending, now)
@@ -231,7 +231,7 @@ export class Proposals {
   }
 
   private giveUp(id: ProposalId, pending: Pending): void {
-    if (pending.offered !== undefined) return this.lose(id, pending)
+    if (pending.offered !== undefined) return this.rejectAsUnknown(id, pending)
     this.refuse(pending, pending.why)
   }
 
@@ -240,7 +240,7 @@ export class Proposals {
     pending.reject(unavailable(pending.shard, why))
   }
 
-  private lose(id: ProposalId, pending: Pending): void {
+  private rejectAsUnknown(id: ProposalId, pending: Pending): void {
     this.forget(id)
     const message = `a change to metadata shard ${pending.shard} may or may not have been applied: contact with its leader was lost`
     pending.reject(new EastGuardError('TIMEOUT', message, { detail: { shard: pending.shard } }))

@@ -34,40 +34,40 @@ const NODE_ID_DIGITS = 32
 /** Estimated journal overhead per message. */
 const MESSAGE_OVERHEAD_BYTES = 1024
 
-export interface MembershipsHost {
+export interface RaftGroupsHost {
   copyOf(shard: number): ShardStateMachine
   /** Reports the leader known to a local replica. */
-  led(shard: number, node: NodeId, term: number): void
+  onLeader(shard: number, node: NodeId, term: number): void
   /** Delivers a read index; undefined means the requester must retry with the leader. */
-  index(asker: NodeId, shard: number, id: number, index: number | undefined): void
+  onReadIndex(asker: NodeId, shard: number, id: number, index: number | undefined): void
   failed(error: Error): void
 }
 
 export class RaftGroups {
-  readonly turns: RaftScheduler
+  readonly scheduler: RaftScheduler
   private readonly options: ShardsOptions
-  private readonly doubts: InvalidMessageReporter
-  private readonly host: MembershipsHost
+  private readonly invalidMessages: InvalidMessageReporter
+  private readonly host: RaftGroupsHost
   private readonly replicas = new Map<number, RaftReplica>()
-  private readonly accepted = new Map<number, ProposalDeduplicator>()
+  private readonly deduplicators = new Map<number, ProposalDeduplicator>()
   private readonly feedSource: FeedSource
   private readonly checkpoints: Checkpoints
   /** Number of the last heartbeat interval on the local clock. */
   private beat = 0
 
-  constructor(options: ShardsOptions, doubts: InvalidMessageReporter, host: MembershipsHost) {
+  constructor(options: ShardsOptions, doubts: InvalidMessageReporter, host: RaftGroupsHost) {
     this.options = options
-    this.doubts = doubts
+    this.invalidMessages = doubts
     this.host = host
     const { journal, snapshotBytesLeast, ports } = options
-    this.turns = new RaftScheduler({
+    this.scheduler = new RaftScheduler({
       clock: ports.clock,
       journal,
       send: (to, messages) => options.send(to, messages),
-      took: (replica, effects) => this.took(replica, effects),
+      onEffects: (replica, effects) => this.applyEffects(replica, effects),
       failed: (error) => host.failed(error),
     })
-    this.feedSource = new FeedSource((to, message) => this.turns.send(to, message))
+    this.feedSource = new FeedSource((to, message) => this.scheduler.send(to, message))
     this.checkpoints = new Checkpoints({
       journal,
       clock: ports.clock,
@@ -98,7 +98,7 @@ export class RaftGroups {
     if (snapshot !== undefined) copy.install(snapshot)
     // No log entry records the initial membership.
     if (replica.raft.members.voters.length > 0) copy.members ??= replica.raft.members
-    this.turns.mark(replica)
+    this.scheduler.mark(replica)
     return replica
   }
 
@@ -131,7 +131,7 @@ export class RaftGroups {
    * Whether this broker is a member with a known leader. Membership alone is not enough: a replica
    * removed while offline never learns of its removal through Raft.
    */
-  hears(shard: number): boolean {
+  isActiveMember(shard: number): boolean {
     return this.isMember(shard) && this.replicas.get(shard)?.raft.leader !== undefined
   }
 
@@ -174,54 +174,54 @@ export class RaftGroups {
     const leadersToo = beat !== this.beat
     this.beat = beat
     for (const replica of this.replicas.values()) {
-      if (replica.waits || replica.raft.nextTick > now) continue
+      if (replica.isWaitingForSpace || replica.raft.nextTick > now) continue
       if (!leadersToo && replica.raft.role === 'leader') continue
       replica.raft.tick(now)
-      this.turns.mark(replica)
+      this.scheduler.mark(replica)
     }
     this.checkpoints.tick()
   }
 
   raftMessage(shard: number, message: Message): void {
     // Drop the message if the disk is full. The sender treats it as network loss.
-    if (isLong(message) && !this.options.journal.hasRoom(bytesOf(message))) return
+    if (hasPayload(message) && !this.options.journal.hasRoom(bytesOf(message))) return
     const replica = this.replicas.get(shard) ?? this.add(shard, undefined)
-    if (replica.waits) return
+    if (replica.isWaitingForSpace) return
     const fault = raftFault(message, replica.raft)
-    if (fault !== undefined) return this.doubts.dropped(message.from, shard, fault)
+    if (fault !== undefined) return this.invalidMessages.report(message.from, shard, fault)
     replica.raft.receive(message, this.now)
-    this.turns.mark(replica)
+    this.scheduler.mark(replica)
   }
 
-  private took(replica: RaftReplica, effects: Effects): void {
+  private applyEffects(replica: RaftReplica, effects: Effects): void {
     const { shard, raft } = replica
     const copy = this.host.copyOf(shard)
     const before = copy.appliedIndex
     if (effects.installed && effects.snapshot !== undefined) copy.install(effects.snapshot)
     copy.apply(effects.committed)
     if (copy.appliedIndex > before) {
-      this.feedSource.advanced(replica, raft.appliedIndex, this.now)
+      this.feedSource.onAdvanced(replica, raft.appliedIndex, this.now)
       this.checkpoints.applied(shard)
     }
     for (const { id, index } of effects.reads) {
       const asker = nodeId(id.slice(0, NODE_ID_DIGITS))
-      this.host.index(asker, shard, Number(id.slice(NODE_ID_DIGITS)), index)
+      this.host.onReadIndex(asker, shard, Number(id.slice(NODE_ID_DIGITS)), index)
     }
-    if (raft.leader !== undefined) this.host.led(shard, raft.leader, raft.term)
+    if (raft.leader !== undefined) this.host.onLeader(shard, raft.leader, raft.term)
   }
 
   // As a leader.
 
   /** Appends a proposal. Returns the refusal, or undefined if it was accepted. */
-  take(from: NodeId, offer: Propose): Refusal | undefined {
+  acceptProposal(from: NodeId, offer: Propose): Refusal | undefined {
     const { shard, term, proposer, number, below, command } = offer
     const replica = this.replicas.get(shard)
     if (replica?.raft.role !== 'leader' || replica.raft.term !== term) return 'not-leader'
-    const accepted = this.acceptedOf(shard)
-    if (accepted.knows(term, proposer, number, below)) return undefined
+    const accepted = this.deduplicatorOf(shard)
+    if (accepted.isDuplicate(term, proposer, number, below)) return undefined
     const fault = commandFault(command)
     if (fault !== undefined) {
-      this.doubts.dropped(from, shard, fault)
+      this.invalidMessages.report(from, shard, fault)
       return 'not-understood'
     }
     // Keep the remaining disk space for deletions.
@@ -232,15 +232,15 @@ export class RaftGroups {
     const result = replica.raft.propose(proposalId(proposer, number), command)
     if (typeof result !== 'number') return result
     accepted.add(proposer, number)
-    this.turns.mark(replica)
+    this.scheduler.mark(replica)
     return undefined
   }
 
-  private acceptedOf(shard: number): ProposalDeduplicator {
-    let accepted = this.accepted.get(shard)
+  private deduplicatorOf(shard: number): ProposalDeduplicator {
+    let accepted = this.deduplicators.get(shard)
     if (accepted === undefined) {
       accepted = new ProposalDeduplicator()
-      this.accepted.set(shard, accepted)
+      this.deduplicators.set(shard, accepted)
     }
     return accepted
   }
@@ -248,12 +248,12 @@ export class RaftGroups {
   /** Starts a ReadIndex request. The result is delivered through the host. */
   read(asker: NodeId, shard: number, id: number): void {
     const replica = this.replicas.get(shard)
-    if (replica === undefined || replica.waits) {
-      this.host.index(asker, shard, id, undefined)
+    if (replica === undefined || replica.isWaitingForSpace) {
+      this.host.onReadIndex(asker, shard, id, undefined)
       return
     }
     replica.raft.read(`${asker}${id}`, this.now)
-    this.turns.mark(replica)
+    this.scheduler.mark(replica)
   }
 
   /** Serves a feed request. Returns false if not a member, or leaderless with no newer entry. */
@@ -261,8 +261,8 @@ export class RaftGroups {
     const { shard, fromIndex } = request
     const replica = this.replicas.get(shard)
     if (replica === undefined || !this.isMember(shard)) return false
-    if (!this.hears(shard) && replica.raft.appliedIndex < fromIndex) return false
-    this.feedSource.asked(to, replica, replica.raft.appliedIndex, request, this.now)
+    if (!this.isActiveMember(shard) && replica.raft.appliedIndex < fromIndex) return false
+    this.feedSource.onRequest(to, replica, replica.raft.appliedIndex, request, this.now)
     return true
   }
 
@@ -270,7 +270,7 @@ export class RaftGroups {
     const replica = this.replicas.get(shard)
     if (replica === undefined) return 'not-leader'
     const result = replica.raft.change(id, change, this.now)
-    this.turns.mark(replica)
+    this.scheduler.mark(replica)
     return typeof result === 'number' ? undefined : result
   }
 
@@ -284,8 +284,8 @@ export class RaftGroups {
   }
 
   private transfer(replica: RaftReplica, to: NodeId): Refusal | undefined {
-    const refusal = replica.raft.handOver(to, this.now)
-    this.turns.mark(replica)
+    const refusal = replica.raft.transferLeadership(to, this.now)
+    this.scheduler.mark(replica)
     return refusal
   }
 
@@ -303,13 +303,13 @@ export class RaftGroups {
 
   /** Resolves when all snapshot writes have finished. */
   async close(): Promise<void> {
-    this.turns.stop()
+    this.scheduler.stop()
     await Promise.all(Array.from(this.replicas.values(), (replica) => replica.close()))
   }
 }
 
 /** Whether the message carries data to store. Terms and votes use reserved space. */
-function isLong(message: Message): boolean {
+function hasPayload(message: Message): boolean {
   return message.kind === 'snapshot' || (message.kind === 'append' && message.entries.length > 0)
 }
 

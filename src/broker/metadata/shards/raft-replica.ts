@@ -13,7 +13,7 @@ import { Raft } from '../../../core/raft/raft.ts'
 import type { Effects, RaftOptions } from '../../../core/raft/types.ts'
 import type { Entry, Members, Snapshot } from '../../../model/raft.ts'
 import type { Clock } from '../../../ports/clock.ts'
-import { foundNoRoom } from '../../../ports/disk.ts'
+import { isDiskFullError } from '../../../ports/disk.ts'
 import type { Log } from '../../../ports/log.ts'
 import type { Journal } from '../../../storage/journal/journal.ts'
 import {
@@ -25,7 +25,7 @@ import {
 } from './records.ts'
 
 const NOTHING = { snapshot: undefined, records: [] }
-const ROOM_POLL_MS = 1000
+const SPACE_POLL_MS = 1000
 
 export interface ReplicaHost {
   readonly journal: Journal
@@ -39,7 +39,7 @@ export class RaftReplica {
   /** True while effects are being persisted. */
   busy = false
   /** True while waiting for disk space. The replica ignores messages and ticks meanwhile. */
-  waits = false
+  isWaitingForSpace = false
   private readonly host: ReplicaHost
   private readonly journal: Journal
   private closing = false
@@ -85,32 +85,32 @@ export class RaftReplica {
 
   private install({ entries }: Effects): Promise<void> {
     const { journal } = this
-    return this.alone(async () => {
-      while (!(await this.savedIfRoom())) await this.pause()
+    return this.runExclusive(async () => {
+      while (!(await this.trySave())) await this.pause()
       this.append(entries)
       await journal.sync()
     })
   }
 
-  private async savedIfRoom(): Promise<boolean> {
+  private async trySave(): Promise<boolean> {
     try {
       await this.save(this.journal.nextPosition)
-      this.waits = false
+      this.isWaitingForSpace = false
       return true
     } catch (error) {
-      if (!foundNoRoom(error) || this.closing) throw error
-      const { shard, waits } = this
+      if (!isDiskFullError(error) || this.closing) throw error
+      const { shard, isWaitingForSpace: waits } = this
       const message =
         'No disk space for the snapshot of a metadata shard; retrying until space is free'
       if (!waits) this.host.log.warn(message, { shard, err: error })
-      this.waits = true
+      this.isWaitingForSpace = true
       return false
     }
   }
 
   private pause(): Promise<void> {
     return new Promise((resolve) => {
-      this.host.clock.after(ROOM_POLL_MS, resolve)
+      this.host.clock.after(SPACE_POLL_MS, resolve)
     })
   }
 
@@ -120,7 +120,7 @@ export class RaftReplica {
    */
   checkpoint(): Promise<number> {
     const { raft, journal } = this
-    return this.alone(async () => {
+    return this.runExclusive(async () => {
       const { lastIndex, snapshot } = raft.log
       const rest = raft.log.slice((snapshot?.index ?? 0) + 1, lastIndex, Number.POSITIVE_INFINITY)
       const position = journal.nextPosition
@@ -137,7 +137,7 @@ export class RaftReplica {
     await this.saving
   }
 
-  private alone<T>(save: () => Promise<T>): Promise<T> {
+  private runExclusive<T>(save: () => Promise<T>): Promise<T> {
     const saved = this.saving.then(save)
     this.saving = saved.catch(() => undefined)
     return saved

@@ -13,24 +13,24 @@ import type { Journal } from '../../../storage/journal/journal.ts'
 import type { PeerMessage } from '../../../wire/peer/types.ts'
 import type { RaftReplica } from './raft-replica.ts'
 
-export interface TurnsHost {
+export interface RaftSchedulerHost {
   readonly clock: Clock
   readonly journal: Journal
   send(to: NodeId, messages: readonly PeerMessage[]): void
   /** Applies effects that need not wait for the local sync. An exception stops the broker. */
-  took(replica: RaftReplica, effects: Effects): void
+  onEffects(replica: RaftReplica, effects: Effects): void
   /** Reports a disk or decoding failure. The broker must stop. */
   failed(error: Error): void
 }
 
 export class RaftScheduler {
-  private readonly host: TurnsHost
+  private readonly host: RaftSchedulerHost
   private readonly marked = new Set<RaftReplica>()
   private readonly outgoing = new Map<NodeId, PeerMessage[]>()
   private scheduled = false
   private stopped = false
 
-  constructor(host: TurnsHost) {
+  constructor(host: RaftSchedulerHost) {
     this.host = host
   }
 
@@ -80,11 +80,11 @@ export class RaftScheduler {
       // Common on idle shards, where heartbeat responses change nothing.
       if (!replica.raft.hasWork) continue
       const effects = replica.raft.take()
-      this.say(replica, effects.messages)
-      this.host.took(replica, effects)
+      this.sendAll(replica, effects.messages)
+      this.host.onEffects(replica, effects)
       const written = replica.write(effects)
       if (written === false) {
-        this.say(replica, effects.messagesAfterSync)
+        this.sendAll(replica, effects.messagesAfterSync)
         continue
       }
       replica.busy = true
@@ -103,7 +103,7 @@ export class RaftScheduler {
         for (const [replica, effects] of taken) {
           replica.busy = false
           replica.raft.persisted(effects.mark)
-          this.say(replica, effects.messagesAfterSync)
+          this.sendAll(replica, effects.messagesAfterSync)
           this.marked.add(replica)
         }
         this.run()
@@ -115,7 +115,7 @@ export class RaftScheduler {
     )
   }
 
-  private say({ shard }: RaftReplica, messages: readonly Message[]): void {
+  private sendAll({ shard }: RaftReplica, messages: readonly Message[]): void {
     for (const message of messages) this.send(message.to, { kind: 'raft', shard, message })
   }
 

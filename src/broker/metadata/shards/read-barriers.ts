@@ -8,10 +8,10 @@ import type { ShardLeader } from '../../../wire/peer/types.ts'
 import { unavailable } from './proposals.ts'
 import type { ShardStateMachine } from './shard-state-machine.ts'
 
-const ASK_AGAIN_MS = 500
+const RESEND_MS = 500
 const RETRY_MS = 50
 
-export interface ReadsHost {
+export interface ReadBarriersHost {
   readonly clock: Clock
   readonly timeoutMs: number
   /** Request ids start after this number. */
@@ -33,13 +33,13 @@ interface Read {
 }
 
 export class ReadBarriers {
-  private readonly host: ReadsHost
+  private readonly host: ReadBarriersHost
   private readonly reads = new Map<number, Read>()
   /** Reads not yet sent, by shard. */
   private readonly gathering = new Map<number, Read>()
   private last: number
 
-  constructor(host: ReadsHost) {
+  constructor(host: ReadBarriersHost) {
     this.host = host
     this.last = host.asked
   }
@@ -85,7 +85,7 @@ export class ReadBarriers {
     // A leader that did not respond may be down, so try another broker.
     const to = leader === undefined || read.sent ? host.anyone() : leader.node
     read.sent = to === leader?.node
-    read.dueMs = host.clock.monotonic() + (read.sent ? ASK_AGAIN_MS : RETRY_MS)
+    read.dueMs = host.clock.monotonic() + (read.sent ? RESEND_MS : RETRY_MS)
     if (to !== undefined) host.ask(to, read.shard, id)
   }
 
@@ -100,7 +100,7 @@ export class ReadBarriers {
     }
   }
 
-  leaderChanged(shard: number): void {
+  onLeaderChanged(shard: number): void {
     for (const [id, read] of this.reads) {
       if (read.shard !== shard || read.index !== undefined) continue
       read.sent = false
@@ -109,7 +109,7 @@ export class ReadBarriers {
   }
 
   /** Handles a response. `index` is undefined if the responder is not the leader. */
-  answered(id: number, index: number | undefined): void {
+  onResponse(id: number, index: number | undefined): void {
     const read = this.reads.get(id)
     if (read === undefined || read.index !== undefined) return
     if (index === undefined) {
@@ -121,7 +121,7 @@ export class ReadBarriers {
     this.settle(id, read)
   }
 
-  advanced(copy: ShardStateMachine): void {
+  onAdvanced(copy: ShardStateMachine): void {
     for (const [id, read] of this.reads) if (read.shard === copy.shard) this.settle(id, read)
   }
 

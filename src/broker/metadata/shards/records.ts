@@ -23,7 +23,7 @@ const KIND_ENTRY = 2
 const KIND_FOUNDED = 3
 const VERSION = 1
 
-const NOBODY: Members = { voters: [], learners: [] }
+const NO_MEMBERS: Members = { voters: [], learners: [] }
 
 export function hardStateRecord(hardState: HardState): Uint8Array {
   const w = new ByteWriter(32).u8(KIND_HARD_STATE)
@@ -65,7 +65,7 @@ export function restoreShard(shard: number, found: RecoveredShard): Restored {
 function restore({ snapshot: bytes, records }: RecoveredShard): Restored {
   let hardState: HardState = { term: 0, vote: undefined }
   let snapshot: Snapshot | undefined
-  let members = NOBODY
+  let members = NO_MEMBERS
   const entries: Entry[] = []
   if (bytes !== undefined) {
     const read = decodeShardSnapshot(bytes)

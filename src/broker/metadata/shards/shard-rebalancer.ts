@@ -25,13 +25,13 @@ const HAND_OVER_PAUSE_MS = 2000
 const HAND_OVER_PAUSE_MAX_MS = 10_000
 
 /** The live brokers according to SWIM. */
-export interface BrokerSight {
+export interface LiveBrokers {
   /** Monotonic time since which the view is stable; undefined while it is changing. */
   readonly stableSince: number | undefined
   readonly brokers: readonly RingNode[]
 }
 
-export interface KeeperOptions {
+export interface ShardRebalancerOptions {
   readonly clock: Clock
   readonly log: Log
   readonly shards: Pick<Shards, 'count' | 'view' | 'change' | 'handOver' | 'readBarrier'>
@@ -43,13 +43,13 @@ export interface KeeperOptions {
   readonly stableMs: number
   /** How long a broker may be down before it is replaced. */
   readonly replaceMs: number
-  sight(): BrokerSight
+  sight(): LiveBrokers
   /** Registered brokers, from shard 0. */
   nodes(): ReadonlyMap<NodeId, NodeRecord>
 }
 
 export class ShardRebalancer {
-  private readonly options: KeeperOptions
+  private readonly options: ShardRebalancerOptions
   private timer: Timer | undefined
   /** Brokers seen recently. `goneSince` is undefined while the broker is alive. */
   private readonly seen = new Map<NodeId, { broker: RingNode; goneSince: number | undefined }>()
@@ -57,12 +57,12 @@ export class ShardRebalancer {
   private readonly handed = new Map<number, { readonly at: number; readonly pauseMs: number }>()
   private readonly startedAt: number
   /** Whether the broker registry has passed a read barrier since start-up. */
-  private knows: 'no' | 'asks' | 'yes' = 'no'
+  private registryLoaded: 'no' | 'asks' | 'yes' = 'no'
   private planned: readonly (readonly NodeId[])[] = []
   private plannedOf = ''
   private stopped = false
 
-  constructor(options: KeeperOptions) {
+  constructor(options: ShardRebalancerOptions) {
     this.options = options
     this.startedAt = options.clock.monotonic()
     this.arm()
@@ -88,9 +88,9 @@ export class ShardRebalancer {
     const { clock, stableMs, shards } = this.options
     const now = clock.monotonic()
     const { stableSince, brokers } = this.options.sight()
-    this.look(brokers, now)
+    this.updateLiveness(brokers, now)
     if (stableSince === undefined || now - stableSince < stableMs) return
-    if (this.knows !== 'yes' || this.mayStillCome(now)) return this.ask()
+    if (this.registryLoaded !== 'yes' || this.isAwaitingBrokers(now)) return this.loadRegistry()
     const plan = this.plan(now)
     const alive = new Set(brokers.map(({ node }) => node))
     let begun = 0
@@ -100,21 +100,21 @@ export class ShardRebalancer {
     }
   }
 
-  private ask(): void {
-    if (this.knows !== 'no') return
-    this.knows = 'asks'
+  private loadRegistry(): void {
+    if (this.registryLoaded !== 'no') return
+    this.registryLoaded = 'asks'
     this.options.shards.readBarrier(0).then(
       () => {
-        this.knows = 'yes'
+        this.registryLoaded = 'yes'
       },
       () => {
-        this.knows = 'no'
+        this.registryLoaded = 'no'
       },
     )
   }
 
   /** After a full cluster restart, registered brokers get `replaceMs` to appear. */
-  private mayStillCome(now: number): boolean {
+  private isAwaitingBrokers(now: number): boolean {
     if (now - this.startedAt > this.options.replaceMs) return false
     for (const [node, { role }] of this.options.nodes()) {
       if (role === 'member' && !this.seen.has(node)) return true
@@ -122,7 +122,7 @@ export class ShardRebalancer {
     return false
   }
 
-  private look(brokers: readonly RingNode[], now: number): void {
+  private updateLiveness(brokers: readonly RingNode[], now: number): void {
     const there = new Set(brokers.map(({ node }) => node))
     for (const broker of brokers) this.seen.set(broker.node, { broker, goneSince: undefined })
     for (const [node, one] of this.seen) {
@@ -174,7 +174,7 @@ export class ShardRebalancer {
   private begin(shard: number, step: ShardStep): boolean {
     const { shards } = this.options
     const { kind, node } = step
-    if (kind === 'hand-over' && this.pauses(shard)) return false
+    if (kind === 'hand-over' && this.isBackingOff(shard)) return false
     const refusal =
       kind === 'hand-over' ? shards.handOver(shard, node) : shards.change(shard, { kind, node })
     if (refusal !== undefined) return false
@@ -183,7 +183,7 @@ export class ShardRebalancer {
     return true
   }
 
-  private pauses(shard: number): boolean {
+  private isBackingOff(shard: number): boolean {
     const last = this.handed.get(shard)
     return last !== undefined && this.options.clock.monotonic() < last.at + last.pauseMs
   }

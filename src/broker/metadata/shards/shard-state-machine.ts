@@ -11,7 +11,7 @@ import type { MetadataState, Topic } from '../../../core/metadata/types.ts'
 import type { TopicId } from '../../../model/ids.ts'
 import type { Entry, Members, ProposalId, Snapshot } from '../../../model/raft.ts'
 
-export interface CopyWatcher {
+export interface StateMachineListener {
   /** These topics were created, changed or deleted. */
   changed(copy: ShardStateMachine, topics: readonly TopicId[]): void
   /** A proposal was applied with this result. */
@@ -27,9 +27,9 @@ export class ShardStateMachine {
   appliedTerm = 0
   /** Raft membership at `appliedIndex`; undefined until known. */
   members: Members | undefined
-  private readonly watcher: CopyWatcher
+  private readonly watcher: StateMachineListener
 
-  constructor(shard: number, watcher: CopyWatcher) {
+  constructor(shard: number, watcher: StateMachineListener) {
     this.shard = shard
     this.watcher = watcher
   }
@@ -41,11 +41,11 @@ export class ShardStateMachine {
   /** Applies committed entries in order, skipping those already applied. Throws DAMAGED. */
   apply(entries: readonly Entry[]): void {
     const before = this.appliedIndex
-    for (const entry of entries) if (entry.index > this.appliedIndex) this.one(entry)
+    for (const entry of entries) if (entry.index > this.appliedIndex) this.applyEntry(entry)
     if (this.appliedIndex > before) this.watcher.advanced(this, false)
   }
 
-  private one({ index, term, payload }: Entry): void {
+  private applyEntry({ index, term, payload }: Entry): void {
     this.appliedTerm = term
     if (payload.kind !== 'command') {
       if (payload.kind === 'members') this.members = payload.members

@@ -29,7 +29,7 @@ import { afterPendingIo } from '../../common/after-pending-io.ts'
 import { msUntilAlignedTick } from '../../common/aligned-tick.ts'
 import { FeedFollower } from './feed-follower.ts'
 import { LeaderCache } from './leader-cache.ts'
-import { Leaderless } from './leaderless.ts'
+import { LeaderlessMonitor } from './leaderless.ts'
 import { InvalidMessageReporter } from './message-validation.ts'
 import { type Offer, Proposals, proposalId } from './proposals.ts'
 import { RaftGroups } from './raft-groups.ts'
@@ -42,20 +42,20 @@ const TICKS_PER_HEARTBEAT = 2
 const CLOSE_MS = 2000
 const HAND_OVER_POLL_MS = 50
 /** Upper bound of the random first request id. */
-const NUMBERS = 2 ** 40
+const FIRST_ID_MAX = 2 ** 40
 
 export class Shards {
   private readonly options: ShardsOptions
-  private readonly copies: readonly ShardStateMachine[]
-  private readonly memberships: RaftGroups
+  private readonly stateMachines: readonly ShardStateMachine[]
+  private readonly groups: RaftGroups
   private readonly leaders: LeaderCache
   private readonly proposals: Proposals
   private readonly reads: ReadBarriers
   private readonly feedFollower: FeedFollower
   /** Random proposer id, unique to this boot. */
   private readonly proposer: string
-  private readonly leaderless: Leaderless
-  private readonly doubts: InvalidMessageReporter
+  private readonly leaderless: LeaderlessMonitor
+  private readonly invalidMessages: InvalidMessageReporter
   private ticker: Timer | undefined
   private asked = 0
   private changes = 0
@@ -71,20 +71,20 @@ export class Shards {
     const { clock, random } = options.ports
     this.proposer = toHex(random.bytes(8))
     this.leaders = new LeaderCache(options.shards, (shard) => this.leaderChanged(shard))
-    this.doubts = new InvalidMessageReporter(options.ports)
-    this.memberships = new RaftGroups(options, this.doubts, {
+    this.invalidMessages = new InvalidMessageReporter(options.ports)
+    this.groups = new RaftGroups(options, this.invalidMessages, {
       copyOf: (shard) => this.copyOf(shard),
-      led: (shard, node, term) => this.leaders.note(shard, { node, term }),
-      index: (asker, shard, id, index) => this.sayIndex(asker, shard, id, index),
+      onLeader: (shard, node, term) => this.leaders.note(shard, { node, term }),
+      onReadIndex: (asker, shard, id, index) => this.sendReadIndex(asker, shard, id, index),
       failed: (error) => this.fail(error),
     })
     const asking = {
       clock,
       timeoutMs: options.timeoutMs,
       leaderOf: (shard: number) => this.leaderOf(shard),
-      anyone: () => this.anyone(),
+      anyone: () => this.nextPeer(),
       // Start ids at random, so that late responses to an earlier boot match no request.
-      asked: Math.floor(random.float() * NUMBERS),
+      asked: Math.floor(random.float() * FIRST_ID_MAX),
     }
     this.proposals = new Proposals({
       ...asking,
@@ -94,37 +94,37 @@ export class Shards {
     this.reads = new ReadBarriers({
       ...asking,
       copyOf: (shard) => this.copyOf(shard),
-      ask: (node, shard, id) => this.askIndex(node, shard, id),
+      ask: (node, shard, id) => this.requestReadIndex(node, shard, id),
     })
     this.feedFollower = new FeedFollower({
       ...asking,
-      send: (to, message) => this.memberships.turns.send(to, message),
+      send: (to, message) => this.groups.scheduler.send(to, message),
     })
     const watcher = {
       changed: onChange,
       applied: (_: ShardStateMachine, id: string, result: Result) =>
-        this.proposals.applied(id, result),
+        this.proposals.onApplied(id, result),
       advanced: (copy: ShardStateMachine, jumped: boolean) => {
-        this.proposals.advanced(copy, jumped)
-        this.reads.advanced(copy)
+        this.proposals.onAdvanced(copy, jumped)
+        this.reads.onAdvanced(copy)
       },
     }
-    this.copies = Array.from(
+    this.stateMachines = Array.from(
       { length: options.shards },
       (_, shard) => new ShardStateMachine(shard, watcher),
     )
-    this.memberships.restore()
-    this.leaderless = this.measure()
+    this.groups.restore()
+    this.leaderless = this.registerMetrics()
     // Lets a sole voter become leader immediately.
-    this.memberships.tick()
+    this.groups.tick()
     this.tick()
   }
 
-  private measure(): Leaderless {
+  private registerMetrics(): LeaderlessMonitor {
     const { metrics, log } = this.options.ports
     const count = (counts: (view: ShardView, copy: ShardStateMachine) => boolean) => (): number =>
-      this.copies.filter((copy) => {
-        const view = this.memberships.view(copy.shard)
+      this.stateMachines.filter((copy) => {
+        const view = this.groups.view(copy.shard)
         return view !== undefined && counts(view, copy)
       }).length
     metrics.gauge(
@@ -147,7 +147,7 @@ export class Shards {
       'Metadata proposals in flight',
       () => this.proposals.size,
     )
-    return new Leaderless(log, withoutLeader)
+    return new LeaderlessMonitor(log, withoutLeader)
   }
 
   // Public methods.
@@ -157,7 +157,7 @@ export class Shards {
   }
 
   copyOf(shard: number): ShardStateMachine {
-    const copy = this.copies[shard]
+    const copy = this.stateMachines[shard]
     if (copy === undefined) assert(false, `there is a shard ${shard}`)
     return copy
   }
@@ -171,12 +171,12 @@ export class Shards {
 
   /** The term in which this broker leads the shard, once it has applied an entry of that term. */
   leads(shard: number): number | undefined {
-    return this.memberships.leads(shard)
+    return this.groups.leads(shard)
   }
 
   /** Whether this broker holds the Raft leader lease, which rules out another leader. */
   holdsLease(shard: number): boolean {
-    return this.memberships.holdsLease(shard)
+    return this.groups.holdsLease(shard)
   }
 
   /** Resolves when all previously acknowledged changes of the shard are applied locally. */
@@ -187,15 +187,15 @@ export class Shards {
 
   /** Starts a membership change on the leader. It is complete when `view` shows it as settled. */
   change(shard: number, change: MembersChange): Refusal | undefined {
-    return this.memberships.change(shard, proposalId(this.proposer, -++this.changes), change)
+    return this.groups.change(shard, proposalId(this.proposer, -++this.changes), change)
   }
 
   handOver(shard: number, to: NodeId): Refusal | undefined {
-    return this.memberships.handOver(shard, to)
+    return this.groups.handOver(shard, to)
   }
 
   /** Records a leader hint. */
-  hear(shard: number, node: NodeId, term: number): void {
+  onLeaderHint(shard: number, node: NodeId, term: number): void {
     if (shard < this.options.shards) this.leaders.note(shard, { node, term })
   }
 
@@ -203,7 +203,7 @@ export class Shards {
   async handAllOver(withinMs: number): Promise<void> {
     const { clock } = this.options.ports
     const deadline = clock.monotonic() + withinMs
-    while (this.ended === undefined && this.memberships.handAllOver()) {
+    while (this.ended === undefined && this.groups.handAllOver()) {
       if (clock.monotonic() >= deadline) return
       await new Promise<void>((resolve) => {
         clock.after(HAND_OVER_POLL_MS, resolve)
@@ -213,12 +213,12 @@ export class Shards {
 
   /** Undefined: this broker has never been a member. */
   view(shard: number): ShardView | undefined {
-    return this.memberships.view(shard)
+    return this.groups.view(shard)
   }
 
   /** Committed entries still in the local log, starting at `from`. For invariant checks. */
   committed(shard: number, from: number): readonly Entry[] {
-    return this.memberships.committed(shard, from)
+    return this.groups.committed(shard, from)
   }
 
   /**
@@ -229,7 +229,7 @@ export class Shards {
     readonly members: readonly NodeId[]
     readonly leader: NodeId | undefined
   }[] {
-    return this.copies.map(({ shard, members }) => ({
+    return this.stateMachines.map(({ shard, members }) => ({
       members: members?.voters ?? [],
       leader: this.leaderOf(shard)?.node,
     }))
@@ -240,7 +240,7 @@ export class Shards {
    * no leader, since it may be partitioned or removed.
    */
   leaderOf(shard: number): ShardLeader | undefined {
-    const view = this.memberships.view(shard)
+    const view = this.groups.view(shard)
     const told = this.leaders.get(shard)
     const { appliedTerm } = this.copyOf(shard)
     if (view?.leader !== undefined && view.term >= Math.max(told?.term ?? 0, appliedTerm)) {
@@ -261,14 +261,14 @@ export class Shards {
     await this.proposals.settled(CLOSE_MS)
     this.end(stopped())
     // A snapshot write may be waiting for a journal sync.
-    this.options.journal.hurry()
-    await this.memberships.close()
+    this.options.journal.stopWaitingForSpace()
+    await this.groups.close()
   }
 
   private end(error: EastGuardError): void {
     this.ended ??= error
     this.ticker?.cancel()
-    this.memberships.turns.stop()
+    this.groups.scheduler.stop()
     this.proposals.close(error)
     this.reads.close(error)
   }
@@ -287,38 +287,38 @@ export class Shards {
     for (const message of messages) {
       if (this.ended !== undefined) return
       // Ignore shard numbers that are out of range.
-      if ('shard' in message && message.shard < this.options.shards) this.one(from, message)
+      if ('shard' in message && message.shard < this.options.shards) this.dispatch(from, message)
     }
   }
 
-  private one(from: NodeId, message: ShardMessage): void {
+  private dispatch(from: NodeId, message: ShardMessage): void {
     const { shard } = message
-    const { turns } = this.memberships
+    const { scheduler: turns } = this.groups
     switch (message.kind) {
       case 'raft':
-        return this.memberships.raftMessage(shard, message.message)
+        return this.groups.raftMessage(shard, message.message)
       case 'propose':
         return turns.send(from, this.proposed(from, message))
       case 'propose-answer':
         this.leaders.note(shard, message.leader)
-        return this.proposals.answered(message)
+        return this.proposals.onResponse(message)
       case 'read':
-        return this.memberships.read(from, shard, message.id)
+        return this.groups.read(from, shard, message.id)
       case 'read-answer':
         this.leaders.note(shard, message.leader)
-        return this.reads.answered(message.id, message.index)
+        return this.reads.onResponse(message.id, message.index)
       case 'feed-request':
-        if (this.memberships.feed(from, message)) return undefined
+        if (this.groups.feed(from, message)) return undefined
         return turns.send(from, { kind: 'feed-end', shard, leader: this.leaderOf(shard) })
       case 'feed':
       case 'feed-snapshot':
         return this.guarded(() => {
-          const fault = this.feedFollower.told(from, this.copyOf(shard), message)
-          if (fault !== undefined) this.doubts.dropped(from, shard, fault)
+          const fault = this.feedFollower.onMessage(from, this.copyOf(shard), message)
+          if (fault !== undefined) this.invalidMessages.report(from, shard, fault)
         })
       case 'feed-end':
         this.leaders.note(shard, message.leader)
-        return this.feedFollower.ended(from, shard)
+        return this.feedFollower.onFeedEnd(from, shard)
     }
   }
 
@@ -335,9 +335,9 @@ export class Shards {
     const tickMs = msUntilAlignedTick(ports.clock, heartbeatMs / TICKS_PER_HEARTBEAT)
     this.ticker = afterPendingIo(ports.clock, tickMs, () => {
       this.tick()
-      this.memberships.tick()
-      for (const copy of this.copies) {
-        if (this.memberships.hears(copy.shard)) this.feedFollower.stop(copy.shard)
+      this.groups.tick()
+      for (const copy of this.stateMachines) {
+        if (this.groups.isActiveMember(copy.shard)) this.feedFollower.stop(copy.shard)
         else this.feedFollower.tick(copy)
       }
       this.proposals.tick()
@@ -349,9 +349,9 @@ export class Shards {
   private leaderChanged(shard: number): void {
     const leader = this.leaders.get(shard)
     if (leader?.node === this.options.nodeId) this.options.onLead(shard, leader.term)
-    this.proposals.leaderChanged(shard)
-    this.reads.leaderChanged(shard)
-    this.feedFollower.leaderChanged(shard)
+    this.proposals.onLeaderChanged(shard)
+    this.reads.onLeaderChanged(shard)
+    this.feedFollower.onLeaderChanged(shard)
   }
 
   // Requests to leaders, local or remote.
@@ -359,13 +359,13 @@ export class Shards {
   private offer(to: NodeId, offer: Offer): ProposeAnswer | undefined {
     const message: Propose = { kind: 'propose', ...offer }
     if (to === this.options.nodeId) return this.proposed(to, message)
-    this.memberships.turns.send(to, message)
+    this.groups.scheduler.send(to, message)
     return undefined
   }
 
   private proposed(from: NodeId, offer: Propose): ProposeAnswer {
     const { shard, term, number } = offer
-    const refusal = this.memberships.take(from, offer)
+    const refusal = this.groups.acceptProposal(from, offer)
     return {
       kind: 'propose-answer',
       shard,
@@ -376,22 +376,22 @@ export class Shards {
     }
   }
 
-  private askIndex(node: NodeId, shard: number, id: number): void {
+  private requestReadIndex(node: NodeId, shard: number, id: number): void {
     const { nodeId } = this.options
-    if (node === nodeId) this.memberships.read(nodeId, shard, id)
-    else this.memberships.turns.send(node, { kind: 'read', shard, id })
+    if (node === nodeId) this.groups.read(nodeId, shard, id)
+    else this.groups.scheduler.send(node, { kind: 'read', shard, id })
   }
 
-  private sayIndex(to: NodeId, shard: number, id: number, index: number | undefined): void {
+  private sendReadIndex(to: NodeId, shard: number, id: number, index: number | undefined): void {
     if (to === this.options.nodeId) {
-      this.reads.answered(id, index)
+      this.reads.onResponse(id, index)
       return
     }
     const leader = this.leaderOf(shard)
-    this.memberships.turns.send(to, { kind: 'read-answer', shard, id, index, leader })
+    this.groups.scheduler.send(to, { kind: 'read-answer', shard, id, index, leader })
   }
 
-  private anyone(): NodeId | undefined {
+  private nextPeer(): NodeId | undefined {
     const others = this.options.others()
     return others[this.asked++ % others.length]
   }

@@ -8,26 +8,26 @@ import type { Connection } from '../../../ports/streams.ts'
 import { messageFrames, PEER_MESSAGE_BYTES_MAX } from '../../../wire/peer/frame.ts'
 import type { PeerMessage } from '../../../wire/peer/types.ts'
 import type { FrameWriter, LinkCounters } from '../links/types.ts'
-import type { PeersSettings } from './settings.ts'
+import type { ControlTransportSettings } from './settings.ts'
 
-export interface OutboxOptions {
+export interface ControlFrameWriterOptions {
   readonly log: Log
-  readonly settings: PeersSettings
+  readonly settings: ControlTransportSettings
   readonly counters: LinkCounters
 }
 
 export class ControlFrameWriter implements FrameWriter {
   private readonly to: NodeId
-  private readonly options: OutboxOptions
+  private readonly options: ControlFrameWriterOptions
   private connection: Connection | undefined
-  private kept: Uint8Array[] = []
-  private keptBytes = 0
-  private keptMessages = 0
+  private queue: Uint8Array[] = []
+  private queuedBytes = 0
+  private queuedMessages = 0
   /** True while disconnected or under backpressure. */
   private blocked = true
   private full = false
 
-  constructor(to: NodeId, options: OutboxOptions) {
+  constructor(to: NodeId, options: ControlFrameWriterOptions) {
     this.to = to
     this.options = options
   }
@@ -35,9 +35,9 @@ export class ControlFrameWriter implements FrameWriter {
   /** Queues messages. Returns false if any were dropped. */
   send(messages: readonly PeerMessage[]): boolean {
     const { frames, tooLarge } = messageFrames(messages)
-    if (tooLarge > 0) this.tellTooLarge(tooLarge)
+    if (tooLarge > 0) this.logTooLarge(tooLarge)
     const bytes = frames.reduce((sum, frame) => sum + frame.length, 0)
-    if (!this.hasRoom(bytes)) return this.drop(messages.length)
+    if (!this.hasCapacity(bytes)) return this.drop(messages.length)
     this.push(frames, bytes, messages.length - tooLarge)
     return tooLarge === 0 || this.drop(tooLarge)
   }
@@ -47,7 +47,7 @@ export class ControlFrameWriter implements FrameWriter {
     return false
   }
 
-  private tellTooLarge(messages: number): void {
+  private logTooLarge(messages: number): void {
     this.options.log.error('dropping messages to a broker: they exceed the frame size limit', {
       node: this.to,
       messages,
@@ -55,7 +55,7 @@ export class ControlFrameWriter implements FrameWriter {
     })
   }
 
-  private hasRoom(bytes: number): boolean {
+  private hasCapacity(bytes: number): boolean {
     const { log, settings } = this.options
     const { dialBytesMax, outboxBytesMax } = settings
     const { waitingBytes } = this
@@ -77,17 +77,17 @@ export class ControlFrameWriter implements FrameWriter {
 
   /** Bytes not yet accepted by the operating system. */
   private get waitingBytes(): number {
-    return this.keptBytes + (this.connection?.queuedBytes ?? 0)
+    return this.queuedBytes + (this.connection?.queuedBytes ?? 0)
   }
 
   private push(frames: readonly Uint8Array[], bytes: number, messages: number): void {
-    for (const frame of frames) this.kept.push(frame)
-    this.keptBytes += bytes
-    this.keptMessages += messages
+    for (const frame of frames) this.queue.push(frame)
+    this.queuedBytes += bytes
+    this.queuedMessages += messages
     if (!this.blocked) this.flush()
   }
 
-  beat(frame: Uint8Array): boolean {
+  sendKeepAlive(frame: Uint8Array): boolean {
     this.push([frame], frame.length, 0)
     return true
   }
@@ -99,27 +99,27 @@ export class ControlFrameWriter implements FrameWriter {
     this.flush()
   }
 
-  drained(): void {
-    if (this.kept.length > 0) this.flush()
+  onDrain(): void {
+    if (this.queue.length > 0) this.flush()
     else this.blocked = false
   }
 
   flush(): void {
-    const { connection, kept } = this
+    const { connection, queue: kept } = this
     if (connection === undefined) return
-    this.options.counters.sentBytes.add(this.keptBytes)
-    this.kept = []
-    this.keptBytes = 0
-    this.keptMessages = 0
+    this.options.counters.sentBytes.add(this.queuedBytes)
+    this.queue = []
+    this.queuedBytes = 0
+    this.queuedMessages = 0
     this.blocked = !connection.write(kept)
   }
 
   close(): void {
-    if (this.keptMessages > 0) this.drop(this.keptMessages)
+    if (this.queuedMessages > 0) this.drop(this.queuedMessages)
     this.connection = undefined
-    this.kept = []
-    this.keptBytes = 0
-    this.keptMessages = 0
+    this.queue = []
+    this.queuedBytes = 0
+    this.queuedMessages = 0
     this.blocked = true
   }
 }
@@ -135,9 +135,9 @@ export class PongWriter implements FrameWriter {
     this.connection = connection
   }
 
-  drained(): void {}
+  onDrain(): void {}
 
-  beat(frame: Uint8Array): boolean {
+  sendKeepAlive(frame: Uint8Array): boolean {
     const { connection } = this
     if (connection === undefined) return true
     connection.write([frame])

@@ -22,7 +22,7 @@ import {
   type Protocol,
 } from '../links/types.ts'
 import { ControlFrameWriter, PongWriter } from './control-frame-writer.ts'
-import type { PeersSettings } from './settings.ts'
+import type { ControlTransportSettings } from './settings.ts'
 
 export interface ControlTransportOptions {
   readonly ports: LinkPorts
@@ -30,7 +30,7 @@ export interface ControlTransportOptions {
   readonly directory: Directory
   /** Receives the messages of one frame, in order. Exceptions are not caught. */
   receive(from: NodeId, messages: readonly PeerMessage[]): void
-  readonly settings: PeersSettings
+  readonly settings: ControlTransportSettings
   readonly memory: StartMemory
   /** Reports a peer's wall clock before its first message and on every ping. */
   onWallClock?(node: NodeId, wallMs: number): void
@@ -57,7 +57,7 @@ export class ControlTransport {
   private readonly links: Links<PeerMessage>
   private readonly options: ControlTransportOptions
   private readonly counters: LinkCounters
-  private readonly outboxes = new Map<NodeId, ControlFrameWriter>()
+  private readonly writers = new Map<NodeId, ControlFrameWriter>()
   private readonly listeners: LinkListener[] = []
 
   constructor(options: ControlTransportOptions) {
@@ -69,9 +69,9 @@ export class ControlTransport {
       port: 'cluster',
       counters: this.counters,
       protocol: PROTOCOL,
-      outletOf: (node, way) => (way === 'out' ? this.outboxOf(node) : new PongWriter()),
+      writerFor: (node, way) => (way === 'out' ? this.writerFor(node) : new PongWriter()),
       receive: (from, _boot, messages) => options.receive(from, messages),
-      changed: (node, way, up) => {
+      onLinkChanged: (node, way, up) => {
         if (way === 'out') for (const listener of this.listeners) listener(node, up)
       },
       onRefusedAsOld: (by) => options.onRefusedAsOld(by),
@@ -101,22 +101,24 @@ export class ControlTransport {
   send(to: NodeId, messages: readonly PeerMessage[]): boolean {
     assert(to !== this.options.identity.nodeId, 'the recipient is another broker')
     if (messages.length === 0) return true
-    const outbox = this.outboxOf(to)
-    return this.links.ask(to) === 'away' ? outbox.drop(messages.length) : outbox.send(messages)
+    const outbox = this.writerFor(to)
+    return this.links.ensureConnected(to) === 'away'
+      ? outbox.drop(messages.length)
+      : outbox.send(messages)
   }
 
-  private outboxOf(to: NodeId): ControlFrameWriter {
-    let outbox = this.outboxes.get(to)
+  private writerFor(to: NodeId): ControlFrameWriter {
+    let outbox = this.writers.get(to)
     if (outbox === undefined) {
       const { ports, settings } = this.options
       outbox = new ControlFrameWriter(to, { log: ports.log, settings, counters: this.counters })
-      this.outboxes.set(to, outbox)
+      this.writers.set(to, outbox)
     }
     return outbox
   }
 
-  linked(to: NodeId): boolean {
-    return this.links.linked(to)
+  isConnected(to: NodeId): boolean {
+    return this.links.isConnected(to)
   }
 
   /** Subscribes to link up and down events. `stop` emits none. */

@@ -11,10 +11,10 @@
 
 import type { Clock } from '../../../ports/clock.ts'
 import type { Connection } from '../../../ports/streams.ts'
+import { controlFrame } from '../../../wire/data/control-messages.ts'
 import type { Pacing } from '../../../wire/data/types.ts'
-import { wordFrame } from '../../../wire/data/word.ts'
 import type { FrameWriter, LinkCounters } from '../links/types.ts'
-import { type Source, sizeOf, type Turn } from './flow-scheduler.ts'
+import { type FlowHandle, type Source, sizeOf } from './flow-scheduler.ts'
 import { PacedFlows } from './paced-flows.ts'
 import type { DataSettings } from './settings.ts'
 
@@ -23,11 +23,11 @@ export class DataFrameWriter implements FrameWriter {
   private readonly counters: LinkCounters
   private readonly flows: PacedFlows
   private connection: Connection | undefined
-  private lastBeat: Uint8Array | undefined
+  private pendingKeepAlive: Uint8Array | undefined
   /** Byte count of the peer's latest mark, until its receipt is sent. */
   private owedReceipt: number | undefined
-  private words: Uint8Array[] = []
-  private wordBytes = 0
+  private controlFrames: Uint8Array[] = []
+  private controlBytes = 0
   /** True if a queued control message must not overtake pending slices. */
   private ordered = false
   private blocked = false
@@ -44,19 +44,19 @@ export class DataFrameWriter implements FrameWriter {
    * follows all data already taken from flows.
    */
   send(word: Uint8Array, overtakes: boolean): boolean {
-    const { connection, wordBytes, settings } = this
+    const { connection, controlBytes: wordBytes, settings } = this
     if (connection === undefined || wordBytes + word.length > settings.wordBytesMax) {
       this.counters.dropped.add(1)
       return false
     }
-    this.words.push(word)
+    this.controlFrames.push(word)
     this.ordered ||= !overtakes
-    this.wordBytes += word.length
+    this.controlBytes += word.length
     this.pumpSoon()
     return true
   }
 
-  add(source: Source): Turn {
+  add(source: Source): FlowHandle {
     const turn = this.flows.add(source)
     return {
       ready: () => {
@@ -68,14 +68,14 @@ export class DataFrameWriter implements FrameWriter {
   }
 
   /** Enables pacing because producers are waiting for this connection's control messages. */
-  leaveRoom(): void {
-    this.flows.leaveRoom()
+  enablePacing(): void {
+    this.flows.enablePacing()
   }
 
   /** Handles a mark or receipt received on this connection. */
-  heard({ kind, bytes }: Pacing): void {
+  onPacing({ kind, bytes }: Pacing): void {
     if (kind === 'mark') this.owedReceipt = bytes
-    else this.flows.receipted(bytes)
+    else this.flows.onReceipt(bytes)
     this.pumpSoon()
   }
 
@@ -88,28 +88,28 @@ export class DataFrameWriter implements FrameWriter {
     this.pumpSoon()
   }
 
-  drained(): void {
+  onDrain(): void {
     this.blocked = false
     this.pump()
   }
 
   /** Queues a ping or pong, replacing an unsent one. */
-  beat(frame: Uint8Array): boolean {
-    this.lastBeat = frame
+  sendKeepAlive(frame: Uint8Array): boolean {
+    this.pendingKeepAlive = frame
     this.pumpSoon()
     return true
   }
 
   flush(): void {
     const { connection } = this
-    if (connection !== undefined) this.write(connection, this.takeWords())
+    if (connection !== undefined) this.write(connection, this.takeControlFrames())
   }
 
   close(): void {
-    if (this.words.length > 0) this.counters.dropped.add(this.words.length)
+    if (this.controlFrames.length > 0) this.counters.dropped.add(this.controlFrames.length)
     this.connection = undefined
     this.flows.reset()
-    this.takeWords()
+    this.takeControlFrames()
   }
 
   private pumpSoon(): void {
@@ -125,22 +125,22 @@ export class DataFrameWriter implements FrameWriter {
     const { connection } = this
     // A flow's `fill` may queue control messages or close this writer.
     while (connection !== undefined && this.connection === connection && !this.blocked) {
-      const words = this.takeWords()
+      const words = this.takeControlFrames()
       const buffers = words.length > 0 ? words : this.flows.next()
       if (buffers.length === 0 || this.connection !== connection) return
       this.write(connection, buffers)
     }
   }
 
-  private takeWords(): readonly Uint8Array[] {
-    const { lastBeat, owedReceipt, words } = this
+  private takeControlFrames(): readonly Uint8Array[] {
+    const { pendingKeepAlive: lastBeat, owedReceipt, controlFrames: words } = this
     // Receipts bypass the queue limit because marks are never resent.
-    if (owedReceipt !== undefined) words.push(wordFrame({ kind: 'receipt', bytes: owedReceipt }))
+    if (owedReceipt !== undefined) words.push(controlFrame({ kind: 'receipt', bytes: owedReceipt }))
     this.owedReceipt = undefined
     if (lastBeat === undefined && words.length === 0) return words
-    this.lastBeat = undefined
-    this.words = []
-    this.wordBytes = 0
+    this.pendingKeepAlive = undefined
+    this.controlFrames = []
+    this.controlBytes = 0
     const all = this.ordered ? [...this.flows.takeSlices(), ...words] : words
     this.ordered = false
     return lastBeat === undefined ? all : [lastBeat, ...all]

@@ -13,25 +13,30 @@ import { FrameReader } from '../../../model/frame-reader.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { StartMemory } from '../../../model/starts.ts'
 import type { Address, Listener } from '../../../ports/streams.ts'
+import { controlFrame } from '../../../wire/data/control-messages.ts'
 import { DATA_FRAME_BYTES_MAX, DATA_MAGIC, DATA_VERSION } from '../../../wire/data/frame.ts'
-import { readDataMessage } from '../../../wire/data/load.ts'
-import type { DataFrame, DataMessage, DataWord, Pacing } from '../../../wire/data/types.ts'
-import { wordFrame } from '../../../wire/data/word.ts'
+import { readDataMessage } from '../../../wire/data/payload-messages.ts'
+import type {
+  DataControlMessage,
+  DataFrame,
+  DataMessage,
+  Pacing,
+} from '../../../wire/data/types.ts'
 import type { Identity } from '../../../wire/peer/hello.ts'
 import { Links } from '../links/links.ts'
 import {
+  type Direction,
   type Directory,
   type LinkCounters,
   type LinkPorts,
   makeLinkCounters,
   type Protocol,
-  type Way,
 } from '../links/types.ts'
 import { DataFrameWriter } from './data-frame-writer.ts'
 import type { DataSettings } from './settings.ts'
 import type { DataLinkListener, DataLinks, DataReceiver, Flow, FlowOptions } from './types.ts'
 
-export interface DataPeersOptions {
+export interface DataTransportOptions {
   readonly ports: LinkPorts
   readonly identity: Identity
   readonly directory: Directory
@@ -44,7 +49,7 @@ export interface DataPeersOptions {
 }
 
 /** The connection each message kind uses, from the sender's point of view. */
-const WAYS: Readonly<Record<DataMessage['kind'], Way>> = {
+const DIRECTIONS: Readonly<Record<DataMessage['kind'], Direction>> = {
   open: 'out',
   append: 'out',
   watermarks: 'out',
@@ -58,9 +63,11 @@ const WAYS: Readonly<Record<DataMessage['kind'], Way>> = {
   fetched: 'in',
 }
 
-type Heard = DataMessage | { readonly kind: 'pacing'; readonly way: Way; readonly pacing: Pacing }
+type Received =
+  | DataMessage
+  | { readonly kind: 'pacing'; readonly way: Direction; readonly pacing: Pacing }
 
-const PROTOCOL: Protocol<Heard> = {
+const PROTOCOL: Protocol<Received> = {
   magic: DATA_MAGIC,
   version: DATA_VERSION,
   frameBytesMax: DATA_FRAME_BYTES_MAX,
@@ -68,20 +75,23 @@ const PROTOCOL: Protocol<Heard> = {
     const sliced = new FrameReader(DATA_FRAME_BYTES_MAX)
     return (frame, _from, _to, way) => {
       const message = readDataMessage(frame)
-      if (message.kind !== 'slice') return [heard(message, way)]
-      const whole: Heard[] = []
-      sliced.push(message.bytes, (inner) => void whole.push(heard(readDataMessage(inner), way)))
+      if (message.kind !== 'slice') return [toReceived(message, way)]
+      const whole: Received[] = []
+      sliced.push(
+        message.bytes,
+        (inner) => void whole.push(toReceived(readDataMessage(inner), way)),
+      )
       return whole
     }
   },
 }
 
-function heard(message: DataFrame, way: Way): Heard {
+function toReceived(message: DataFrame, way: Direction): Received {
   if (message.kind === 'slice') throw new Truncated('nested slice frame')
   if (message.kind === 'mark' || message.kind === 'receipt') {
     return { kind: 'pacing', way, pacing: message }
   }
-  if (WAYS[message.kind] === way)
+  if (DIRECTIONS[message.kind] === way)
     throw new Truncated(`${message.kind} message sent in the wrong direction`)
   return message
 }
@@ -94,29 +104,29 @@ interface Peer {
 }
 
 export class DataTransport implements DataLinks {
-  private readonly options: DataPeersOptions
+  private readonly options: DataTransportOptions
   private readonly counters: LinkCounters
-  private readonly links: Links<Heard>
+  private readonly links: Links<Received>
   private readonly peers = new Map<NodeId, Peer>()
   private readonly listeners: DataLinkListener[] = []
 
-  constructor(options: DataPeersOptions) {
+  constructor(options: DataTransportOptions) {
     const { metrics } = options.ports
     this.options = options
     this.counters = makeLinkCounters(metrics, 'data', ' (data port)')
-    const links = new Links<Heard>({
+    const links = new Links<Received>({
       ...options,
       port: 'data',
       counters: this.counters,
       protocol: PROTOCOL,
-      outletOf: (node, way) => this.peerOf(node)[way],
+      writerFor: (node, way) => this.peerOf(node)[way],
       receive: (from, boot, messages) => {
         for (const message of messages) {
-          if (message.kind === 'pacing') this.peerOf(from)[message.way].heard(message.pacing)
+          if (message.kind === 'pacing') this.peerOf(from)[message.way].onPacing(message.pacing)
           else options.receive(from, boot, message)
         }
       },
-      changed: (node, way, up, boot) => {
+      onLinkChanged: (node, way, up, boot) => {
         for (const listener of this.listeners) listener(node, way, up, boot)
       },
       onRefusedAsOld: (by) => options.onRefusedAsOld(by),
@@ -143,7 +153,7 @@ export class DataTransport implements DataLinks {
     const peer = this.peerOf(to)
     const turn = peer[options.way].add(options)
     const wants = options.way === 'out'
-    if (wants && peer.flows++ === 0) this.links.want(to, true)
+    if (wants && peer.flows++ === 0) this.links.keepConnected(to, true)
     let open = true
     return {
       ready: () => turn.ready(),
@@ -151,20 +161,20 @@ export class DataTransport implements DataLinks {
         if (!open) return
         open = false
         turn.close()
-        if (wants && --peer.flows === 0) this.links.want(to, false)
+        if (wants && --peer.flows === 0) this.links.keepConnected(to, false)
       },
     }
   }
 
-  send(to: NodeId, message: DataWord): boolean {
+  send(to: NodeId, message: DataControlMessage): boolean {
     assert(to !== this.options.identity.nodeId, 'the recipient is another broker')
-    const way = WAYS[message.kind]
-    if (way === 'out') this.links.ask(to)
+    const way = DIRECTIONS[message.kind]
+    if (way === 'out') this.links.ensureConnected(to)
     const outlet = this.peerOf(to)[way]
-    if (message.kind === 'acks') outlet.leaveRoom()
+    if (message.kind === 'acks') outlet.enablePacing()
     // These refer only to delivered entries, so they may overtake pending slices.
     const overtakes = message.kind === 'acks' || message.kind === 'watermarks'
-    return outlet.send(wordFrame(message), overtakes)
+    return outlet.send(controlFrame(message), overtakes)
   }
 
   onLink(listener: DataLinkListener): void {

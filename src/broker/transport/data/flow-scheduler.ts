@@ -10,7 +10,7 @@
 // never starve.
 
 import { assert } from '../../../base/assert.ts'
-import { Fifo } from '../../../base/fifo.ts'
+import { Deque } from '../../../base/deque.ts'
 
 const QUANTUM_BYTES: number = 64 * 1024
 /** Plain bytes for each bulk byte, while both are ready. */
@@ -23,13 +23,13 @@ export interface Source {
 }
 
 /** Handle to a scheduled flow. */
-export interface Turn {
+export interface FlowHandle {
   /** Signals that the flow has data to send. */
   ready(): void
   close(): void
 }
 
-interface Waiting {
+interface ScheduledFlow {
   readonly source: Source
   credit: number
   queued: boolean
@@ -37,13 +37,13 @@ interface Waiting {
 }
 
 export class FlowScheduler {
-  private readonly plain = new Fifo<Waiting>(FLOWS_MAX)
-  private readonly bulk = new Fifo<Waiting>(FLOWS_MAX)
+  private readonly plain = new Deque<ScheduledFlow>(FLOWS_MAX)
+  private readonly bulk = new Deque<ScheduledFlow>(FLOWS_MAX)
   /** Bytes that bulk flows may send ahead of ready plain flows. */
   private bulkCredit = 0
 
-  add(source: Source): Turn {
-    const waiting: Waiting = { source, credit: 0, queued: false, closed: false }
+  add(source: Source): FlowHandle {
+    const waiting: ScheduledFlow = { source, credit: 0, queued: false, closed: false }
     return {
       ready: () => this.queue(waiting),
       close: () => {
@@ -52,7 +52,7 @@ export class FlowScheduler {
     }
   }
 
-  private queue(waiting: Waiting): void {
+  private queue(waiting: ScheduledFlow): void {
     if (waiting.queued || waiting.closed) return
     waiting.queued = true
     const ring = waiting.source.bulk ? this.bulk : this.plain

@@ -1,9 +1,9 @@
 // Fragments large writes into slices to limit head-of-line blocking of small flows. Writes are
 // sliced one at a time, so concatenating a connection's slices restores the frames.
 
-import { sliceFrame } from '../../../wire/data/load.ts'
+import { sliceFrame } from '../../../wire/data/payload-messages.ts'
 
-interface Rest<F> {
+interface PartialWrite<F> {
   readonly flow: F
   /** Unsent buffers, in reverse order. */
   readonly buffers: Uint8Array[]
@@ -11,24 +11,24 @@ interface Rest<F> {
 
 export class Fragmenter<F> {
   /** Partly sent writes, at most one per flow. */
-  private readonly rests: Rest<F>[] = []
+  private readonly pending: PartialWrite<F>[] = []
 
   get empty(): boolean {
-    return this.rests.length === 0
+    return this.pending.length === 0
   }
 
   /** Whether the flow has unsent slices. If so, it must not be polled for more data. */
   has(flow: F): boolean {
-    return this.rests.some((rest) => rest.flow === flow)
+    return this.pending.some((rest) => rest.flow === flow)
   }
 
   add(flow: F, buffers: readonly Uint8Array[]): void {
-    this.rests.push({ flow, buffers: buffers.toReversed() })
+    this.pending.push({ flow, buffers: buffers.toReversed() })
   }
 
   /** Returns the next slice frame. The fragmenter must not be empty. */
   next(bytesMax: number): readonly Uint8Array[] {
-    const { buffers } = this.rests[0] as Rest<F>
+    const { buffers } = this.pending[0] as PartialWrite<F>
     const pieces: Uint8Array[] = []
     for (let room = bytesMax; room > 0 && buffers.length > 0; ) {
       const buffer = buffers.pop() as Uint8Array
@@ -36,7 +36,7 @@ export class Fragmenter<F> {
       pieces.push(buffer.subarray(0, room))
       room -= buffer.length
     }
-    if (buffers.length === 0) this.rests.shift()
+    if (buffers.length === 0) this.pending.shift()
     return sliceFrame(pieces)
   }
 }

@@ -5,8 +5,8 @@
 // Flows are classified by recent throughput, because their backlog is hidden in the socket buffer.
 
 import type { Clock } from '../../../ports/clock.ts'
-import { wordFrame } from '../../../wire/data/word.ts'
-import { FlowScheduler, type Source, sizeOf, type Turn } from './flow-scheduler.ts'
+import { controlFrame } from '../../../wire/data/control-messages.ts'
+import { type FlowHandle, FlowScheduler, type Source, sizeOf } from './flow-scheduler.ts'
 import { Fragmenter } from './fragmenter.ts'
 import { SendWindow } from './window.ts'
 
@@ -51,7 +51,7 @@ export class PacedFlows {
     this.clock = clock
   }
 
-  add(source: Source): Turn {
+  add(source: Source): FlowHandle {
     const flow: Metered = { source, usedBytes: 0, sliced: false, closed: false }
     const turn = this.flows.add({ bulk: source.bulk, fill: (budget) => this.fill(flow, budget) })
     return {
@@ -96,12 +96,12 @@ export class PacedFlows {
   }
 
   /** Enables pacing for urgent traffic that is not a flow. */
-  leaveRoom(): void {
+  enablePacing(): void {
     this.sharedUntilMs = this.clock.monotonic() + SHARED_MS
   }
 
-  receipted(bytes: number): void {
-    this.window.receipted(bytes, this.clock.monotonic())
+  onReceipt(bytes: number): void {
+    this.window.onReceipt(bytes, this.clock.monotonic())
   }
 
   /** Discards pending slices and window state when the connection changes. */
@@ -148,8 +148,8 @@ export class PacedFlows {
   }
 
   private marked(buffers: readonly Uint8Array[]): readonly Uint8Array[] {
-    const mark = this.window.sent(sizeOf(buffers), this.nowMs)
-    return mark === undefined ? buffers : [...buffers, wordFrame({ kind: 'mark', bytes: mark })]
+    const mark = this.window.onSent(sizeOf(buffers), this.nowMs)
+    return mark === undefined ? buffers : [...buffers, controlFrame({ kind: 'mark', bytes: mark })]
   }
 
   private get shared(): boolean {

@@ -6,11 +6,11 @@
 
 import type { NodeId } from '../../../model/ids.ts'
 import type { Address, Listener } from '../../../ports/streams.ts'
-import type { DataMessage, DataWord } from '../../../wire/data/types.ts'
-import type { Way } from '../links/types.ts'
+import type { DataControlMessage, DataMessage } from '../../../wire/data/types.ts'
+import type { Direction } from '../links/types.ts'
 
 export interface FlowOptions {
-  readonly way: Way
+  readonly way: Direction
   /** Bulk flows have lower priority. */
   readonly bulk: boolean
   /**
@@ -28,7 +28,7 @@ export interface Flow {
 }
 
 /** `boot` is the peer's boot count. Messages arrive only between an up and a down event. */
-export type DataLinkListener = (node: NodeId, way: Way, up: boolean, boot: number) => void
+export type DataLinkListener = (node: NodeId, way: Direction, up: boolean, boot: number) => void
 
 export interface DataLinks {
   /** Listens until `stop`. Rejects with an error that names the address. */
@@ -40,7 +40,7 @@ export interface DataLinks {
    * Sends a control message ahead of all flows, dialling if needed. Returns false if it was dropped
    * because the link is down or full. Never invokes a callback synchronously.
    */
-  send(to: NodeId, message: DataWord): boolean
+  send(to: NodeId, message: DataControlMessage): boolean
   onLink(listener: DataLinkListener): void
 }
 

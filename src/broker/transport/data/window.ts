@@ -19,7 +19,7 @@ const GAIN = 1.25
 /** Must be below 1: receipt gaps grow with the TCP queue, which would feed back on itself. */
 const SILENCE_SHARE = 1 / 2
 /** Decay of the silence estimate, in ms per elapsed ms. */
-const FADING = 1 / 8
+const SILENCE_DECAY = 1 / 8
 /** Above this RTT the window is unlimited: growing it could time out a follower. */
 const ROUND_TRIP_MS_MAX = 50
 /** Above this RTT probing stops too: a paused flow would look like an unresponsive follower. */
@@ -28,9 +28,9 @@ const HELD_MS_MAX = 250
 const TRUSTED_MS = 1000
 const TRUSTED_ROUND_TRIPS = 64
 /** Shorter validity for an RTT sample that jumped, perhaps because of a pause or a queue. */
-const DOUBTED_ROUND_TRIPS = 16
+const OUTLIER_ROUND_TRIPS = 16
 /** Smoothing factor for the rate. Receipts come in bursts, so single samples overestimate. */
-const KEPT = 7 / 8
+const RATE_SMOOTHING = 7 / 8
 /** Minimum bytes between two marks. */
 const MARK_BYTES = 4096
 /** Limit on unacknowledged marks. */
@@ -39,11 +39,11 @@ const TURNS_PER_WINDOW = 8
 
 interface Mark {
   readonly bytes: number
-  readonly underWayBytes: number
+  readonly inFlightBytes: number
   readonly atMs: number
   /** Time spent sending the bytes in flight; a lower bound on their delivery time. */
   readonly sendingMs: number
-  readonly measures: boolean
+  readonly isProbe: boolean
 }
 
 export class SendWindow {
@@ -80,7 +80,7 @@ export class SendWindow {
     const oldest = this.marks[0]
     if (oldest === undefined) return true
     if (Math.max(this.roundTripMs, this.silenceMs) > HELD_MS_MAX) return true
-    if (oldest.measures) return this.bytes === Number.POSITIVE_INFINITY
+    if (oldest.isProbe) return this.bytes === Number.POSITIVE_INFINITY
     const underWayBytes = this.sentBytes - this.receiptedBytes
     // Refill a drained link in two steps; a whole window at once would build a queue.
     const refillBytes = this.bytes / 2 + this.receiptedBytes - this.measuredAtBytes
@@ -88,44 +88,44 @@ export class SendWindow {
   }
 
   /** Records sent bytes. If a mark is due, returns the byte count it must carry. */
-  sent(bytes: number, nowMs: number): number | undefined {
+  onSent(bytes: number, nowMs: number): number | undefined {
     this.sentBytes += bytes
     if (this.sentBytes - this.markedBytes < MARK_BYTES) return undefined
     if (this.marks.length === MARKS_MAX) return undefined
     this.markedBytes = this.sentBytes
     this.marks.push({
       bytes: this.sentBytes,
-      underWayBytes: this.sentBytes - this.receiptedBytes,
+      inFlightBytes: this.sentBytes - this.receiptedBytes,
       atMs: nowMs,
       sendingMs: nowMs - (this.marks[0]?.atMs ?? nowMs),
-      measures: this.marks.length === 0 && nowMs >= this.trustedUntilMs,
+      isProbe: this.marks.length === 0 && nowMs >= this.trustedUntilMs,
     })
     return this.sentBytes
   }
 
   /** Acknowledges all marks up to `bytes`. */
-  receipted(bytes: number, nowMs: number): void {
+  onReceipt(bytes: number, nowMs: number): void {
     const { marks } = this
     for (let mark = marks[0]; mark !== undefined && mark.bytes <= bytes; mark = marks[0]) {
       marks.shift()
       const tookMs = nowMs - mark.atMs
       const sinceMs = nowMs - this.receiptAtMs
-      this.silenceMs = Math.max(this.silenceMs - FADING * sinceMs, Math.min(tookMs, sinceMs))
+      this.silenceMs = Math.max(this.silenceMs - SILENCE_DECAY * sinceMs, Math.min(tookMs, sinceMs))
       this.receiptAtMs = nowMs
       this.receiptedBytes = mark.bytes
-      if (mark.measures) this.measured(tookMs, nowMs)
-      this.recentBytes = KEPT * this.recentBytes + mark.underWayBytes
-      this.recentMs = KEPT * this.recentMs + Math.max(tookMs, mark.sendingMs)
+      if (mark.isProbe) this.onRoundTripSample(tookMs, nowMs)
+      this.recentBytes = RATE_SMOOTHING * this.recentBytes + mark.inFlightBytes
+      this.recentMs = RATE_SMOOTHING * this.recentMs + Math.max(tookMs, mark.sendingMs)
       if (tookMs > 0) this.rate = Math.max(this.rate, this.recentBytes / this.recentMs)
     }
   }
 
-  private measured(roundTripMs: number, nowMs: number): void {
+  private onRoundTripSample(roundTripMs: number, nowMs: number): void {
     this.rateBefore = this.rate
     this.rate = 0
     const trustedMs =
       roundTripMs > GAIN * this.roundTripMs
-        ? DOUBTED_ROUND_TRIPS * roundTripMs
+        ? OUTLIER_ROUND_TRIPS * roundTripMs
         : Math.max(TRUSTED_MS, TRUSTED_ROUND_TRIPS * roundTripMs)
     this.trustedUntilMs = nowMs + trustedMs
     this.roundTripMs = roundTripMs

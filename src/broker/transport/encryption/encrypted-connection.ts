@@ -31,7 +31,7 @@ import {
   refusalFrame,
 } from '../../../wire/peer/hello.ts'
 import {
-  KEY_CHANCE_BYTES,
+  KEY_NONCE_BYTES,
   keyHelloFrame,
   keyWelcomeFrame,
   readKeyHello,
@@ -51,7 +51,7 @@ const LABELS: Readonly<Record<Role, string>> = {
 }
 
 /** Cipher state of one direction. */
-interface Way {
+interface CipherState {
   readonly key: Uint8Array
   /** Sequence number of the next record. */
   count: number
@@ -63,32 +63,32 @@ export class EncryptedConnection implements Connection {
   private readonly keys: ClusterKeys
   private readonly refusals: KeyRefusals
   private readonly reader = new FrameReader(PEER_HELLO_BYTES_MAX)
-  private readonly chance: Uint8Array
+  private readonly nonce: Uint8Array
   /** `proving`: keys are derived, but the peer's first record has not arrived. */
   private state: 'greeting' | 'proving' | 'open' | 'closed' = 'greeting'
-  private out: Way | undefined
-  private in: Way | undefined
+  private out: CipherState | undefined
+  private in: CipherState | undefined
   private handlers: ConnectionHandlers | undefined
   private waiting: Uint8Array[] = []
   private waitingBytes = 0
   private ending = false
   private fault: Error | undefined
   /** Set if the connection closed before `handle` was called. */
-  private unheard: { readonly error: Error | undefined } | undefined
+  private earlyClose: { readonly error: Error | undefined } | undefined
 
   constructor(connection: Connection, role: Role, keys: ClusterKeys, refusals: KeyRefusals) {
     this.connection = connection
     this.role = role
     this.keys = keys
     this.refusals = refusals
-    this.chance = keys.random.bytes(KEY_CHANCE_BYTES)
+    this.nonce = keys.random.bytes(KEY_NONCE_BYTES)
     connection.handle({
       onData: (chunk) => this.onData(chunk),
       onDrain: () => this.handlers?.onDrain?.(),
       onClose: (error) => this.onClose(error),
     })
     if (role === 'dialer') {
-      connection.write([keyHelloFrame({ name: keys.first.name, chance: this.chance })])
+      connection.write([keyHelloFrame({ name: keys.first.name, nonce: this.nonce })])
     }
   }
 
@@ -118,8 +118,8 @@ export class EncryptedConnection implements Connection {
   /** Returns false to stop reading. */
   private onFrame(frame: Uint8Array, opened: Uint8Array[]): boolean {
     if (this.state !== 'greeting') {
-      const plain = this.unsealed(frame)
-      if (this.state === 'proving') this.proved()
+      const plain = this.decrypt(frame)
+      if (this.state === 'proving') this.onAuthenticated()
       if (plain.length > 0) opened.push(plain)
     } else if (this.role === 'dialer') this.onAnswer(frame)
     else this.onGreeting(frame)
@@ -132,23 +132,23 @@ export class EncryptedConnection implements Connection {
     const hello = readKeyHello(body)
     const key = this.keys.named(hello.name)
     if (key === undefined) return this.refuse(OTHER_KEY)
-    this.agree(key, hello.chance, this.chance)
-    this.connection.write([keyWelcomeFrame(this.chance), ...this.sealed([])])
+    this.deriveKeys(key, hello.nonce, this.nonce)
+    this.connection.write([keyWelcomeFrame(this.nonce), ...this.encrypt([])])
   }
 
   private onAnswer(frame: Uint8Array): void {
     const { kind, body } = openFrame(frame)
     if (kind === FRAME.KEY_WELCOME) {
-      this.agree(this.keys.first, this.chance, readKeyWelcome(body))
+      this.deriveKeys(this.keys.first, this.nonce, readKeyWelcome(body))
     } else if (kind === FRAME.REFUSAL) {
       const { reason, text } = readRefusal(body)
       this.fail(`refused by the peer: ${text} (${reason})`)
     } else throw new Truncated(`expected a key welcome, got frame kind ${kind}`)
   }
 
-  private agree(key: ClusterKey, dialer: Uint8Array, acceptor: Uint8Array): void {
+  private deriveKeys(key: ClusterKey, dialer: Uint8Array, acceptor: Uint8Array): void {
     const salt = concatBytes([key.name, dialer, acceptor])
-    const way = (role: Role): Way => ({
+    const way = (role: Role): CipherState => ({
       key: this.keys.secrets.derive(key.secret, salt, LABELS[role]),
       count: 0,
     })
@@ -158,28 +158,28 @@ export class EncryptedConnection implements Connection {
     this.state = 'proving'
   }
 
-  private unsealed(record: Uint8Array): Uint8Array {
+  private decrypt(record: Uint8Array): Uint8Array {
     const way = this.in
-    const plain = way && this.keys.secrets.open(way.key, way.count, record)
+    const plain = way && this.keys.secrets.decrypt(way.key, way.count, record)
     if (way === undefined || plain === undefined) throw new Truncated('record decryption failed')
     way.count++
     return plain
   }
 
-  private proved(): void {
+  private onAuthenticated(): void {
     this.state = 'open'
     const { waiting } = this
     this.waiting = []
     this.waitingBytes = 0
     // The dialer authenticates with its first record, so it sends one even without data.
-    if (this.role === 'dialer' || waiting.length > 0) this.connection.write(this.sealed(waiting))
+    if (this.role === 'dialer' || waiting.length > 0) this.connection.write(this.encrypt(waiting))
     if (this.ending) this.connection.end()
   }
 
   // Closing.
 
   private refuse(refusal: HelloRefusal): void {
-    this.refusals.tell(this.connection.remote, refusal)
+    this.refusals.report(this.connection.remote, refusal)
     this.state = 'closed'
     this.fault = new Error(refusal.text)
     this.connection.write([refusalFrame(refusal)])
@@ -189,7 +189,7 @@ export class EncryptedConnection implements Connection {
   private onFault(fault: string): void {
     const proved = this.state === 'open'
     if (!proved && this.role === 'acceptor') {
-      this.refusals.tellUnproved(this.connection.remote, fault)
+      this.refusals.reportAuthFailure(this.connection.remote, fault)
     }
     this.fail(
       proved
@@ -210,7 +210,7 @@ export class EncryptedConnection implements Connection {
     this.waitingBytes = 0
     const cut = early ? new Error('connection closed during cluster key authentication') : undefined
     const why = this.fault ?? error ?? cut
-    if (this.handlers === undefined) this.unheard = { error: why }
+    if (this.handlers === undefined) this.earlyClose = { error: why }
     else this.handlers.onClose(why)
   }
 
@@ -233,12 +233,12 @@ export class EncryptedConnection implements Connection {
 
   handle(handlers: ConnectionHandlers): void {
     this.handlers = handlers
-    const { unheard } = this
+    const { earlyClose: unheard } = this
     if (unheard !== undefined) void Promise.resolve().then(() => handlers.onClose(unheard.error))
   }
 
   write(buffers: readonly Uint8Array[]): boolean {
-    if (this.state === 'open') return this.connection.write(this.sealed(buffers))
+    if (this.state === 'open') return this.connection.write(this.encrypt(buffers))
     if (this.state === 'closed') return false
     for (const buffer of buffers) {
       this.waiting.push(buffer)
@@ -268,7 +268,7 @@ export class EncryptedConnection implements Connection {
   // Records.
 
   /** Encrypts into as few records as possible; always at least one, possibly empty. */
-  private sealed(buffers: readonly Uint8Array[]): readonly Uint8Array[] {
+  private encrypt(buffers: readonly Uint8Array[]): readonly Uint8Array[] {
     const records: Uint8Array[] = []
     let parts: Uint8Array[] = []
     let bytes = 0
@@ -293,6 +293,6 @@ export class EncryptedConnection implements Connection {
     if (way === undefined) return
     const length = new Uint8Array(LENGTH_BYTES)
     putU32(length, 0, bytes + TAG_BYTES)
-    records.push(length, ...this.keys.secrets.seal(way.key, way.count++, parts))
+    records.push(length, ...this.keys.secrets.encrypt(way.key, way.count++, parts))
   }
 }

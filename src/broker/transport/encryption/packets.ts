@@ -10,37 +10,37 @@
 // forgotten broker is probed again and declared dead. Safety never depends on failure detection.
 
 import { concatBytes } from '../../../base/bytes.ts'
-import { PACKET_BYTES_MAX, PACKET_SEAL_BYTES } from '../../../model/swim.ts'
+import { PACKET_BYTES_MAX, PACKET_ENCRYPTION_BYTES } from '../../../model/swim.ts'
 import type { ClusterKey, ClusterKeys } from './cluster-keys.ts'
 
 const LABEL = 'eastguard packet 1'
 const TAG_BYTES = 16
-const CHANCE_BYTES = PACKET_SEAL_BYTES - TAG_BYTES
+const NONCE_BYTES = PACKET_ENCRYPTION_BYTES - TAG_BYTES
 
-export interface PacketSeal {
-  seal(packet: Uint8Array): Uint8Array
+export interface PacketCipher {
+  encrypt(packet: Uint8Array): Uint8Array
   /** Returns the plaintext, or undefined if authentication fails. */
-  open(encrypted: Uint8Array): Uint8Array | undefined
+  decrypt(encrypted: Uint8Array): Uint8Array | undefined
 }
 
 /** Without `keys`, packets pass through as plaintext. */
-export function packetSeal(keys: ClusterKeys | undefined): PacketSeal {
-  if (keys === undefined) return { seal: (packet) => packet, open: (packet) => packet }
+export function packetCipher(keys: ClusterKeys | undefined): PacketCipher {
+  if (keys === undefined) return { encrypt: (packet) => packet, decrypt: (packet) => packet }
   const { secrets, random } = keys
   const keyOf = ({ secret }: ClusterKey, nonce: Uint8Array): Uint8Array =>
     secrets.derive(secret, nonce, LABEL)
   return {
-    seal: (packet) => {
-      const nonce = random.bytes(CHANCE_BYTES)
-      return concatBytes([nonce, ...secrets.seal(keyOf(keys.first, nonce), 0, [packet])])
+    encrypt: (packet) => {
+      const nonce = random.bytes(NONCE_BYTES)
+      return concatBytes([nonce, ...secrets.encrypt(keyOf(keys.first, nonce), 0, [packet])])
     },
-    open: (encrypted) => {
-      if (encrypted.length < PACKET_SEAL_BYTES || encrypted.length > PACKET_BYTES_MAX)
+    decrypt: (encrypted) => {
+      if (encrypted.length < PACKET_ENCRYPTION_BYTES || encrypted.length > PACKET_BYTES_MAX)
         return undefined
-      const nonce = encrypted.subarray(0, CHANCE_BYTES)
-      const rest = encrypted.subarray(CHANCE_BYTES)
+      const nonce = encrypted.subarray(0, NONCE_BYTES)
+      const rest = encrypted.subarray(NONCE_BYTES)
       for (const key of keys.all) {
-        const packet = secrets.open(keyOf(key, nonce), 0, rest)
+        const packet = secrets.decrypt(keyOf(key, nonce), 0, rest)
         if (packet !== undefined) return packet
       }
       return undefined

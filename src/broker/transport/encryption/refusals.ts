@@ -22,13 +22,13 @@ export const OTHER_KEY: HelloRefusal = {
 }
 
 /** Limit on remembered (host, reason) pairs. */
-const TOLD_MAX = 256
+const LOGGED_MAX = 256
 
 /** Counts every refusal, but logs only once per host and reason. */
 export class KeyRefusals {
   private readonly log: Log
   private readonly counter: Counter
-  private readonly told = new Set<string>()
+  private readonly logged = new Set<string>()
 
   constructor(ports: { readonly log: Log; readonly metrics: Metrics }) {
     this.log = ports.log
@@ -39,20 +39,20 @@ export class KeyRefusals {
   }
 
   /** Reports failed authentication: the peer lacks the key or the data was altered. */
-  tellUnproved(from: Address, why: string): void {
+  reportAuthFailure(from: Address, why: string): void {
     this.count(from, 'not-proved', `cluster key authentication failed: ${why}`)
   }
 
-  tell(from: Address, { reason, text }: HelloRefusal): void {
+  report(from: Address, { reason, text }: HelloRefusal): void {
     this.count(from, reason, text)
   }
 
   private count(from: Address, reason: string, text: string): void {
     this.counter.add(1)
     const about = `${from.host} ${reason}`
-    if (this.told.has(about)) return
-    if (this.told.size >= TOLD_MAX) this.told.clear()
-    this.told.add(about)
+    if (this.logged.has(about)) return
+    if (this.logged.size >= LOGGED_MAX) this.logged.clear()
+    this.logged.add(about)
     this.log.warn('refused a peer connection', {
       address: from,
       reason,

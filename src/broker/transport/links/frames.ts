@@ -7,25 +7,25 @@ import { FrameReader } from '../../../model/frame-reader.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import { PEER_HELLO_BYTES_MAX } from '../../../wire/peer/hello.ts'
 import { type LinkFrame, readLinkFrame } from '../../../wire/peer/read-frame.ts'
-import type { Protocol, Way } from './types.ts'
+import type { Direction, Protocol } from './types.ts'
 
 export type AnyFrame<M> = LinkFrame | { readonly kind: 'messages'; readonly messages: readonly M[] }
 
-export interface CutFrames<M> {
+export interface DecodedFrames<M> {
   readonly frames: readonly AnyFrame<M>[]
   /** The decoding error that followed `frames`, if any. */
   readonly fault: string | undefined
 }
 
-export class Frames<M> {
+export class FrameDecoder<M> {
   private readonly self: NodeId
   private readonly protocol: Protocol<M>
-  private readonly way: Way
+  private readonly way: Direction
   private readonly reader = new FrameReader(PEER_HELLO_BYTES_MAX)
   private readonly decode: ReturnType<Protocol<M>['decoder']>
   private from: NodeId | undefined
 
-  constructor(self: NodeId, protocol: Protocol<M>, way: Way) {
+  constructor(self: NodeId, protocol: Protocol<M>, way: Direction) {
     this.self = self
     this.protocol = protocol
     this.decode = protocol.decoder()
@@ -33,12 +33,12 @@ export class Frames<M> {
   }
 
   /** Accepts messages and full-size frames once the peer has identified itself. */
-  greeted(from: NodeId): void {
+  onHandshake(from: NodeId): void {
     this.from = from
     this.reader.frameBytesMax = this.protocol.frameBytesMax
   }
 
-  cut(chunk: Uint8Array): CutFrames<M> {
+  push(chunk: Uint8Array): DecodedFrames<M> {
     const frames: AnyFrame<M>[] = []
     try {
       this.reader.push(chunk, (frame) => {
@@ -54,7 +54,7 @@ export class Frames<M> {
   private read(frame: Uint8Array): AnyFrame<M> {
     const own = readLinkFrame(frame, this.protocol.magic)
     // Messages may follow the welcome in the same chunk.
-    if (own?.kind === 'welcome' && this.way === 'out') this.greeted(own.welcome.nodeId)
+    if (own?.kind === 'welcome' && this.way === 'out') this.onHandshake(own.welcome.nodeId)
     if (own !== undefined) return own
     const { from, self, way } = this
     if (from === undefined) throw new Truncated('unexpected messages before the handshake')

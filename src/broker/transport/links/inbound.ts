@@ -20,15 +20,15 @@ import {
   refusalFrame,
   welcomeFrame,
 } from '../../../wire/peer/hello.ts'
-import { type AnyFrame, Frames } from './frames.ts'
-import type { FrameWriter, Shared } from './types.ts'
+import { type AnyFrame, FrameDecoder } from './frames.ts'
+import type { FrameWriter, LinkContext } from './types.ts'
 
 export interface InboundOwner<M> {
   refusalOf(hello: Hello): HelloRefusal | undefined
   /** Handshake complete. Must close the peer's older connections to preserve message order. */
-  greeted(inbound: Inbound<M>, hello: Hello): void
+  onHandshake(inbound: Inbound<M>, hello: Hello): void
   /** Called when the connection has closed. */
-  gone(inbound: Inbound<M>): void
+  onClosed(inbound: Inbound<M>): void
 }
 
 export class Inbound<M> {
@@ -36,39 +36,39 @@ export class Inbound<M> {
   from: NodeId | undefined
   /** The peer's boot count. */
   boot = 0
-  private outlet: FrameWriter | undefined
+  private writer: FrameWriter | undefined
   private readonly connection: Connection
-  private readonly shared: Shared<M>
+  private readonly shared: LinkContext<M>
   private readonly owner: InboundOwner<M>
-  private readonly frames: Frames<M>
+  private readonly frames: FrameDecoder<M>
   private state: 'connected' | 'remembering' | 'greeted' | 'refused' | 'closed' = 'connected'
   private silentTicks = 0
   private lastPing = 0
   /** Whether data has arrived since the last pong. */
   private gotBytes = false
 
-  constructor(connection: Connection, shared: Shared<M>, owner: InboundOwner<M>) {
+  constructor(connection: Connection, shared: LinkContext<M>, owner: InboundOwner<M>) {
     this.connection = connection
     this.shared = shared
     this.owner = owner
     const { identity, protocol } = shared.options
-    this.frames = new Frames(identity.nodeId, protocol, 'in')
+    this.frames = new FrameDecoder(identity.nodeId, protocol, 'in')
     shared.opened(connection)
     connection.handle({
       onData: (chunk) => this.onData(chunk),
       onDrain: () => {
-        if (this.state === 'greeted') this.outlet?.drained()
+        if (this.state === 'greeted') this.writer?.onDrain()
       },
       onClose: () => {
         this.leave('closed')
         shared.closed(connection)
-        owner.gone(this)
+        owner.onClosed(this)
       },
     })
   }
 
   /** True until the peer sends its hello. */
-  get isMute(): boolean {
+  get isAwaitingHello(): boolean {
     return this.state === 'connected'
   }
 
@@ -80,12 +80,12 @@ export class Inbound<M> {
     if (!this.reading) return
     this.shared.options.counters.receivedBytes.add(chunk.length)
     this.gotBytes = true
-    const { frames, fault } = this.frames.cut(chunk)
+    const { frames, fault } = this.frames.push(chunk)
     for (const frame of frames) {
       this.onFrame(frame)
       if (!this.reading) return
     }
-    if (fault !== undefined) this.bad(fault)
+    if (fault !== undefined) this.onProtocolError(fault)
     else if (this.state === 'greeted') this.silentTicks = 0
   }
 
@@ -95,32 +95,33 @@ export class Inbound<M> {
     const greeted = this.state === 'greeted'
     this.state = state
     if (!greeted || from === undefined) return
-    this.outlet?.close()
-    this.shared.options.changed(from, 'in', false, boot)
+    this.writer?.close()
+    this.shared.options.onLinkChanged(from, 'in', false, boot)
   }
 
   private onFrame(frame: AnyFrame<M>): void {
     const { from } = this
     if (this.state === 'remembering') {
-      this.bad(`unexpected ${frame.kind} frame before the welcome`)
+      this.onProtocolError(`unexpected ${frame.kind} frame before the welcome`)
       return
     }
     if (from === undefined) {
       if (frame.kind === 'hello') this.greet(frame.hello)
-      else this.bad(`expected a hello frame, got ${frame.kind}`)
+      else this.onProtocolError(`expected a hello frame, got ${frame.kind}`)
       return
     }
     if (frame.kind === 'messages') this.shared.options.receive(from, this.boot, frame.messages)
     else if (frame.kind === 'ping') {
       this.shared.options.onWallClock?.(from, frame.ping.wallMs)
       this.answer(frame.ping.number)
-    } else this.bad(`unexpected ${frame.kind} frame after the handshake`)
+    } else this.onProtocolError(`unexpected ${frame.kind} frame after the handshake`)
   }
 
   private answer(ping: number): void {
     this.lastPing = ping
     this.gotBytes = false
-    if (this.outlet?.beat(pongFrame(ping)) === false) this.bad('the peer is not reading its pongs')
+    if (this.writer?.sendKeepAlive(pongFrame(ping)) === false)
+      this.onProtocolError('the peer is not reading its pongs')
   }
 
   private greet(hello: Hello): void {
@@ -129,7 +130,7 @@ export class Inbound<M> {
     this.state = 'remembering'
     this.shared.remember(hello.nodeId, newestStart(hello.starts)).then(
       () => this.welcome(hello),
-      (error: unknown) => this.unkept(hello, error),
+      (error: unknown) => this.onPersistFailed(hello, error),
     )
   }
 
@@ -144,19 +145,19 @@ export class Inbound<M> {
     this.boot = newestStart(hello.starts).bootCount
     this.state = 'greeted'
     this.silentTicks = 0
-    this.frames.greeted(hello.nodeId)
+    this.frames.onHandshake(hello.nodeId)
     const welcome = { version: protocol.version, ...identity }
     this.connection.write([welcomeFrame(welcome, protocol.magic)])
-    this.owner.greeted(this, hello)
-    this.outlet = options.outletOf(hello.nodeId, 'in')
-    this.outlet.open(this.connection)
-    options.changed(hello.nodeId, 'in', true, this.boot)
+    this.owner.onHandshake(this, hello)
+    this.writer = options.writerFor(hello.nodeId, 'in')
+    this.writer.open(this.connection)
+    options.onLinkChanged(hello.nodeId, 'in', true, this.boot)
   }
 
   private refuse(hello: Hello, refusal: HelloRefusal): void {
     const { nodeId: node } = hello
     this.shared.options.counters.refusals.add(1)
-    this.tell('warn', `${node} ${refusal.reason}`, 'refused a broker handshake', {
+    this.logRateLimited('warn', `${node} ${refusal.reason}`, 'refused a broker handshake', {
       node,
       why: refusal.text,
     })
@@ -165,7 +166,7 @@ export class Inbound<M> {
     this.connection.end()
   }
 
-  private unkept(hello: Hello, error: unknown): void {
+  private onPersistFailed(hello: Hello, error: unknown): void {
     if (this.state !== 'remembering') return
     const { port, ports } = this.shared.options
     ports.log.warn('closed a broker connection: could not persist its boot id', {
@@ -176,10 +177,10 @@ export class Inbound<M> {
     this.close()
   }
 
-  private bad(fault: string): void {
+  private onProtocolError(fault: string): void {
     this.shared.options.counters.badFrames.add(1)
     const text = 'closed a connection after a protocol error'
-    this.tell('warn', `garbage ${this.whose}`, text, {
+    this.logRateLimited('warn', `garbage ${this.peerLabel}`, text, {
       node: this.from,
       address: this.connection.remote,
       why: fault,
@@ -187,12 +188,12 @@ export class Inbound<M> {
     this.close()
   }
 
-  private get whose(): string {
+  private get peerLabel(): string {
     return this.from ?? this.connection.remote.host
   }
 
   /** Logs with a rate limit keyed by `about`. */
-  private tell(
+  private logRateLimited(
     level: 'info' | 'warn',
     about: string,
     text: string,
@@ -212,14 +213,14 @@ export class Inbound<M> {
     const { pingMs, pongTimeoutMs, dialTimeoutMs } = this.shared.options.settings
     // Allow one extra tick, because the first may come right after the last byte.
     const timeoutMs = this.state === 'greeted' ? pingMs + pongTimeoutMs : dialTimeoutMs
-    if (this.silentTicks++ * pingMs >= timeoutMs) this.silent()
+    if (this.silentTicks++ * pingMs >= timeoutMs) this.onTimeout()
     else if (this.state === 'greeted' && this.gotBytes) this.answer(this.lastPing)
   }
 
-  private silent(): void {
-    this.tell(
+  private onTimeout(): void {
+    this.logRateLimited(
       'info',
-      `silence ${this.whose}`,
+      `silence ${this.peerLabel}`,
       'closed an inbound broker connection that timed out',
       {
         node: this.from,
@@ -237,10 +238,10 @@ export class Inbound<M> {
 
   stop(): void {
     if (this.reading) {
-      this.outlet?.flush()
+      this.writer?.flush()
       this.connection.end()
     }
-    this.outlet?.close()
+    this.writer?.close()
     this.state = 'closed'
   }
 }

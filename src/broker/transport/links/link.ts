@@ -23,17 +23,17 @@ import type { Timer } from '../../../ports/clock.ts'
 import type { Connection } from '../../../ports/streams.ts'
 import { pingFrame } from '../../../wire/peer/frame.ts'
 import { helloFrame, type Welcome } from '../../../wire/peer/hello.ts'
-import { type AnyFrame, Frames } from './frames.ts'
-import type { FrameWriter, LinksOptions, Shared } from './types.ts'
+import { type AnyFrame, FrameDecoder } from './frames.ts'
+import type { FrameWriter, LinkContext, LinksOptions } from './types.ts'
 
 /** `away`: backing off after a failure, or stopped. */
 export type LinkState = 'up' | 'dialling' | 'away'
 
 export class Link<M> {
   readonly to: NodeId
-  private readonly shared: Shared<M>
+  private readonly shared: LinkContext<M>
   private readonly options: LinksOptions<M>
-  private readonly outlet: FrameWriter
+  private readonly writer: FrameWriter
   private readonly backoff: Backoff
   private state: 'idle' | 'dialling' | 'up' | 'pausing' | 'stopped' = 'idle'
   /** The dial timeout or the back-off timer. */
@@ -49,12 +49,12 @@ export class Link<M> {
   /** Ticks since data was last received. */
   private silentTicks = 0
 
-  constructor(to: NodeId, shared: Shared<M>) {
+  constructor(to: NodeId, shared: LinkContext<M>) {
     const { options } = shared
     this.to = to
     this.shared = shared
     this.options = options
-    this.outlet = options.outletOf(to, 'out')
+    this.writer = options.writerFor(to, 'out')
     const { backoffMs, backoffMaxMs } = options.settings
     this.backoff = new Backoff(options.ports.random, backoffMs, backoffMaxMs)
   }
@@ -64,20 +64,20 @@ export class Link<M> {
   }
 
   /** Dials if idle and returns the state. Never invokes a callback synchronously. */
-  ask(): LinkState {
+  ensureConnected(): LinkState {
     if (this.state === 'idle') this.startDial()
     if (this.state === 'pausing') this.askedWhilePausing = true
     return this.state === 'up' || this.state === 'dialling' ? this.state : 'away'
   }
 
   /** Sets whether to keep reconnecting even with nothing to send. */
-  want(wanted: boolean): void {
+  keepConnected(wanted: boolean): void {
     this.wanted = wanted
-    if (wanted) this.ask()
+    if (wanted) this.ensureConnected()
   }
 
   /** The peer connected to this broker: drops a link to its older boot and skips the back-off. */
-  heardFrom(bootCount: number): void {
+  onPeerConnected(bootCount: number): void {
     if (this.state === 'up' && bootCount > this.peerBoot) this.lose('the peer restarted')
     if (this.state !== 'pausing') return
     this.backoff.reset()
@@ -101,7 +101,7 @@ export class Link<M> {
     )
     streams.connect(address, { timeoutMs: dialTimeoutMs, signal: dial.signal }).then(
       (connection) => {
-        if (this.dial === dial) this.greet(connection)
+        if (this.dial === dial) this.sendHello(connection)
         else closeUnused(connection)
       },
       (error: unknown) => {
@@ -110,15 +110,15 @@ export class Link<M> {
     )
   }
 
-  private greet(connection: Connection): void {
+  private sendHello(connection: Connection): void {
     const { identity, protocol } = this.options
-    const frames = new Frames(identity.nodeId, protocol, 'out')
+    const frames = new FrameDecoder(identity.nodeId, protocol, 'out')
     this.connection = connection
     this.shared.opened(connection)
     connection.handle({
       onData: (chunk) => this.onData(connection, frames, chunk),
       onDrain: () => {
-        if (this.connection === connection) this.outlet.drained()
+        if (this.connection === connection) this.writer.onDrain()
       },
       onClose: (error) => {
         this.shared.closed(connection)
@@ -130,28 +130,29 @@ export class Link<M> {
     connection.write([helloFrame(hello, protocol.magic)])
   }
 
-  private onData(connection: Connection, frames: Frames<M>, chunk: Uint8Array): void {
+  private onData(connection: Connection, frames: FrameDecoder<M>, chunk: Uint8Array): void {
     this.options.counters.receivedBytes.add(chunk.length)
-    const { frames: whole, fault } = frames.cut(chunk)
+    const { frames: whole, fault } = frames.push(chunk)
     for (const frame of whole) {
       if (this.connection !== connection) return
       this.onFrame(connection, frame)
     }
     if (this.connection !== connection) return
-    if (fault !== undefined) this.bad(fault)
+    if (fault !== undefined) this.onProtocolError(fault)
     else if (this.state === 'up') this.silentTicks = 0
   }
 
   private onFrame(connection: Connection, frame: AnyFrame<M>): void {
     if (this.state === 'up') {
       if (frame.kind === 'messages') this.options.receive(this.to, this.peerBoot, frame.messages)
-      else if (frame.kind !== 'pong') this.bad(`unexpected ${frame.kind} frame after the handshake`)
+      else if (frame.kind !== 'pong')
+        this.onProtocolError(`unexpected ${frame.kind} frame after the handshake`)
     } else if (frame.kind === 'welcome') this.onWelcome(connection, frame.welcome)
     else if (frame.kind === 'refusal') {
       const { reason, text } = frame.refusal
       this.end(`refused by the peer: ${text} (${reason})`)
       if (reason === 'old-boot') this.shared.refusedAsOld(this.to)
-    } else this.bad(`expected a welcome frame, got ${frame.kind}`)
+    } else this.onProtocolError(`expected a welcome frame, got ${frame.kind}`)
   }
 
   private onWelcome(connection: Connection, welcome: Welcome): void {
@@ -178,15 +179,15 @@ export class Link<M> {
     this.silentTicks = 0
     // Ping first, so that the peer knows this broker's wall clock before any message.
     connection.write([this.nextPing()])
-    this.outlet.open(connection)
+    this.writer.open(connection)
     const { bootCount } = start
     ports.log.info('connected to a broker', { node: this.to, port: this.options.port, bootCount })
-    this.options.changed(this.to, 'out', true, this.peerBoot)
+    this.options.onLinkChanged(this.to, 'out', true, this.peerBoot)
   }
 
   // Failure handling.
 
-  private bad(fault: string): void {
+  private onProtocolError(fault: string): void {
     this.options.counters.badFrames.add(1)
     this.end(`the peer sent invalid data: ${fault}`)
   }
@@ -204,7 +205,7 @@ export class Link<M> {
     this.disconnect()
     this.pause()
     this.askedWhilePausing = true
-    this.options.changed(this.to, 'out', false, this.peerBoot)
+    this.options.onLinkChanged(this.to, 'out', false, this.peerBoot)
   }
 
   private fail(why: string): void {
@@ -223,7 +224,7 @@ export class Link<M> {
     this.timer?.cancel()
     dial?.abort()
     connection?.destroy()
-    this.outlet.close()
+    this.writer.close()
   }
 
   private pause(): void {
@@ -243,7 +244,7 @@ export class Link<M> {
       return
     }
     this.silentTicks++
-    this.outlet.beat(this.nextPing())
+    this.writer.sendKeepAlive(this.nextPing())
   }
 
   private nextPing(): Uint8Array {
@@ -254,17 +255,17 @@ export class Link<M> {
   /** Flushes queued data and closes permanently. */
   stop(): void {
     const { connection } = this
-    if (this.state !== 'up' || connection === undefined) return this.cut()
-    this.outlet.flush()
+    if (this.state !== 'up' || connection === undefined) return this.abort()
+    this.writer.flush()
     connection.end()
-    this.outlet.close()
+    this.writer.close()
     this.timer?.cancel()
     this.state = 'stopped'
     this.connection = undefined
   }
 
   /** Closes permanently without flushing. */
-  cut(): void {
+  abort(): void {
     this.disconnect()
     this.state = 'stopped'
   }

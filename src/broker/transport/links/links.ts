@@ -10,24 +10,24 @@
 import { assert } from '../../../base/assert.ts'
 import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import { inPast, newestStart, type Starts } from '../../../model/starts.ts'
+import { isInBootHistory, newestStart, type Starts } from '../../../model/starts.ts'
 import type { Timer } from '../../../ports/clock.ts'
 import type { Address, Connection, Listener } from '../../../ports/streams.ts'
 import type { Hello, HelloRefusal } from '../../../wire/peer/hello.ts'
 import { msUntilAlignedTick } from '../../common/aligned-tick.ts'
 import { Inbound, type InboundOwner } from './inbound.ts'
 import { closeUnused, Link, type LinkState } from './link.ts'
-import type { LinksOptions, Shared } from './types.ts'
+import type { LinkContext, LinksOptions } from './types.ts'
 
 /** Time allowed for flushing at shutdown. */
 const STOP_MS = 1000
 /** Minimum interval between log lines about rejected connections, per peer and reason. */
-const UNWANTED_TOLD_MS = 60_000
-const UNWANTED_MAX = 256
+const REJECTION_LOG_INTERVAL_MS = 60_000
+const REJECTION_LOG_KEYS_MAX = 256
 
 export class Links<M> {
   private readonly options: LinksOptions<M>
-  private readonly shared: Shared<M>
+  private readonly shared: LinkContext<M>
   private readonly owner: InboundOwner<M>
   private readonly links = new Map<NodeId, Link<M>>()
   private readonly inbounds = new Set<Inbound<M>>()
@@ -48,7 +48,7 @@ export class Links<M> {
     this.options = options
     this.shared = {
       options,
-      unwanted: new LogRateLimiter(UNWANTED_TOLD_MS, UNWANTED_MAX),
+      unwanted: new LogRateLimiter(REJECTION_LOG_INTERVAL_MS, REJECTION_LOG_KEYS_MAX),
       opened: (connection) => this.opened(connection),
       closed: (connection) => this.closed(connection),
       isOld: (node, starts) => this.isOld(node, starts),
@@ -57,8 +57,8 @@ export class Links<M> {
     }
     this.owner = {
       refusalOf: (hello) => this.refusalOf(hello),
-      greeted: (inbound, hello) => this.greeted(inbound, hello),
-      gone: (inbound) => this.gone(inbound),
+      onHandshake: (inbound, hello) => this.onHandshake(inbound, hello),
+      onClosed: (inbound) => this.onInboundClosed(inbound),
     }
   }
 
@@ -72,20 +72,20 @@ export class Links<M> {
   }
 
   /** Dials if idle and returns the link state. Never invokes a callback synchronously. */
-  ask(to: NodeId): LinkState {
-    return this.silent ? 'away' : this.linkTo(to).ask()
+  ensureConnected(to: NodeId): LinkState {
+    return this.isDisabled ? 'away' : this.linkTo(to).ensureConnected()
   }
 
   /** Sets whether to keep reconnecting even with nothing to send. */
-  want(to: NodeId, wanted: boolean): void {
-    if (!this.silent) this.linkTo(to).want(wanted)
+  keepConnected(to: NodeId, wanted: boolean): void {
+    if (!this.isDisabled) this.linkTo(to).keepConnected(wanted)
   }
 
-  private get silent(): boolean {
+  private get isDisabled(): boolean {
     return this.stopping !== undefined || this.refused
   }
 
-  linked(to: NodeId): boolean {
+  isConnected(to: NodeId): boolean {
     return this.links.get(to)?.up ?? false
   }
 
@@ -141,7 +141,7 @@ export class Links<M> {
   // Connections from peers.
 
   private accept(connection: Connection): void {
-    if (this.silent || !this.hasRoom()) {
+    if (this.isDisabled || !this.makeCapacity()) {
       closeUnused(connection)
       return
     }
@@ -149,21 +149,21 @@ export class Links<M> {
   }
 
   /** At the limit, evicts the oldest connection without a hello so it cannot block brokers. */
-  private hasRoom(): boolean {
+  private makeCapacity(): boolean {
     if (this.inbounds.size < this.options.settings.connectionsMax) return true
     for (const inbound of this.inbounds) {
-      if (!inbound.isMute) continue
+      if (!inbound.isAwaitingHello) continue
       inbound.close()
-      this.gone(inbound)
+      this.onInboundClosed(inbound)
       return true
     }
     return false
   }
 
-  private greeted(inbound: Inbound<M>, { nodeId, starts }: Hello): void {
+  private onHandshake(inbound: Inbound<M>, { nodeId, starts }: Hello): void {
     this.inboundOf.get(nodeId)?.close()
     this.inboundOf.set(nodeId, inbound)
-    this.links.get(nodeId)?.heardFrom(newestStart(starts).bootCount)
+    this.links.get(nodeId)?.onPeerConnected(newestStart(starts).bootCount)
   }
 
   private refusalOf(hello: Hello): HelloRefusal | undefined {
@@ -198,18 +198,18 @@ export class Links<M> {
    */
   private isOld(node: NodeId, starts: Starts): boolean {
     const met = this.options.memory.met(node)
-    return met !== undefined && !inPast(met, starts)
+    return met !== undefined && !isInBootHistory(met, starts)
   }
 
   private refusedAsOld(by: NodeId): void {
-    if (this.silent) return
+    if (this.isDisabled) return
     this.refused = true
-    for (const link of this.links.values()) link.cut()
+    for (const link of this.links.values()) link.abort()
     for (const inbound of this.inbounds) inbound.close()
     this.options.onRefusedAsOld(by)
   }
 
-  private gone(inbound: Inbound<M>): void {
+  private onInboundClosed(inbound: Inbound<M>): void {
     this.inbounds.delete(inbound)
     const { from } = inbound
     if (from !== undefined && this.inboundOf.get(from) === inbound) this.inboundOf.delete(from)

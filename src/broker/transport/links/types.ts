@@ -25,7 +25,7 @@ export interface Directory {
 }
 
 /** Connection direction: `out` was dialled by this broker, `in` by the peer. */
-export type Way = 'out' | 'in'
+export type Direction = 'out' | 'in'
 
 /** The message protocol of one port. */
 export interface Protocol<M> {
@@ -34,16 +34,16 @@ export interface Protocol<M> {
   readonly version: number
   readonly frameBytesMax: number
   /** Creates one connection's decoder for message frames. The decoder throws Truncated. */
-  decoder(): (frame: Uint8Array, from: NodeId, to: NodeId, way: Way) => readonly M[]
+  decoder(): (frame: Uint8Array, from: NodeId, to: NodeId, way: Direction) => readonly M[]
 }
 
 /** Send queue for one peer and direction. It may outlive a connection. */
 export interface FrameWriter {
   /** Attaches a connection, which may be written to until `close`. */
   open(connection: Connection): void
-  drained(): void
+  onDrain(): void
   /** Sends a ping or pong. Returns false if the peer is not reading earlier ones. */
-  beat(frame: Uint8Array): boolean
+  sendKeepAlive(frame: Uint8Array): boolean
   /** Writes everything queued, ignoring backpressure. */
   flush(): void
   /** Drops queued data after a disconnect or a failed dial. */
@@ -61,13 +61,13 @@ export interface LinksOptions<M> {
   readonly counters: LinkCounters
   readonly protocol: Protocol<M>
   /** Supplies a writer: once per outbound link and once per inbound connection. */
-  outletOf(node: NodeId, way: Way): FrameWriter
+  writerFor(node: NodeId, way: Direction): FrameWriter
   /** `boot` is the peer's boot count. Exceptions are not caught. */
   receive(from: NodeId, boot: number, messages: readonly M[]): void
   /** Reports a peer's wall clock before its first message and on every ping. */
   onWallClock?(node: NodeId, wallMs: number): void
   /** Reports a link going up or down, except on `stop`. Messages arrive only while it is up. */
-  changed(node: NodeId, way: Way, up: boolean, boot: number): void
+  onLinkChanged(node: NodeId, way: Direction, up: boolean, boot: number): void
   /**
    * Peer `by` has seen a boot missing from this node's history, so the data directory is stale.
    * Called at most once; all traffic then stops.
@@ -76,7 +76,7 @@ export interface LinksOptions<M> {
 }
 
 /** Services that `Links` provides to inbound and outbound connections. */
-export interface Shared<M> {
+export interface LinkContext<M> {
   readonly options: LinksOptions<M>
   /** Rate-limits log lines about rejected connections, which any remote host can trigger. */
   readonly unwanted: LogRateLimiter

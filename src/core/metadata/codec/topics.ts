@@ -17,7 +17,7 @@ import {
 } from './policy.ts'
 
 /** An empty replica list and two empty texts. */
-const PLACEMENT_BYTES_LEAST = 5
+const PLACEMENT_BYTES_MIN = 5
 
 export function writeCreateTopic(w: ByteWriter, command: CreateTopic): void {
   writeId(w, command.topicId)
@@ -32,7 +32,7 @@ export function readCreateTopic(r: ByteReader, version: number): CreateTopic {
     topicId: readTopicId(r),
     name: r.text(),
     policy: version >= 2 ? readPolicy(r) : readPositionalPolicy(r),
-    placement: readList(r, PLACEMENT_BYTES_LEAST, readPlacement),
+    placement: readList(r, PLACEMENT_BYTES_MIN, readPlacement),
     creationToken: r.text(),
     ifNotExists: r.bool(),
     system: r.bool(),

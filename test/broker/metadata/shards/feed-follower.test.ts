@@ -96,14 +96,14 @@ async function follow(linkMs: number, isLost: (message: number) => boolean): Pro
   })
   for (let i = 0; i < 10_000 && copy.appliedIndex < TOPICS; i++) {
     follower.tick(copy)
-    source.advanced(replica, TOPICS, clock.monotonic())
+    source.onAdvanced(replica, TOPICS, clock.monotonic())
     assert.ok(link.length <= 2, 'the link is not given more than what was asked for')
     clock.advance(50)
     while ((link[0]?.at ?? Number.POSITIVE_INFINITY) <= clock.monotonic()) {
       const { message } = link.shift() as { message: PeerMessage }
       if (message.kind === 'feed-request') {
-        source.asked(FOLLOWER, replica, TOPICS, message, clock.monotonic())
-      } else if (message.kind === 'feed-snapshot') follower.told(SOURCE, copy, message)
+        source.onRequest(FOLLOWER, replica, TOPICS, message, clock.monotonic())
+      } else if (message.kind === 'feed-snapshot') follower.onMessage(SOURCE, copy, message)
     }
   }
   assert.deepEqual(encodeSnapshot(copy.state), data)
@@ -150,7 +150,7 @@ test('a leader of a newer term is asked at once, however long the source before 
   follower.tick(copy)
   assert.deepEqual(asked, [SOURCE, node(3)])
   leader = node(4)
-  follower.leaderChanged(SHARD)
+  follower.onLeaderChanged(SHARD)
   follower.tick(copy)
   assert.equal(asked.at(-1), node(4))
 })

@@ -78,7 +78,7 @@ test('who waits for brokers that are away to know all says so once, and goes on 
   await world.run(100)
   let fresh = false
   void logOf(late)
-    .allFresh()
+    .catchUpAll()
     .then(() => {
       fresh = true
     })

@@ -44,7 +44,7 @@ function ask(onlyTerm?: number, leaderTerm: () => number = () => TERM): Asked {
 function refuse({ proposals, offers }: Asked, refusal: Refusal): void {
   const { number } = offers[0] as Offer
   const kind = 'propose-answer'
-  proposals.answered({ kind, shard: 0, term: TERM, number, refusal, leader: undefined })
+  proposals.onResponse({ kind, shard: 0, term: TERM, number, refusal, leader: undefined })
 }
 
 function pass({ clock, proposals }: Asked, ms: number): void {
@@ -104,7 +104,7 @@ test('a proposal for one term is offered in no other', async () => {
   term++
   // Nobody has said that it is not in the log.
   pass(taken, 600)
-  taken.proposals.leaderChanged(0)
+  taken.proposals.onLeaderChanged(0)
   assert.deepEqual(
     taken.offers.map((offer) => offer.term),
     [TERM, 0, 0],
@@ -115,14 +115,14 @@ test('a proposal for one term is offered in no other', async () => {
     advanced: () => {},
   })
   copy.apply([{ index: 1, term, payload: { kind: 'empty' } }])
-  taken.proposals.advanced(copy, false)
+  taken.proposals.onAdvanced(copy, false)
   assert.equal(await taken.outcome, 'METADATA_UNAVAILABLE')
   assert.equal(taken.offers.length, 3)
 })
 
 test('asking who leads carries no command: only an offer does', async () => {
   const asked = ask()
-  asked.proposals.answered({
+  asked.proposals.onResponse({
     kind: 'propose-answer',
     shard: 0,
     term: TERM,

@@ -203,7 +203,7 @@ async function peace(world: World): Promise<void> {
   }
   const expected = truth.expected()
   let fresh = 0
-  for (const log of logs) void log.allFresh().then(() => fresh++)
+  for (const log of logs) void log.catchUpAll().then(() => fresh++)
   if (!(await world.runUntil(() => fresh === logs.length, PEACE_MS))) {
     truth.violated(`in peace ${logs.length - fresh} brokers do not come to know everything`)
   }

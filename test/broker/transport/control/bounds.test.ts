@@ -67,7 +67,7 @@ describe('what is sent while a dial is under way', () => {
     net.world.network.change('a', 'b', { latencyMs: [50, 50] })
     const taken = [1, 2, 3, 4, 5].map((number) => a.peers.send(b.id, [numbered(number, 3 * KIB)]))
     assert.deepEqual(taken, [true, true, true, false, false])
-    await net.until('the link is up', () => a.peers.linked(b.id))
+    await net.until('the link is up', () => a.peers.isConnected(b.id))
     a.send(b, 6)
     await net.run(200)
     assert.deepEqual(b.numbersFrom(a), [1, 2, 3, 6])
@@ -83,7 +83,7 @@ describe('what is sent while a dial is under way', () => {
     assert.equal(await a.metric('dropped_messages_total'), 1)
     assert.equal(a.send(b, 2), false)
     net.world.network.heal('a', 'b')
-    await net.until('the link is up', () => a.peers.linked(b.id))
+    await net.until('the link is up', () => a.peers.isConnected(b.id))
     a.send(b, 3)
     await net.run(10)
     assert.deepEqual(b.numbersFrom(a), [3])
@@ -97,7 +97,7 @@ describe('what is sent while a dial is under way', () => {
     assert.equal(a.send(b, 1), false)
     await net.run(10)
     a.addresses.set(b.id, { host: 'b', port: 2923 })
-    await net.until('the link is up', () => a.peers.linked(b.id), 60)
+    await net.until('the link is up', () => a.peers.isConnected(b.id), 60)
   })
 })
 
@@ -221,12 +221,12 @@ describe('dials', () => {
     await sendFor(net, a, b, 20_000)
     net.world.network.heal('a', 'b')
     await sendFor(net, a, b, 3000)
-    assert.equal(a.peers.linked(b.id), true)
+    assert.equal(a.peers.isConnected(b.id), true)
     await net.run(2000)
     net.world.network.resetConnections('b')
     await net.run(2)
-    assert.equal(a.peers.linked(b.id), false)
-    await net.until('the link is up', () => a.peers.linked(b.id), 60)
+    assert.equal(a.peers.isConnected(b.id), false)
+    await net.until('the link is up', () => a.peers.isConnected(b.id), 60)
   })
 
   it('are paced also when a peer takes connections and drops them at once', async () => {
@@ -237,7 +237,7 @@ describe('dials', () => {
     for (let passed = 0; passed < 10_000; passed += 5) {
       a.send(b, passed)
       await net.run(5)
-      if (a.peers.linked(b.id)) net.world.network.resetConnections('b')
+      if (a.peers.isConnected(b.id)) net.world.network.resetConnections('b')
     }
     assert.ok(calls.length < 20, `${calls.length} dials`)
   })
@@ -262,7 +262,7 @@ describe('stop', () => {
     const stopping = a.peers.stop().then(() => {
       stopped = true
     })
-    assert.equal(a.peers.linked(b.id), false)
+    assert.equal(a.peers.isConnected(b.id), false)
     assert.equal(a.send(b, 6), false)
     await net.run(900)
     await stopping
@@ -324,7 +324,7 @@ describe('stop', () => {
     await a.peers.stop()
     b.send(a, 1)
     await net.run(100)
-    assert.equal(b.peers.linked(a.id), false)
+    assert.equal(b.peers.isConnected(a.id), false)
     assert.equal(await b.metric('failed_dials_total'), 1)
   })
 

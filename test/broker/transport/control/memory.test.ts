@@ -29,7 +29,7 @@ describe('a broker that is met', () => {
     a.send(b, 1)
     await net.run(200)
     assert.deepEqual(memory.met(a.id), startNumber(1))
-    assert.equal(a.peers.linked(b.id), false)
+    assert.equal(a.peers.isConnected(b.id), false)
     c.send(b, 2)
     await net.until('it came', () => b.numbersFrom(c).length === 2)
     kept()
@@ -53,7 +53,7 @@ describe('a broker that is met', () => {
     }
     a.send(b, 1)
     await net.run(200)
-    assert.equal(a.peers.linked(b.id), false)
+    assert.equal(a.peers.isConnected(b.id), false)
     assert.equal(await b.metric('connections'), 0)
     assert.ok(
       b.log.some((line) => line.endsWith('could not persist its boot id: the disk is full')),

@@ -200,7 +200,7 @@ describe('a dialer that is refused', () => {
     assert.deepEqual(a.events, ['c up'])
     a.addresses.set(b.id, { host: 'b', port: 2923 })
     a.send(b, 4)
-    await net.until('the link is up', () => a.peers.linked(b.id))
+    await net.until('the link is up', () => a.peers.isConnected(b.id))
   })
 })
 

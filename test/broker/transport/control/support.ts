@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { ControlTransport } from '../../../../src/broker/transport/control/control-transport.ts'
 import {
-  PEERS_SETTINGS,
-  type PeersSettings,
+  CONTROL_TRANSPORT_SETTINGS,
+  type ControlTransportSettings,
 } from '../../../../src/broker/transport/control/settings.ts'
 import { type ClusterId, clusterId, type NodeId, nodeId } from '../../../../src/model/ids.ts'
 import {
@@ -85,7 +85,7 @@ interface NodeOptions {
   readonly memory?: Memory
   readonly clusterId?: ClusterId
   readonly nodeId?: NodeId
-  readonly settings?: Partial<PeersSettings>
+  readonly settings?: Partial<ControlTransportSettings>
   readonly streams?: (real: Streams) => Streams
 }
 
@@ -122,7 +122,7 @@ export class Node {
       },
       directory: { addressOf: (node) => this.addresses.get(node) },
       receive: (from, messages) => this.receive(from, messages),
-      settings: { ...PEERS_SETTINGS, ...options.settings },
+      settings: { ...CONTROL_TRANSPORT_SETTINGS, ...options.settings },
       memory: this.memory,
       onWallClock: (node, wallMs) => this.clocks.set(node, wallMs),
       onRefusedAsOld: (by) => this.refusedBy.push(by),

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ControlTransport } from '../../../../src/broker/transport/control/control-transport.ts'
-import { PEERS_SETTINGS } from '../../../../src/broker/transport/control/settings.ts'
+import { CONTROL_TRANSPORT_SETTINGS } from '../../../../src/broker/transport/control/settings.ts'
 import { systemClock } from '../../../../src/io/clock/system-clock.ts'
 import { systemRandom } from '../../../../src/io/random/system-random.ts'
 import { nodeStreams } from '../../../../src/io/tcp/node-streams.ts'
@@ -30,7 +30,7 @@ function peersOf(
     identity: { clusterId: CLUSTER, nodeId: idOf(name), starts: startsTo(1) },
     directory: { addressOf: (node) => addresses.get(node) },
     receive: (_from, messages) => receive(messages),
-    settings: PEERS_SETTINGS,
+    settings: CONTROL_TRANSPORT_SETTINGS,
     memory: new Memory(),
     onRefusedAsOld: (by) => assert.fail(by),
   })
@@ -67,5 +67,5 @@ test('links carry small and large frames over sockets both ways, and end when to
   }
   await answer
   await Promise.all([a.stop(), b.stop()])
-  assert.deepEqual([a.linked(idOf('b')), b.linked(idOf('a'))], [false, false])
+  assert.deepEqual([a.isConnected(idOf('b')), b.isConnected(idOf('a'))], [false, false])
 })

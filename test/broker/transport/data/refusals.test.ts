@@ -7,8 +7,8 @@ import { KeyRefusals } from '../../../../src/broker/transport/encryption/refusal
 import { clusterId } from '../../../../src/model/ids.ts'
 import type { Connection, Streams } from '../../../../src/ports/streams.ts'
 import type { SimProcess } from '../../../../src/sim/process.ts'
+import { controlFrame } from '../../../../src/wire/data/control-messages.ts'
 import { DATA_MAGIC, DATA_VERSION } from '../../../../src/wire/data/frame.ts'
-import { wordFrame } from '../../../../src/wire/data/word.ts'
 import { helloFrame } from '../../../../src/wire/peer/hello.ts'
 import { keysOf } from '../../membership/support.ts'
 import { Node, startNumber } from '../control/support.ts'
@@ -116,7 +116,7 @@ describe('a message that goes the wrong way', () => {
       const connection = await connected(net, streams)
       connection.write([hello])
       await net.run(50)
-      connection.write([wordFrame({ kind, of: [] })])
+      connection.write([controlFrame({ kind, of: [] })])
       await net.run(50)
       assert.equal((await b.metric('bad_frames_total')) - before, times)
     }

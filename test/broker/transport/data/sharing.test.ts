@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { placeOfKey } from '../../../../src/model/segment-key.ts'
 import { encodeEntries } from '../../../../src/wire/data/entries.ts'
-import { fetchedFrame } from '../../../../src/wire/data/load.ts'
+import { fetchedFrame } from '../../../../src/wire/data/payload-messages.ts'
 import { entryOf } from '../../../wire/data/arbitraries.ts'
 import { DataNet, type DataNode, keyOf, quantile, type Sender } from './support.ts'
 

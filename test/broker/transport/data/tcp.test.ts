@@ -14,7 +14,7 @@ import type { Address } from '../../../../src/ports/streams.ts'
 import { simLog } from '../../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
 import { encodeEntries } from '../../../../src/wire/data/entries.ts'
-import { appendFrame } from '../../../../src/wire/data/load.ts'
+import { appendFrame } from '../../../../src/wire/data/payload-messages.ts'
 import { entryOf } from '../../../wire/data/arbitraries.ts'
 import { CLUSTER, idOf, keyOf, Memory, startsTo } from './support.ts'
 

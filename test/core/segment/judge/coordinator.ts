@@ -63,7 +63,7 @@ export class Coordinator {
 
   /** It has applied an entry of its own term. */
   begins(): void {
-    this.desk.leads(SHARD, this.electedAtMs)
+    this.desk.onElected(SHARD, this.electedAtMs)
     this.applies()
     this.takesCare()
   }
@@ -86,9 +86,9 @@ export class Coordinator {
     if (this.term !== this.world.register.term) return
     this.applied = this.world.register.index
     const view = this.view()
-    if (view !== undefined) this.care?.applied(view, this.host.now)
+    if (view !== undefined) this.care?.onMetadataApplied(view, this.host.now)
     for (const segment of this.segments) {
-      this.sealed.get(segment.segment)?.applied(this.sealedView(segment))
+      this.sealed.get(segment.segment)?.onMetadataApplied(this.sealedView(segment))
     }
   }
 
@@ -117,14 +117,14 @@ export class Coordinator {
     const { care, host, world } = this
     if (!this.acts || care === undefined) return
     for (const [number, why] of unfit) {
-      if (number === this.segments.at(-1)?.segment) care.unfit(from, boot, why)
+      if (number === this.segments.at(-1)?.segment) care.onReplicaUnfit(from, boot, why)
     }
     if (!this.confirms) return
     const asked = { from, boot, oldestSyncMs, shards: [SHARD] }
     if (this.desk.request(asked, host.now).shards.length === 0) return
     const open = this.segments.at(-1)
-    const withheld = care.withholds && open !== undefined ? [open.segment] : []
-    if (open?.replicas[0] === from) care.confirmed(from, host.now, boot)
+    const withheld = care.isLeaseWithheld && open !== undefined ? [open.segment] : []
+    if (open?.replicas[0] === from) care.onLeaseConfirmed(from, host.now, boot)
     const index = this.applied
     world.net.tell(host, from, `lease ${seq} as of ${index}`, (to) => {
       if (to?.boot === boot) to.leaseAnswered(seq, index, withheld)
@@ -133,7 +133,7 @@ export class Coordinator {
 
   gave(from: NodeId, boot: number, number: number, given: LeadersEnd): void {
     if (!this.acts || number !== this.segments.at(-1)?.segment) return
-    this.care?.gave(from, boot, given, this.host.now)
+    this.care?.onLeaderEnd(from, boot, given, this.host.now)
   }
 
   // ---- what it does
@@ -141,7 +141,7 @@ export class Coordinator {
   tick(candidates: Candidates): void {
     const { care, host } = this
     if (!this.acts || care === undefined) return
-    care.brokers(candidates)
+    care.updateBrokers(candidates)
     for (const effect of care.tick(host.now)) this.does(effect)
     if (care.idle && this.world.chance.below(20) === 0) this.takesCare()
     if (host.now < this.nextSealedMs) return
@@ -157,7 +157,7 @@ export class Coordinator {
       care = new SealedSegmentReconciler(this.sealedView(segment), TIMING)
       sealed.set(number, care)
     }
-    care.brokers(candidates, host.now)
+    care.updateBrokers(candidates, host.now)
     for (const effect of care.tick(host.now)) this.doesSealed(number, effect)
   }
 
@@ -184,7 +184,7 @@ export class Coordinator {
 
   private proposeSealed(number: number, command: Command): void {
     this.world.register.propose(this.term, command, (outcome) => {
-      if (this.acts) this.sealed.get(number)?.proposed(outcome, this.host.now)
+      if (this.acts) this.sealed.get(number)?.onProposalOutcome(outcome, this.host.now)
     })
   }
 
@@ -194,7 +194,7 @@ export class Coordinator {
       const answer = to.broker.inspect(to, number)
       if (answer === undefined) return
       world.net.tell(to, host.id, `segment ${number} is ${answer.kind}`, () => {
-        if (this.acts) this.sealed.get(number)?.inspected(to.id, answer, host.now, to.boot)
+        if (this.acts) this.sealed.get(number)?.onInspectAnswer(to.id, answer, host.now, to.boot)
       })
     })
   }
@@ -230,7 +230,7 @@ export class Coordinator {
       to.broker.fence(to, number, (answer) => {
         world.net.tell(to, host.id, `fenced at ${answer.end}`, () => {
           if (!this.acts || number !== this.segments.at(-1)?.segment) return
-          this.care?.fenceAnswered(to.id, answer, host.now)
+          this.care?.onFenceAnswer(to.id, answer, host.now)
         })
       })
     })
@@ -243,7 +243,7 @@ export class Coordinator {
     this.tell(effect.to, `stage ${token} at ${end}, tail from ${tailFrom}`, (to) => {
       to.desk.order(order, (outcome) => {
         world.net.tell(to, host.id, `staged ${token}`, () => {
-          if (this.acts) this.care?.staged(to.id, token, outcome, host.now)
+          if (this.acts) this.care?.onStageReport(to.id, token, outcome, host.now)
         })
       })
     })
@@ -269,7 +269,7 @@ export class Coordinator {
 
   private propose(command: Command): void {
     this.world.register.propose(this.term, command, (outcome: ProposalOutcome) => {
-      if (this.acts) this.care?.proposed(outcome, this.host.now)
+      if (this.acts) this.care?.onProposalOutcome(outcome, this.host.now)
     })
   }
 

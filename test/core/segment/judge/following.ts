@@ -49,15 +49,15 @@ export class Following {
         return
       }
       process.world.truth.copies(process, number, machine.next, item)
-      machine.took()
+      machine.onAppended()
       const at = machine.next
       process.broker.disk.write({ kind: 'entry', segment: number, item }, () => {
         process.world.truth.stored(process.id, number, at)
-        machine.durable(at)
+        machine.onDurable(at)
         this.acknowledges(leader)
       })
     }
-    machine.heard(highWatermark)
+    machine.onHighWatermark(highWatermark)
     this.serves()
   }
 
@@ -97,7 +97,7 @@ export class Following {
     this.fenceAsked = true
     process.world.say(`${process.broker.name} fences segment ${number} at ${machine.next}`)
     process.broker.disk.write({ kind: 'fence', segment: number }, () => {
-      machine.fenceDurable()
+      machine.onFenceDurable()
       this.tell(answer)
     })
   }

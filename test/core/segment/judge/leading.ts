@@ -5,7 +5,7 @@
 //     ^            │ not yet: again                                          │ refused, or another start of it: it has failed
 //     └────────────┴──────────────── the link breaks ────────────────────────┘
 
-import type { SegmentLeader, SegmentNews } from '../../../../src/core/segment/leader.ts'
+import type { CommittedSegmentState, SegmentLeader } from '../../../../src/core/segment/leader.ts'
 import type { EndReason, FenceAnswer, LeadersEnd } from '../../../../src/core/segment/types.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
 import type { Item } from './disk.ts'
@@ -82,10 +82,10 @@ export class Leading {
     this.next[partition] = next + 1
     this.items.push(item)
     this.waiting.push({ entry, done })
-    machine.appended(process.now)
+    machine.onAppended(process.now)
     process.broker.disk.write({ kind: 'entry', segment: this.number, item }, () => {
       world.truth.stored(process.id, this.number, entry + 1)
-      machine.durable(entry + 1)
+      machine.onDurable(entry + 1)
       this.moved()
     })
     this.pump()
@@ -201,7 +201,7 @@ export class Leading {
   }
 
   private acked(channel: Channel, end: number): void {
-    this.machine.acked(channel.to, end, this.process.now)
+    this.machine.onAck(channel.to, end, this.process.now)
     this.moved()
   }
 
@@ -209,14 +209,14 @@ export class Leading {
     if (channel.failed) return
     channel.failed = true
     this.process.world.say(`${this.process.broker.name}: a follower has failed: ${why}`)
-    this.machine.failed(channel.to, why)
+    this.machine.onFollowerFailed(channel.to, why)
     this.moved()
   }
 
   // ---- ends
 
-  learned(news: SegmentNews): void {
-    this.machine.learned(news)
+  learned(news: CommittedSegmentState): void {
+    this.machine.onMetadataChanged(news)
     this.moved()
   }
 

@@ -171,7 +171,7 @@ export class Process {
     const seq = ++this.leaseSeq
     const coordinator = world.coordinatorFor(this)
     if (coordinator === undefined) return
-    this.leases.requested(seq, this.now)
+    this.leases.onRequestSent(seq, this.now)
     const asked = {
       seq,
       boot: this.boot,
@@ -198,11 +198,11 @@ export class Process {
 
   leaseAnswered(seq: number, index: number, withheld: readonly number[]): void {
     const shards = [{ shard: SHARD, index }]
-    this.leases.answered(seq, shards, withheld.map(keyOf))
+    this.leases.onAnswer(seq, shards, withheld.map(keyOf))
   }
 
   leased(number: number): boolean {
-    return this.leases.leased(SHARD, keyOf(number), this.applied, this.now)
+    return this.leases.hasLease(SHARD, keyOf(number), this.applied, this.now)
   }
 
   // ---- what others see of it

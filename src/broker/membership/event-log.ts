@@ -1,0 +1,137 @@
+// Log lines and fatal errors for membership events. Suspicions are frequent, so they are only
+// counted.
+
+import type { Address } from '../../base/address.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import type { Bootstrap } from '../../core/swim/bootstrap.ts'
+import type { SwimEvent } from '../../core/swim/types.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { ClusterIdentity, Member, MemberState, SyncAnswer } from '../../model/swim.ts'
+import type { Log } from '../../ports/log.ts'
+
+type MemberEvent = Extract<SwimEvent, { readonly kind: 'member' }>
+
+export function logMemberChange(log: Log, { member, was, restarted }: MemberEvent): void {
+  const line = changeOf(member.state, was, restarted)
+  if (line !== undefined) log[line.level](line.message, fieldsOf(member))
+}
+
+interface Line {
+  readonly level: 'info' | 'warn'
+  readonly message: string
+}
+
+function changeOf(
+  now: MemberState,
+  was: MemberState | undefined,
+  restarted: boolean,
+): Line | undefined {
+  const wasThere = was === 'alive' || was === 'suspect'
+  if (now === 'dead') {
+    const message = 'a broker was declared dead after failed probes'
+    return was === 'dead' ? undefined : { level: 'warn', message }
+  }
+  if (now === 'left') {
+    return was === 'left' ? undefined : { level: 'info', message: 'a broker has left the cluster' }
+  }
+  if (was === undefined) return { level: 'info', message: 'discovered a broker' }
+  if (restarted) return { level: 'info', message: 'a broker restarted' }
+  return wasThere ? undefined : { level: 'info', message: 'a broker is reachable again' }
+}
+
+function fieldsOf({ node, boot, profile }: Member): Readonly<Record<string, unknown>> {
+  return { node, name: profile.name, address: profile.cluster, bootCount: boot }
+}
+
+export function logFlapping(
+  log: Log,
+  { node, holdMs, leftOut }: Extract<SwimEvent, { readonly kind: 'held' }>,
+): void {
+  const message = leftOut
+    ? 'a broker keeps flapping and is excluded from the membership view'
+    : 'a broker is flapping and is temporarily excluded from the membership view'
+  log.warn(message, { node, holdMs: Math.round(holdMs) })
+}
+
+/** `seeded`: seeds were given, and all of them were this broker itself. */
+export function logFounded(log: Log, { id, shards }: ClusterIdentity, seeded: boolean): void {
+  const why = seeded ? ', since join_seed_nodes lists only this broker' : ''
+  log[seeded ? 'warn' : 'info'](`a new cluster was founded${why}`, {
+    cluster: id,
+    shards,
+    hint: 'to join another one instead, stop this broker, empty its data directory and name brokers of that cluster in join_seed_nodes',
+  })
+}
+
+/** Logs why the join is waiting, once per seed and reason. */
+export class SeedLogger {
+  private readonly log: Log
+  private readonly logged = new Set<string>()
+
+  constructor(log: Log) {
+    this.log = log
+  }
+
+  onUnavailable({ host, port }: Address, why: string): void {
+    const seed = `${host}:${port}`
+    if (!this.isNew(`silent ${seed}`)) return
+    this.log.warn('a seed is unavailable; retrying all seeds until one responds', { seed, why })
+  }
+
+  onResponse(to: Address, answer: SyncAnswer, bootstrap: Bootstrap | undefined): void {
+    if (answer.kind !== 'sync-refused') return
+    if (answer.reason === 'no-member') {
+      this.onUnavailable(to, 'the seed has not joined a cluster, or is leaving it')
+    }
+    if (answer.reason !== 'empty' || bootstrap === undefined) return
+    const seed = `${to.host}:${to.port}`
+    if (bootstrap.sharesSeeds(answer)) {
+      if (!this.isNew(`empty ${seed}`)) return
+      this.log.info('a seed is empty: a cluster forms once all seeds are reachable and empty', {
+        seed,
+      })
+    } else if (this.isNew(`different ${seed}`)) {
+      this.log.warn('a seed is empty and has a different seed list', {
+        seed,
+        seeds: answer.seeds,
+        hint: 'to form a new cluster, give all its brokers the same join_seed_nodes, including their own addresses',
+      })
+    }
+  }
+
+  private isNew(key: string): boolean {
+    if (this.logged.has(key)) return false
+    this.logged.add(key)
+    return true
+  }
+}
+
+// Fatal errors.
+
+export function refusedAsOld(node: NodeId, own: number, remembered: number): EastGuardError {
+  return new EastGuardError(
+    'DATA_DIR_MISMATCH',
+    `this is boot ${own} of node ${node}, but other brokers have seen boot ${remembered}: the data directory is an ` +
+      'older copy, or another process runs on a copy of it',
+    {
+      detail: { node, bootCount: own, remembered },
+      hint: 'stop the other process, or give this broker an empty data directory: it joins the cluster as a new node',
+    },
+  )
+}
+
+export function foundedByMistake(
+  own: ClusterIdentity,
+  other: ClusterIdentity,
+  from: Address | undefined,
+): EastGuardError {
+  const where = from === undefined ? '' : `, at ${from.host}:${from.port}`
+  return new EastGuardError(
+    'CLUSTER_MISMATCH',
+    `this broker founded cluster ${own.id}, is alone in it, and has discovered cluster ${other.id}${where}, which is older or has more brokers`,
+    {
+      detail: { cluster: own.id, other: other.id },
+      hint: 'to join the other cluster, name its brokers in join_seed_nodes and give this broker an empty data directory; to keep topics that this broker has, start it without seeds',
+    },
+  )
+}

@@ -1,0 +1,47 @@
+// A receive buffer shared by all sockets. By default Node allocates 64 KiB per read, which at 200
+// MB/s triggered a full garbage collection every 40 ms. Here a receiver borrows the buffer for the
+// duration of its callback. That is safe because, on the supported systems, libuv delivers each
+// read before it reads another socket.
+//
+//   socket a ──read──> [ RECEIVED ] ──onData(view)──> copied by the receiver
+//   socket b ──read──> [ RECEIVED ] ──onData(view)──> ...
+//
+// Node supports this for outgoing sockets (`onread`). An accepted socket's handle is moved to a new
+// socket created with that option. This is undocumented, so if Node's internals differ the code
+// falls back to ordinary 'data' events.
+
+import net from 'node:net'
+
+/** Maximum bytes per read. A higher value means fewer calls but delays other sockets more. */
+const RECEIVE_BYTES = 256 * 1024
+/** Not a Buffer: receivers copy with `slice`, and Buffer's `slice` returns a view. */
+const RECEIVED: Uint8Array = new Uint8Array(RECEIVE_BYTES)
+
+/** Receives a socket's bytes. Must be set before the first read. */
+export interface ReadSink {
+  onChunk: (chunk: Uint8Array) => void
+}
+
+/** For `net.connect`. */
+export function sharedBufferReads(lender: ReadSink): net.OnReadOpts {
+  return {
+    buffer: RECEIVED,
+    callback: (bytes) => {
+      lender.onChunk(RECEIVED.subarray(0, bytes))
+      return true
+    },
+  }
+}
+
+/** Replaces a socket accepted with `pauseOnConnect` by a paused one on the shared buffer. */
+export function acceptWithSharedBuffer(accepted: net.Socket, lender: ReadSink): net.Socket {
+  const inside = accepted as unknown as { _handle?: { useUserBuffer?: unknown } | null }
+  const handle = inside._handle
+  if (typeof handle?.useUserBuffer !== 'function') {
+    accepted.on('data', (chunk: Uint8Array) => lender.onChunk(chunk))
+    return accepted.pause()
+  }
+  inside._handle = null
+  const options: object = { handle, allowHalfOpen: true, onread: sharedBufferReads(lender) }
+  return new net.Socket(options).pause()
+}

@@ -1,0 +1,146 @@
+// Read-only damage scan of a data directory. Reports the losses and repairs for each segment that
+// the metadata lists.
+//
+//   segment files ──> valid up to entry n ────┐
+//   WAL ──> entries from n on, lost spans ────┼──> surviving entries ──> gaps ──> losses, rebuilds
+//   `damaged` ──> marks from earlier boots ───┘
+//
+// A loss is exact if adjacent entries, block headers, the index or the metadata bound it. At the
+// end of an open segment, only the start of a possible loss may be known.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { keyText } from '../../model/segment-key.ts'
+import type { Disk } from '../../ports/disk.ts'
+import { readChecked } from '../checked-file.ts'
+import { loadInventory } from '../inventory/check.ts'
+import { readDamage } from '../recovery/damage-file.ts'
+import { listOrNothing } from '../recovery/on-disk.ts'
+import { placedEntries, walContents } from '../recovery/wal-contents.ts'
+import { segmentBase } from '../segment/paths.ts'
+import { statePath } from '../states.ts'
+import { TRASH_DIR } from '../trash.ts'
+import type { Catalog } from '../types.ts'
+import { recoverLog } from '../wal/recover.ts'
+import type { LogRecovery } from '../wal/types.ts'
+import { assessSegment, type Finding } from './assess-segment.ts'
+import type { SurvivingEntry } from './scan-segment.ts'
+import { scanSegmentFiles } from './scan-segment.ts'
+import type { Loss, SegmentFacts } from './types.ts'
+
+export interface DataDirScan {
+  readonly losses: readonly Loss[]
+  /** Paths with harmless problems, which the broker fixes automatically. */
+  readonly notices: readonly string[]
+  readonly findings: readonly Finding[]
+  /** Open segments whose range state file is missing or corrupt. */
+  readonly states: readonly SegmentFacts[]
+}
+
+export async function scanDataDir(
+  disk: Disk,
+  walDir: string,
+  catalog: Catalog,
+  segments: readonly SegmentFacts[],
+): Promise<DataDirScan> {
+  const losses: Loss[] = []
+  const notices: string[] = []
+  const marks = await marksOf(disk, losses)
+  const wal = await recoverLog(disk, walDir)
+  const { segments: inWal, untold } = await walContents(catalog, wal)
+  const inventory = await loadInventory(disk, wal)
+  const reasons = wal.lost.map(({ reason }) => reason).join('; ')
+  const lostInWal =
+    reasons === '' ? undefined : `records of the write-ahead log are lost: ${reasons}`
+  const looks = new Map<string, Awaited<ReturnType<typeof scanSegmentFiles>>>()
+  for (const { key, topicName } of segments) {
+    const look = await scanSegmentFiles(disk, segmentBase(topicName, key), key, false)
+    looks.set(keyText(key), look)
+  }
+  const unfiled = await unflushedEntries(wal, (text) => looks.get(text)?.soundEnd)
+  const findings: Finding[] = []
+  const states: SegmentFacts[] = []
+  for (const facts of segments) {
+    const text = keyText(facts.key)
+    const look = looks.get(text)
+    if (look === undefined) continue
+    const open = facts.endEntry === undefined
+    const listed = open ? inventory.segments[text] : undefined
+    const finding = await assessSegment(disk, facts, look, {
+      walFirst: inWal.get(text)?.first,
+      inWal: unfiled.get(text) ?? [],
+      lost: inWal.get(text)?.lost ?? [],
+      mark: (open ? inventory.fault : undefined) ?? marks.get(text) ?? listed?.damage,
+      flushedEnd: listed?.flushedEnd ?? 0,
+      lostInWal,
+      untold,
+    })
+    if (look.indexFault) notices.push(`${segmentBase(facts.topicName, facts.key)}.index`)
+    if (finding !== undefined) {
+      findings.push(finding)
+      losses.push(...finding.losses)
+    }
+    if (await stateIsGone(disk, facts, losses)) states.push(facts)
+  }
+  const trash = await listOrNothing(disk, TRASH_DIR)
+  for (const { name } of trash) notices.push(`${TRASH_DIR}/${name}`)
+  return { losses, notices, findings, states }
+}
+
+async function marksOf(disk: Disk, losses: Loss[]): Promise<ReadonlyMap<string, string>> {
+  try {
+    return await readDamage(disk)
+  } catch (error) {
+    if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
+    losses.push({
+      facts: undefined,
+      file: 'damaged',
+      position: undefined,
+      what: 'the list of damaged segments cannot be read: any open segment may be missing its last entries',
+      entries: undefined,
+      offsets: [],
+      records: 0,
+    })
+    return new Map()
+  }
+}
+
+/** The WAL entries after each segment file's valid prefix, in entry order. */
+async function unflushedEntries(
+  wal: LogRecovery,
+  soundEnd: (text: string) => number | undefined,
+): Promise<ReadonlyMap<string, SurvivingEntry[]>> {
+  const found = new Map<string, SurvivingEntry[]>()
+  for await (const { key, entry } of placedEntries(wal)) {
+    const text = keyText(key)
+    const end = soundEnd(text)
+    if (end === undefined || entry.entryNumber < end) continue
+    const list = found.get(text) ?? []
+    found.set(text, list)
+    const { entryNumber, partition, baseOffset, recordCount, logTimeMs } = entry
+    const spot = { entryNumber, partition, baseOffset, recordCount, logTimeMs }
+    list.push({ ...spot, from: 'wal', position: -1, bytes: 0 })
+  }
+  return found
+}
+
+async function stateIsGone(disk: Disk, facts: SegmentFacts, losses: Loss[]): Promise<boolean> {
+  if (facts.endEntry !== undefined || facts.token === '') return false
+  const path = statePath(facts.topicName, facts.key, facts.token)
+  let fault = 'the file is missing'
+  try {
+    if ((await readChecked(disk, path)) !== undefined) return false
+  } catch (error) {
+    if (!(error instanceof EastGuardError) || error.code !== 'DAMAGED') throw error
+    fault = error.message
+  }
+  losses.push({
+    facts,
+    file: path,
+    position: undefined,
+    what: `the idempotent producer state is lost: ${fault}. A retry of an earlier batch may be rejected or stored twice`,
+    entries: undefined,
+    offsets: [],
+    records: 0,
+  })
+  return true
+}

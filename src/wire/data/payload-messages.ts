@@ -1,0 +1,119 @@
+// Codec for messages that carry entries or range state. Their headers:
+//
+//   append    u32 channel │ u64 high watermark
+//   stage     u64 order │ key │ text token │ u64 tail from │ u64 end │ u64 bytes of the state │ u64 offset │ blob │ bool last
+//   fetched   u64 id │ optional text failed │ bool last
+
+import { unreachable } from '../../base/assert.ts'
+import { type ByteReader, Truncated } from '../../base/cursor.ts'
+import { readControlMessage } from './control-messages.ts'
+import { decodeEntries, type EncodedEntries } from './entries.ts'
+import { readKey, readOptionalText, readToken, writeKey, writeOptionalText } from './fields.ts'
+import { frameOf, openFrame } from './frame.ts'
+import type { Append, DataFrame, DataPayloadMessage, Entries, Fetched, Stage } from './types.ts'
+
+type HeadOf<T> = Omit<T, 'kind' | keyof Entries>
+
+export function appendFrame(
+  { channel, highWatermark }: HeadOf<Append>,
+  entries: EncodedEntries,
+): readonly Uint8Array[] {
+  return frameOf('append', (w) => w.u32(channel).i64(highWatermark), entries)
+}
+
+export function stageFrame(stage: HeadOf<Stage>, entries: EncodedEntries): readonly Uint8Array[] {
+  const { order, key, token, tailFrom, end, stateBytes, stateOffset, state, last } = stage
+  return frameOf(
+    'stage',
+    (w) => {
+      w.i64(order)
+      writeKey(w, key)
+      w.text(token).i64(tailFrom).i64(end).i64(stateBytes).i64(stateOffset).blob(state).bool(last)
+    },
+    entries,
+  )
+}
+
+export function fetchedFrame(
+  { id, failed, last }: HeadOf<Fetched>,
+  entries: EncodedEntries,
+): readonly Uint8Array[] {
+  return frameOf(
+    'fetched',
+    (w) => {
+      w.i64(id)
+      writeOptionalText(w, failed)
+      w.bool(last)
+    },
+    entries,
+  )
+}
+
+/** Wraps a fragment of other frames, which have their own checksums. It has no header. */
+export function sliceFrame(pieces: readonly Uint8Array[]): readonly Uint8Array[] {
+  const bytes = pieces.reduce((sum, { length }) => sum + length, 0)
+  return frameOf('slice', () => {}, { count: 0, bytes, pieces })
+}
+
+/** Decodes a frame (without its length field) without copying. Throws Truncated. */
+export function readDataMessage(frame: Uint8Array): DataFrame {
+  const { kind, head, entries, entriesAt } = openFrame(frame)
+  if (kind === 'slice') return { kind, bytes: frame.subarray(entriesAt) }
+  const found = decodeEntries(frame, entriesAt, entries)
+  const message = hasPayload(kind)
+    ? readPayloadMessage(kind, head, found)
+    : readControlMessage(kind, head)
+  head.done()
+  if (entries > 0 && !hasPayload(kind)) throw new Truncated(`unexpected entries in ${kind} message`)
+  return message
+}
+
+function hasPayload(kind: DataFrame['kind']): kind is DataPayloadMessage['kind'] {
+  return kind === 'append' || kind === 'stage' || kind === 'fetched'
+}
+
+function readPayloadMessage(
+  kind: DataPayloadMessage['kind'],
+  r: ByteReader,
+  entries: Entries,
+): DataPayloadMessage {
+  switch (kind) {
+    case 'append':
+      return { kind, channel: r.u32(), highWatermark: r.u53(), ...entries }
+    case 'stage':
+      return { ...readStage(r), ...entries }
+    case 'fetched':
+      return { kind, id: r.u53(), failed: readOptionalText(r), last: r.bool(), ...entries }
+    default:
+      return unreachable(kind)
+  }
+}
+
+function readStage(r: ByteReader): Omit<Stage, keyof Entries> {
+  const order = r.u53()
+  const key = readKey(r)
+  const token = readToken(r)
+  const tailFrom = r.u53()
+  const end = r.u53()
+  const stateBytes = r.u53()
+  const stateOffset = r.u53()
+  const state = r.blob()
+  if (tailFrom > end) throw new Truncated(`tail starts at ${tailFrom}, after its end ${end}`)
+  if (stateOffset + state.length > stateBytes) {
+    throw new Truncated(
+      `state chunk ends at ${stateOffset + state.length}, past the total of ${stateBytes}`,
+    )
+  }
+  return {
+    kind: 'stage',
+    order,
+    key,
+    token,
+    tailFrom,
+    end,
+    stateBytes,
+    stateOffset,
+    state,
+    last: r.bool(),
+  }
+}
