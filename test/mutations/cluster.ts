@@ -21,9 +21,9 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
       '  if (pending === undefined) return undefined;\n' +
       '  const state = decodeSnapshot(encodeSnapshot(this.copyOf(shard).state));\n' +
       '  const { result } = apply(state, decodeCommand(pending.command), state.appliedIndex + 1);\n' +
-      '  return this.proposals.applied(id, result);\n' +
+      '  return this.proposals.onApplied(id, result);\n' +
       '}\n' +
-      'return this.proposals.answered(message);',
+      'return this.proposals.onResponse(message);',
     also: {
       file: 'src/broker/metadata/shards/shards.js',
       find: "import { ShardStateMachine } from './shard-state-machine.js';",
@@ -63,8 +63,8 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
     replace: 'replica.raft.log.lastIndex, request',
     also: {
       file: 'src/broker/metadata/shards/raft-groups.js',
-      find: 'advanced(replica, raft.appliedIndex, this.now)',
-      replace: 'advanced(replica, raft.log.lastIndex, this.now)',
+      find: 'onAdvanced(replica, raft.appliedIndex, this.now)',
+      replace: 'onAdvanced(replica, raft.log.lastIndex, this.now)',
     },
   },
   {

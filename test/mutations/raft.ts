@@ -18,9 +18,9 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'vote right after a restart',
     file: 'src/core/raft/raft.js',
-    find: 'this.heardAt = now;\n        this.resetElectionTimer();\n        // Nobody',
+    find: 'this.heardAt = now;\n        this.resetElectionTimer();\n        // A sole voter',
     replace:
-      'this.heardAt = Number.NEGATIVE_INFINITY;\n        this.resetElectionTimer();\n        // Nobody',
+      'this.heardAt = Number.NEGATIVE_INFINITY;\n        this.resetElectionTimer();\n        // A sole voter',
   },
   {
     name: "commit by counting an older term's entries",
@@ -31,8 +31,8 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'acknowledge before the sync',
     file: 'src/core/raft/raft.js',
-    find: 'this.answerAfterSync(from, round, { ok: true, match });\n    }\n    cutOff',
-    replace: 'this.answer(from, round, { ok: true, match });\n    }\n    cutOff',
+    find: 'this.answerAfterSync(from, round, { ok: true, match });\n    }\n    truncate',
+    replace: 'this.answer(from, round, { ok: true, match });\n    }\n    truncate',
   },
   {
     name: 'apply past the commit',
@@ -61,8 +61,8 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'keep leading after handing over',
     file: 'src/core/raft/leading.js',
-    find: 'nothing more is answered from here.\n        this.host.stepDown();',
-    replace: 'nothing more is answered from here.\n        this.transfer = undefined;',
+    find: 'the lease is no longer valid.\n        this.host.stepDown();',
+    replace: 'the lease is no longer valid.\n        this.transfer = undefined;',
   },
   {
     name: 'install a snapshot without its membership',

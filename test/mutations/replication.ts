@@ -105,9 +105,9 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     find: 'job.outcome = await this.outcome(job);',
     replace:
       'job.outcome = await this.outcome(job);\n' +
-      "        if ('nextOffsets' in job.outcome && this.wanted(job)) {\n" +
-      "            job.copy.role.segment?.learned?.({ state: 'sealed', endEntry: job.order.end });\n" +
-      '            job.copy.role.moved?.();\n' +
+      "        if ('nextOffsets' in job.outcome && this.isCurrent(job)) {\n" +
+      "            job.copy.role.segment?.onMetadataChanged?.({ state: 'sealed', endEntry: job.order.end });\n" +
+      '            job.copy.role.onProgress?.();\n' +
       '        }',
   },
   ofSegments('ignore the attempt'),

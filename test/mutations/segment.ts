@@ -69,13 +69,13 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'accept without a lease',
     file: 'src/core/segment/lease-table.js',
-    find: 'leased(shard, key, appliedIndex, nowMs) {',
-    replace: 'leased(shard, key, appliedIndex, nowMs) { return true;',
+    find: 'hasLease(shard, key, appliedIndex, nowMs) {',
+    replace: 'hasLease(shard, key, appliedIndex, nowMs) { return true;',
   },
   {
     name: 'confirm the lease of a segment that is fenced',
     file: 'test/core/segment/judge/coordinator.js',
-    find: 'const withheld = care.withholds && open !== undefined ? [open.segment] : [];',
+    find: 'const withheld = care.isLeaseWithheld && open !== undefined ? [open.segment] : [];',
     replace: 'const withheld = [];',
   },
   {

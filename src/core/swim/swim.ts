@@ -2,7 +2,6 @@
 //
 //   tick(now)   receive(packet)   answerSync / syncAnswered / syncFailed   setProfile / lead / leave
 //        └─────────────┴──────────────────────┴─────────────────────────────────┘
-//                                     v
 //                               take() ──> Effects: packets, syncs, events
 //
 //   new ──join, found──> joined ──leave──> leaving ──acknowledged──> departed

@@ -1,5 +1,3 @@
-// A segment as one replica of several has it: it is fenced, ends where others say, and is filled up with copies.
-
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
