@@ -1,13 +1,15 @@
 // A small HTTP server for health, metrics and the dashboard. Requests without bodies are all that
 // is needed.
 
-import type { Address, Listener } from './streams.ts'
+import type { Address, Listener, TlsSession } from './streams.ts'
 
 export interface HttpRequest {
   readonly method: string
   /** Decoded, without the query. */
   readonly path: string
   readonly query: Readonly<Record<string, string>>
+  /** Undefined for plain HTTP. */
+  readonly tls?: TlsSession | undefined
 }
 
 export interface HttpResponse {

@@ -5,8 +5,23 @@ import type { Address } from '../base/address.ts'
 
 export type { Address }
 
+/** A client certificate that was verified against the configured certificate authorities. */
+export interface ClientCertificate {
+  /** The subject's CN. Undefined unless the subject has exactly one. */
+  readonly commonName: string | undefined
+  /** The whole subject, such as "O=Example, CN=billing". */
+  readonly subject: string
+}
+
+export interface TlsSession {
+  /** Set on the server side only, if the client presented a certificate. */
+  readonly clientCertificate?: ClientCertificate | undefined
+}
+
 export interface Connection {
   readonly remote: Address
+  /** Undefined for plaintext. The TLS handshake completes before a connection is handed out. */
+  readonly tls?: TlsSession | undefined
   /**
    * Call once, immediately on receiving the connection. Chunks are borrowed: `onData` may modify
    * them but must copy what it keeps. `onClose` is called exactly once, last, and without an error
