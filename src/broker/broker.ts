@@ -27,6 +27,7 @@ import { LocalPartitions } from './service/local-partitions.ts'
 import { recordsApi } from './service/records.ts'
 import { topicsApi } from './service/topics.ts'
 import { Stager } from './staging/stager.ts'
+import { SystemTopics } from './system/system-topics.ts'
 import { TopicLifecycle } from './topic-lifecycle.ts'
 import { NO_PEERS } from './transport/data/no-peers.ts'
 
@@ -36,6 +37,7 @@ export class Broker {
   readonly options: BrokerOptions
   readonly parts: BrokerParts
   readonly topics: TopicService
+  readonly systemTopics: SystemTopics
   readonly runtimes: TopicRuntimes = new TopicRuntimes()
   readonly replicas: Replicas
   /** Limits file reads across all clients. */
@@ -91,6 +93,7 @@ export class Broker {
     })
     this.control = parts.control(this.replicas)
     this.topics = new TopicService(options, parts, this.control)
+    this.systemTopics = new SystemTopics(context, runtimes, this.topics)
     for (const topic of parts.metadata.state.topics.values()) {
       this.runtimes.add(new TopicRuntime(this.context, topic, true))
       this.repairs.onTopicChanged(topic, undefined)

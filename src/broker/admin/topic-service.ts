@@ -60,7 +60,7 @@ export class TopicService {
     })
   }
 
-  async create(request: CreateTopicRequest): Promise<CreatedTopic> {
+  async create(request: CreateTopicRequest, system: boolean = false): Promise<CreatedTopic> {
     checkTopicName(request.name)
     // An existing topic needs no space, so a retry gets its usual result on a full disk.
     if (!this.parts.metadata.state.topicsByName.has(request.name)) this.checkSpace()
@@ -75,11 +75,21 @@ export class TopicService {
       placement: this.placements(topicId, policy.ranges, policy),
       creationToken: request.creationToken,
       ifNotExists: request.ifNotExists,
-      system: false,
+      system,
       timeMs: this.parts.wallClocks.latest(),
     })
     if (!result.ok) throw refused(result, request.ifNotExists ? OTHER_POLICY_HINT : undefined)
     return { topic: result.answer.topic, existing: result.answer.outcome === 'existing' }
+  }
+
+  /** Creates a system topic, or returns the one that another broker created first. */
+  async createSystem(name: string, policy: Partial<TopicPolicy>): Promise<Topic> {
+    try {
+      await this.create({ name, policy, creationToken: '', ifNotExists: true }, true)
+    } catch (error) {
+      if (!(error instanceof EastGuardError) || error.code !== 'TOPIC_EXISTS') throw error
+    }
+    return this.findFresh({ name })
   }
 
   private policyOf(given: Partial<TopicPolicy>): TopicPolicy {

@@ -9,6 +9,7 @@ import { runStepsYielding } from '../../base/steps.ts'
 import { RangeState } from '../../core/producers/range-state.ts'
 import { DiskError } from '../../ports/disk.ts'
 import type { RangeReplica } from './range-replica.ts'
+import { sectionTypesOf } from './section-types.ts'
 
 /** Read errors may be transient. After this many attempts the replica counts as damaged. */
 const LOAD_TRIES = 5
@@ -59,15 +60,16 @@ export async function stagedState(copy: RangeReplica): Promise<RangeState> {
   const { range, context, open, key } = copy
   const { token, firstOffsets } = open
   const expiryMs = copy.topic.policy.producerIdExpiryMs ?? context.producerIdExpiryMs
+  const types = sectionTypesOf(copy.topic)
   if (token === '') {
-    return new RangeState(range.firstPartition, firstOffsets, expiryMs)
+    return new RangeState(range.firstPartition, firstOffsets, expiryMs, types)
   }
   const bytes = context.staged.recall(key, token) ?? (await context.store.loadState(key, token))
   if (bytes === undefined) {
     throw new EastGuardError('DAMAGED', 'the range state snapshot is missing')
   }
   try {
-    return await runStepsYielding(RangeState.decoding(bytes, expiryMs), context.clock)
+    return await runStepsYielding(RangeState.decoding(bytes, expiryMs, types), context.clock)
   } catch (error) {
     if (!(error instanceof Truncated)) throw error
     const what = `the range state snapshot is damaged: ${error.message}`

@@ -198,7 +198,10 @@ export class Stager {
     // More entries committed during encoding. Start again from the new state.
     if (state.digest() !== now.digest) return await this.stateAtEnd(copy, order)
     if (committed === end) return now
-    const own = await runStepsYielding(RangeState.decoding(now.bytes, state.expiryMs), clock)
+    const own = await runStepsYielding(
+      RangeState.decoding(now.bytes, state.expiryMs, state.sections.types),
+      clock,
+    )
     own.begin(committed)
     await runStepsYielding(folding(own, await this.entries(key, committed, end)), clock)
     return await encoded(own, clock)

@@ -1,10 +1,11 @@
 // Range state (next offsets, producers, log time) and its encoding, which is staged at every roll:
 //
-//   u16 version (1), u32 first partition, u32 partitions, i64 greatest producer id ever expired (-1: none), i64 log time,
+//   u16 version, u32 first partition, u32 partitions, i64 greatest producer id ever expired (-1: none), i64 log time,
 //   then per partition: i64 next offset
 //   u32 producers, then each, the one idle for longest first:
 //     u32 partition, counted from the first, i64 id, u16 epoch, bool wrapped, i64 log time of its last batch, u8 batches, then each:
 //       u32 first sequence, u32 last sequence, i64 base offset
+//   version 2 only: the sections (sections.ts). A state without sections is written as version 1.
 //
 // Equal states have equal bytes and digests. Replicas compare digests at every roll, so the digest
 // is maintained incrementally. Encoding and decoding run in steps to avoid blocking the event loop.
@@ -26,17 +27,27 @@ import {
 import type { Entry } from '../../model/entry.ts'
 import { PRODUCER_WINDOW, RANGE_PRODUCERS_MAX } from '../../model/limits.ts'
 import { PARTITIONS_MAX } from '../../model/policy.ts'
+import {
+  SECTION_BYTES_MAX,
+  type SectionType,
+  SYSTEM_PARTITIONS,
+} from '../../model/state-section.ts'
 import { mix, type Producer, ProducerTable, WINDOW_STRIDE } from './producer-table.ts'
+import { Sections } from './sections.ts'
 import type { Verdict } from './types.ts'
 
 const VERSION = 1
+const VERSION_WITH_SECTIONS = 2
 const HEAD_BYTES = 30
 const PARTITION_BYTES = 8
 const PRODUCER_BYTES_MIN = 24
 const PRODUCER_BYTES_MAX = PRODUCER_BYTES_MIN + PRODUCER_WINDOW * 16
 /** The largest possible encoded range state. */
 export const RANGE_STATE_BYTES_MAX: number =
-  HEAD_BYTES + PARTITION_BYTES * PARTITIONS_MAX + PRODUCER_BYTES_MAX * RANGE_PRODUCERS_MAX
+  HEAD_BYTES +
+  PARTITION_BYTES * PARTITIONS_MAX +
+  PRODUCER_BYTES_MAX * RANGE_PRODUCERS_MAX +
+  SYSTEM_PARTITIONS * SECTION_BYTES_MAX
 const PRODUCERS_PER_STEP = 1000
 const EPOCH_MAX = 0x7fff
 const SEQUENCE_MAX = 0x7fffffff
@@ -49,6 +60,8 @@ interface Pending {
   timeMs: number
   /** Undefined: not idempotent. */
   producer: Producer | undefined
+  /** Kept only if the range has sections. */
+  source: Entry | undefined
 }
 
 export class RangeState {
@@ -59,6 +72,7 @@ export class RangeState {
   private readonly committed: Float64Array
   private readonly producers: ProducerTable
   readonly expiryMs: number
+  readonly sections: Sections
   private greatestExpired = NO_PRODUCER
   private greatestTime = 0
   /** The greatest log time of a committed entry. */
@@ -73,7 +87,13 @@ export class RangeState {
   verdictEntry = 0
 
   /** `expiryMs` is the producer idle limit in log time. It must match on all replicas. */
-  constructor(firstPartition: number, firstOffsets: readonly number[], expiryMs: number) {
+  constructor(
+    firstPartition: number,
+    firstOffsets: readonly number[],
+    expiryMs: number,
+    types: readonly SectionType[] = [],
+  ) {
+    this.sections = new Sections(types)
     this.firstPartition = firstPartition
     this.endPartition = firstPartition + firstOffsets.length
     this.next = Float64Array.from(firstOffsets)
@@ -137,6 +157,7 @@ export class RangeState {
     slot.records = records
     slot.timeMs = entry.logTimeMs
     slot.producer = undefined
+    if (this.sections.types.length > 0) slot.source = entry
     const id = producerId(batch)
     if (id >= 0) {
       const epoch = producerEpoch(batch)
@@ -187,6 +208,8 @@ export class RangeState {
     const { producers } = this
     if (entry.producer !== undefined) producers.commit(entry.producer, time)
     entry.producer = undefined
+    if (entry.source !== undefined) this.sections.apply(entry.source)
+    entry.source = undefined
     this.greatestExpired = producers.expire(time - this.expiryMs, this.greatestExpired)
   }
 
@@ -207,12 +230,17 @@ export class RangeState {
     let hash = mix(mix(mix(0, this.firstPartition), this.next.length), this.greatestExpired)
     hash = mix(mix(hash, this.committedTime), this.producers.hashSum)
     for (let i = 0; i < this.next.length; i++) hash = mix(hash, this.committed[i] as number)
-    return (hash >>> 0).toString(16).padStart(8, '0')
+    return (this.sections.digest(hash) >>> 0).toString(16).padStart(8, '0')
   }
 
   get encodedBytesMax(): number {
     const { next, producers } = this
-    return HEAD_BYTES + PARTITION_BYTES * next.length + PRODUCER_BYTES_MAX * producers.size
+    return (
+      HEAD_BYTES +
+      PARTITION_BYTES * next.length +
+      PRODUCER_BYTES_MAX * producers.size +
+      this.sections.encodedBytes
+    )
   }
 
   /** Encodes the committed state. Pending entries are excluded. */
@@ -224,7 +252,8 @@ export class RangeState {
   *encoding(): Steps<Uint8Array> {
     // Allocate the maximum size, because growing the buffer would make one step slow.
     const w = new ByteWriter(this.encodedBytesMax)
-    w.u16(VERSION).u32(this.firstPartition).u32(this.next.length)
+    const version = this.sections.isEmpty ? VERSION : VERSION_WITH_SECTIONS
+    w.u16(version).u32(this.firstPartition).u32(this.next.length)
     w.i64(this.greatestExpired).i64(this.committedTime)
     for (const offset of this.committed) w.i64(offset)
     w.u32(this.producers.size)
@@ -233,18 +262,28 @@ export class RangeState {
       writeProducer(w, producer)
       if (++written % PRODUCERS_PER_STEP === 0) yield
     }
+    if (version === VERSION_WITH_SECTIONS) yield* this.sections.encode(w)
     return w.finish()
   }
 
   /** Throws Truncated. The next segment's entries are expected from 0 on. */
-  static decode(bytes: Uint8Array, expiryMs: number): RangeState {
-    return runStepsSync(RangeState.decoding(bytes, expiryMs))
+  static decode(
+    bytes: Uint8Array,
+    expiryMs: number,
+    types: readonly SectionType[] = [],
+  ): RangeState {
+    return runStepsSync(RangeState.decoding(bytes, expiryMs, types))
   }
 
-  static *decoding(bytes: Uint8Array, expiryMs: number): Steps<RangeState> {
+  static *decoding(
+    bytes: Uint8Array,
+    expiryMs: number,
+    types: readonly SectionType[] = [],
+  ): Steps<RangeState> {
     const r = new ByteReader(bytes)
     const version = r.u16()
-    if (version !== VERSION) throw new Truncated(`unsupported range state version ${version}`)
+    if (version !== VERSION && version !== VERSION_WITH_SECTIONS)
+      throw new Truncated(`unsupported range state version ${version}`)
     const firstPartition = r.u32()
     const partitions = r.u32()
     const expired = r.i64()
@@ -253,12 +292,15 @@ export class RangeState {
       throw new Truncated(`${partitions} partitions announced, ${r.left} bytes left`)
     }
     const offsets = Array.from({ length: partitions }, () => readNonNegative(r))
-    const state = new RangeState(firstPartition, offsets, expiryMs)
+    const state = new RangeState(firstPartition, offsets, expiryMs, types)
     state.passed(expired, time)
     const producers = r.count(PRODUCER_BYTES_MIN)
     for (let read = 1; read <= producers; read++) {
       readProducer(r, state.producers, partitions)
       if (read % PRODUCERS_PER_STEP === 0) yield
+    }
+    if (version === VERSION_WITH_SECTIONS) {
+      yield* state.sections.decode(r, firstPartition, state.endPartition)
     }
     r.done()
     return state
@@ -282,7 +324,10 @@ export class RangeState {
     assert(left.endPartition === right.firstPartition, 'joined ranges are neighbours')
     assert(left.waiting + right.waiting === 0, 'ranges are joined at their ends')
     const offsets = [...left.committed, ...right.committed]
-    const joined = new RangeState(left.firstPartition, offsets, left.expiryMs)
+    const joined = new RangeState(left.firstPartition, offsets, left.expiryMs, left.sections.types)
+    for (const { sections } of [left, right]) {
+      joined.sections.copyFrom(sections, left.firstPartition, right.endPartition)
+    }
     const cut = left.next.length
     const all = [
       ...Array.from(left.producers, (producer) => ({ producer, at: producer.partition })),
@@ -299,7 +344,9 @@ export class RangeState {
   private part(from: number, to: number): RangeState {
     const first = from - this.firstPartition
     const end = to - this.firstPartition
-    const part = new RangeState(from, this.committedOffsets().slice(first, end), this.expiryMs)
+    const offsets = this.committedOffsets().slice(first, end)
+    const part = new RangeState(from, offsets, this.expiryMs, this.sections.types)
+    part.sections.copyFrom(this.sections, from, to)
     for (const producer of this.producers) {
       const at = producer.partition - first
       if (at >= 0 && at < end - first) copyInto(part.producers, producer, at)
@@ -310,7 +357,7 @@ export class RangeState {
 }
 
 function newPending(): Pending {
-  return { partition: 0, records: 0, timeMs: 0, producer: undefined }
+  return { partition: 0, records: 0, timeMs: 0, producer: undefined, source: undefined }
 }
 
 function copyInto(table: ProducerTable, producer: Producer, at: number): void {

@@ -1,0 +1,58 @@
+// The committed offset calls of BrokerApi.
+
+import type {
+  AdvanceRequest,
+  ClaimRequest,
+  ClaimResult,
+  CommitRequest,
+  GroupOffsets,
+  GroupSummary,
+  ResetRequest,
+  SaveGroupRequest,
+  StoredGroup,
+  TopicPartition,
+} from '../../model/offsets.ts'
+import type { RedirectBroker } from '../../model/redirect.ts'
+import type { RequestContext } from './request-context.ts'
+
+/**
+ * A group's coordinator is the leader of its partition of the offsets topic. Calls are forwarded
+ * to it unless marked local. A write takes effect entirely or not at all; after a retriable error
+ * its outcome is unknown.
+ */
+export interface OffsetsApi {
+  findCoordinator(context: RequestContext, group: string): Promise<RedirectBroker>
+  /** Whether local metadata names this broker as the coordinator. */
+  isCoordinator(context: RequestContext, group: string): boolean
+  /** Fences earlier owners in a native group, then reads. Rejects with STALE_EPOCH or GROUP_ACTIVE. */
+  claim(context: RequestContext, request: ClaimRequest): Promise<ClaimResult>
+  /** Rejects with STALE_EPOCH, PARTITION_NOT_OWNED, UNKNOWN_TOPIC or UNKNOWN_PARTITION. */
+  commit(context: RequestContext, request: CommitRequest): Promise<void>
+  /** Sets offsets from outside the group, creating it if needed. Rejects with GROUP_ACTIVE. */
+  reset(context: RequestContext, request: ResetRequest): Promise<void>
+  /** Compare-and-set for a cursor group. False if the offset was not the expected one. */
+  advance(context: RequestContext, request: AdvanceRequest): Promise<boolean>
+  /** Undefined for an unknown group. */
+  fetch(context: RequestContext, group: string): Promise<GroupOffsets | undefined>
+  /** Like `fetch`, with a native group's live members. Rejects with UNKNOWN_GROUP. */
+  describe(context: RequestContext, group: string): Promise<GroupOffsets>
+  /** Rejects with UNKNOWN_GROUP or GROUP_ACTIVE. */
+  delete(context: RequestContext, group: string): Promise<void>
+  /** Rejects with UNKNOWN_GROUP, or GROUP_ACTIVE if a member may be reading one of the topics. */
+  deleteOffsets(
+    context: RequestContext,
+    group: string,
+    partitions: readonly TopicPartition[],
+  ): Promise<void>
+  /** All groups of the cluster, sorted by name. */
+  list(context: RequestContext): Promise<readonly GroupSummary[]>
+  /** Local: the groups that this broker coordinates. */
+  listLocal(context: RequestContext): Promise<readonly StoredGroup[]>
+  /** Local: rejects with NOT_LEADER on other brokers. */
+  loadGroup(context: RequestContext, group: string): Promise<StoredGroup | undefined>
+  /**
+   * Local: stores a Kafka group's state. Rejects with NOT_LEADER, STALE_EPOCH if the version has
+   * changed, or GROUP_ACTIVE if a group of another kind is using the name.
+   */
+  saveGroup(context: RequestContext, request: SaveGroupRequest): Promise<StoredGroup>
+}

@@ -1,0 +1,36 @@
+// A section is per-partition state derived from committed entries and stored in the range state.
+// It is snapshotted at every roll and follows its partition through splits and merges.
+
+import type { ByteReader, ByteWriter } from '../base/cursor.ts'
+import type { EastGuardError } from '../base/errors.ts'
+import type { Steps } from '../base/steps.ts'
+import type { Entry } from './entry.ts'
+import { MIB } from './policy.ts'
+
+export const SYSTEM_PARTITIONS = 16
+/** A system topic's section must stay within this size, so that its range can always roll. */
+export const SECTION_BYTES_MAX: number = 6 * MIB
+
+export interface StateSection {
+  /**
+   * Applies a committed entry. Must be deterministic, must not throw on bad input and must copy
+   * the bytes that it keeps. A returned error means that the entry had no effect.
+   */
+  apply(entry: Entry): EastGuardError | undefined
+  /** A 32-bit hash, equal for equal states. Called a few times per roll. */
+  digest(): number
+  /** An estimate of the encoded size, used to reserve memory. */
+  readonly encodedBytes: number
+  /** Entries may be applied between steps; the output is then discarded. */
+  encode(w: ByteWriter): Steps<void>
+}
+
+export interface SectionType<S extends StateSection = StateSection> {
+  /** Stored on disk and never reused: 1 is committed offsets, 2 is group membership. */
+  readonly id: number
+  /** The format that `encode` writes. `decode` receives this version or an older one. */
+  readonly version: number
+  create(): S
+  /** Throws Truncated. */
+  decode(r: ByteReader, version: number): Steps<S>
+}

@@ -1,0 +1,13 @@
+// The names of the system topics, and how groups map to their partitions.
+
+import { utf8 } from '../base/bytes.ts'
+import { partitionOf } from './partitioner.ts'
+import { SYSTEM_PARTITIONS } from './state-section.ts'
+
+export const OFFSETS_TOPIC = '__eastguard_offsets'
+export const ASSIGNMENTS_TOPIC = '__eastguard_assignments'
+
+/** The partition that holds the group in either system topic. */
+export function groupPartition(group: string): number {
+  return partitionOf(utf8(group), SYSTEM_PARTITIONS)
+}
