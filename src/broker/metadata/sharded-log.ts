@@ -64,6 +64,9 @@ export class ShardedLog implements MetadataLog {
       get cluster() {
         return shards.copyOf(CLUSTER_SHARD).state.cluster
       },
+      get access() {
+        return shards.copyOf(CLUSTER_SHARD).state.access
+      },
       get nodes() {
         return shards.copyOf(CLUSTER_SHARD).state.nodes
       },

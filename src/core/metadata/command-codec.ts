@@ -9,6 +9,12 @@
 
 import { ByteReader, ByteWriter } from '../../base/cursor.ts'
 import {
+  readAlterAccess,
+  readBootstrapAdmin,
+  writeAlterAccess,
+  writeBootstrapAdmin,
+} from './codec/access.ts'
+import {
   readAddNode,
   readFoundCluster,
   readSetNodeRole,
@@ -78,6 +84,8 @@ const CODECS: { readonly [K in CommandKind]: Codec<K> } = {
   AddNode: { number: 14, write: writeAddNode, read: readAddNode },
   SetNodeRole: { number: 15, write: writeSetNodeRole, read: readSetNodeRole },
   SettleSegment: { number: 16, version: 2, write: writeSettleSegment, read: readSettleSegment },
+  AlterAccess: { number: 30, write: writeAlterAccess, read: readAlterAccess },
+  BootstrapAdmin: { number: 31, write: writeBootstrapAdmin, read: readBootstrapAdmin },
 }
 
 const BY_NUMBER: ReadonlyMap<number, Codec<CommandKind>> = new Map(

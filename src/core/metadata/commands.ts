@@ -2,6 +2,7 @@
 // applying a command is deterministic. Preconditions are checked when it is applied.
 
 import type { ErrorCode } from '../../base/errors.ts'
+import type { AccessChange, ScramCredential } from '../../model/access/types.ts'
 import type { ClusterId, NodeId, TopicId } from '../../model/ids.ts'
 import type { NodeRole } from '../../model/metadata.ts'
 import type { TopicPolicy } from '../../model/policy.ts'
@@ -171,6 +172,21 @@ export interface SetNodeRole {
   readonly role: NodeRole
 }
 
+/** Changes one user, its grants or its tokens. */
+export interface AlterAccess {
+  readonly kind: 'AlterAccess'
+  readonly change: AccessChange
+  readonly timeMs: number
+}
+
+/** Creates the user `admin` if there are no users. With `reset`, recreates it in any case. */
+export interface BootstrapAdmin {
+  readonly kind: 'BootstrapAdmin'
+  readonly credentials: readonly ScramCredential[]
+  readonly decoySeed: string
+  readonly reset: boolean
+}
+
 export type Command =
   | CreateTopic
   | DeleteTopic
@@ -188,6 +204,8 @@ export type Command =
   | FoundCluster
   | AddNode
   | SetNodeRole
+  | AlterAccess
+  | BootstrapAdmin
 export type CommandKind = Command['kind']
 export type CommandOf<K extends CommandKind> = Extract<Command, { kind: K }>
 
@@ -212,6 +230,8 @@ interface Answers {
   DropSegments: { readonly topic: Topic; readonly dropped: readonly number[] }
   SetLogStart: { readonly topic: Topic }
   AllocateProducerIds: { readonly first: number; readonly count: number }
+  AlterAccess: { readonly changed: boolean }
+  BootstrapAdmin: { readonly changed: boolean }
   FoundCluster: object
   AddNode: { readonly number: number }
   SetNodeRole: { readonly role: NodeRole }

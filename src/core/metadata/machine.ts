@@ -4,6 +4,7 @@
 
 import { assert, unreachable } from '../../base/assert.ts'
 import type { TopicId } from '../../model/ids.ts'
+import { alterAccess, bootstrapAdmin, emptyAccess } from './access.ts'
 import { addNode, FIRST_NODE_NUMBER, foundCluster, setNodeRole } from './cluster.ts'
 import type { AllocateProducerIds, Command, Result } from './commands.ts'
 import { mergeRange, splitRange } from './ranges.ts'
@@ -40,6 +41,7 @@ export function emptyState(): MetadataState {
     nextProducerId: FIRST_PRODUCER_ID,
     cluster: undefined,
     nodes: new Map(),
+    access: emptyAccess(),
     nextNodeNumber: FIRST_NODE_NUMBER,
     appliedIndex: 0,
   }
@@ -72,6 +74,8 @@ function stepOf(state: MetadataState, command: Command): Step {
   if (command.kind === 'CreateTopic') return createTopic(state, command)
   if (command.kind === 'AllocateProducerIds') return { result: allocate(state, command) }
   if (command.kind === 'FoundCluster') return { result: foundCluster(state, command) }
+  if (command.kind === 'AlterAccess') return { result: alterAccess(state.access, command) }
+  if (command.kind === 'BootstrapAdmin') return { result: bootstrapAdmin(state.access, command) }
   if (command.kind === 'AddNode') return { result: addNode(state, command) }
   if (command.kind === 'SetNodeRole') return { result: setNodeRole(state, command) }
   const topic = state.topics.get(command.topicId)

@@ -3,6 +3,7 @@
 //   u16 version (5), i64 applied index, i64 next producer id,
 //   bool founded, then 16B cluster id, u32 shards, i64 founded at; u32 next node number, u32 nodes, then each:
 //     16B node id, u32 number, u8 role
+//   [from version 5: users, see codec/access.ts]
 //   u32 topics, then each topic:
 //     16B id, text name, policy, i64 created at, i64 version, u32 next range, text creation token,
 //     log start offsets, u32 ranges, then each range:
@@ -24,6 +25,7 @@ import {
   writeId,
   writeNodeIds,
 } from '../../model/id-bytes.ts'
+import { readAccess, writeAccess } from './codec/access.ts'
 import { readNodeRole, writeNodeRole } from './codec/cluster.ts'
 import { readPolicy, readPositionalPolicy, writePolicy } from './codec/policy.ts'
 import {
@@ -52,6 +54,7 @@ export function encodeSnapshot(state: MetadataState): Uint8Array {
   const w = new ByteWriter(4096)
   w.u16(VERSION).i64(state.appliedIndex).i64(state.nextProducerId)
   writeCluster(w, state)
+  writeAccess(w, state.access)
   w.u32(state.topics.size)
   for (const topic of state.topics.values()) writeTopic(w, topic)
   return w.finish()
@@ -68,6 +71,7 @@ export function decodeSnapshot(bytes: Uint8Array): MetadataState {
   state.appliedIndex = r.u53()
   state.nextProducerId = r.u53()
   readCluster(r, state)
+  if (version >= 5) readAccess(r, state.access)
   const topics = r.count(TOPIC_BYTES_MIN)
   for (let i = 0; i < topics; i++) putTopic(state, readTopic(r, version))
   r.done()

@@ -8,6 +8,7 @@
 // Each partition is in exactly one active range [I9]. A range is active while its last segment is
 // open, and is removed when retention drops its last segment.
 
+import type { User } from '../../model/access/types.ts'
 import type { ClusterId, NodeId, TopicId } from '../../model/ids.ts'
 import type { NodeRole, RangeView, SegmentView, TopicView } from '../../model/metadata.ts'
 
@@ -69,6 +70,17 @@ export interface NodeRecord {
   readonly role: NodeRole
 }
 
+/** Users with their grants and tokens. Empty outside shard 0. */
+export interface AccessState {
+  /** Incremented by every change. */
+  version: number
+  /** A secret from which all brokers derive the same SCRAM salt for an unknown user. */
+  decoySeed: string
+  readonly users: Map<string, User>
+  /** User names by token id. */
+  readonly tokenOwners: Map<string, string>
+}
+
 /** Read-only view of the state, which `apply` (machine.ts) changes in place. */
 export interface MetadataView {
   readonly topics: ReadonlyMap<TopicId, Topic>
@@ -78,6 +90,7 @@ export interface MetadataView {
   /** Set only in shard 0, once the cluster is founded. */
   readonly cluster: ClusterRecord | undefined
   readonly nodes: ReadonlyMap<NodeId, NodeRecord>
+  readonly access: Readonly<AccessState>
   /** The log index of the last command applied. */
   readonly appliedIndex: number
 }

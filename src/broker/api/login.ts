@@ -1,0 +1,53 @@
+// The login service of BrokerApi. A listener uses it like this:
+//
+//   const login = api.login.open(context, { listener: 'kafka', encrypted, disconnect })
+//   await login.sasl(mechanism, bytes)     or password, token, assume
+//   login.close()                          when the connection or HTTP request ends
+//
+// Calls made with `context` are then authorised, charged to a quota and audited by BrokerApi.
+
+import type { EastGuardError } from '../../base/errors.ts'
+import type { AuthMode } from '../../model/access/types.ts'
+import type { RequestContext } from './request-context.ts'
+
+export interface LoginTransport {
+  /** The listener's name, for the audit log. */
+  readonly listener: string
+  readonly encrypted: boolean
+  /** The common name of a verified client certificate. A user of that name is logged in. */
+  readonly certificateName?: string | undefined
+  /** Called when the credential is revoked or expires. The listener closes the connection. */
+  disconnect(error: EastGuardError): void
+}
+
+export interface SaslStep {
+  readonly response: Uint8Array
+  readonly done: boolean
+}
+
+/**
+ * Logins fail with AUTHENTICATION_FAILED, LOGIN_THROTTLED, CONNECTION_QUOTA or AUTH_DISABLED, after
+ * which the listener closes the connection.
+ */
+export interface Login {
+  /** The SASL mechanisms available on this connection. */
+  readonly mechanisms: readonly string[]
+  /** While true, the listener keeps a small frame limit and a deadline. */
+  readonly isRequired: boolean
+  /** The error for a request made while `isRequired`. Writes an audit record. */
+  reject(): EastGuardError
+  /** Handles the next client message of a SASL exchange. */
+  sasl(mechanism: string, message: Uint8Array): Promise<SaslStep>
+  /** Needs TLS. */
+  password(user: string, password: string): Promise<void>
+  /** A bearer token. Needs TLS, unless the client is on loopback. */
+  token(token: string): Promise<void>
+  /** Logs in a user named by the broker's configuration, without a credential. Throws. */
+  assume(user: string): void
+  close(): void
+}
+
+export interface LoginApi {
+  readonly mode: AuthMode
+  open(context: RequestContext, transport: LoginTransport): Login
+}

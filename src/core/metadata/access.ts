@@ -1,0 +1,151 @@
+// Commands for users, tokens and grants. Only shard 0 receives them. Users are immutable values.
+
+import { equalBytes } from '../../base/bytes.ts'
+import { ADMINISTER, findGrant } from '../../model/access/grants.ts'
+import {
+  type AccessChange,
+  GRANTS_PER_USER_MAX,
+  type Grant,
+  OPERATIONS_OF,
+  RESOURCE_TYPES,
+  type ScramCredential,
+  type Token,
+  type User,
+} from '../../model/access/types.ts'
+import { changeFault } from '../../model/access/validate.ts'
+import type { AlterAccess, BootstrapAdmin, Refusal, ResultOf } from './commands.ts'
+import { refuse } from './topic.ts'
+import type { AccessState } from './types.ts'
+
+const USERS_MAX = 10_000
+const TOKENS_PER_USER_MAX = 100
+const FIRST_USER = 'admin'
+
+/** Wildcards, so even the first user has to name a critical topic before changing it. */
+const FIRST_GRANTS: readonly Grant[] = RESOURCE_TYPES.flatMap((resource) =>
+  OPERATIONS_OF[resource].map((operation) => ({
+    operation,
+    resource,
+    name: '',
+    prefix: resource !== 'cluster',
+  })),
+)
+
+type Outcome = ResultOf<'AlterAccess'>
+const UNCHANGED: Outcome = { ok: true, answer: { changed: false } }
+
+export function emptyAccess(): AccessState {
+  return { version: 0, decoySeed: '', users: new Map(), tokenOwners: new Map() }
+}
+
+export function bootstrapAdmin(state: AccessState, command: BootstrapAdmin): Outcome {
+  if (state.users.size > 0 && !command.reset) return UNCHANGED
+  state.decoySeed ||= command.decoySeed
+  const user = newUser(state, FIRST_USER, command.credentials)
+  return replace(state, FIRST_USER, { ...user, grants: FIRST_GRANTS })
+}
+
+export function alterAccess(state: AccessState, { change, timeMs }: AlterAccess): Outcome {
+  const fault = changeFault(change, timeMs)
+  if (fault !== undefined) return refuse('INVALID_ARGUMENT', fault)
+  const name = change.user
+  const user = state.users.get(name)
+  if (change.kind === 'createUser') return createUser(state, name, change.credentials)
+  if (change.kind === 'deleteUser')
+    return user === undefined ? UNCHANGED : replace(state, name, undefined)
+  if (user === undefined) return refuse('UNKNOWN_USER', `there is no user '${name}'`)
+  const next =
+    change.kind === 'createToken'
+      ? withToken(state, user, change.token, timeMs)
+      : updated(user, change)
+  if ('ok' in next) return next
+  return next === user ? UNCHANGED : replace(state, name, next)
+}
+
+function newUser(state: AccessState, name: string, credentials: readonly ScramCredential[]): User {
+  const quota = { produceBytesPerSecond: 0, consumeBytesPerSecond: 0, connections: 0 }
+  return { name, generation: state.version, credentials, quota, grants: [], tokens: [] }
+}
+
+function createUser(
+  state: AccessState,
+  name: string,
+  credentials: readonly ScramCredential[],
+): Outcome {
+  const existing = state.users.get(name)?.credentials
+  if (existing !== undefined) {
+    // Salts are random, so equal keys mean a retry.
+    const isRetry =
+      existing.length === credentials.length &&
+      existing.every((old) => credentials.some((each) => equalBytes(each.storedKey, old.storedKey)))
+    return isRetry ? UNCHANGED : refuse('USER_EXISTS', `user '${name}' already exists`)
+  }
+  if (state.users.size >= USERS_MAX)
+    return refuse('INVALID_ARGUMENT', `a cluster has at most ${USERS_MAX} users`)
+  return replace(state, name, newUser(state, name, credentials))
+}
+
+function withToken(state: AccessState, user: User, token: Token, nowMs: number): User | Refusal {
+  if (user.tokens.some(({ digest }) => equalBytes(digest, token.digest))) return user
+  if (state.tokenOwners.has(token.id)) return refuse('INVALID_ARGUMENT', 'the token id is in use')
+  const tokens = [...user.tokens.filter(({ expiresAtMs }) => expiresAtMs > nowMs), token]
+  if (tokens.length <= TOKENS_PER_USER_MAX) return { ...user, tokens }
+  return refuse('INVALID_ARGUMENT', `a user has at most ${TOKENS_PER_USER_MAX} tokens: revoke one`)
+}
+
+function updated(
+  user: User,
+  change: Exclude<AccessChange, { kind: 'createUser' | 'deleteUser' | 'createToken' }>,
+): User | Refusal {
+  switch (change.kind) {
+    case 'setCredentials': {
+      const gone = new Set([...change.remove, ...change.credentials.map((each) => each.mechanism)])
+      const kept = user.credentials.filter(({ mechanism }) => !gone.has(mechanism))
+      return { ...user, credentials: [...kept, ...change.credentials] }
+    }
+    case 'setQuota':
+      return { ...user, quota: { ...user.quota, ...change.quota } }
+    case 'grant':
+    case 'revoke': {
+      const grants = new Map(user.grants.map((grant) => [keyOf(grant), grant]))
+      for (const grant of change.grants) {
+        if (change.kind === 'grant') grants.set(keyOf(grant), grant)
+        else grants.delete(keyOf(grant))
+      }
+      if (grants.size > GRANTS_PER_USER_MAX) {
+        return refuse('INVALID_ARGUMENT', `a user has at most ${GRANTS_PER_USER_MAX} grants`)
+      }
+      return grants.size === user.grants.length ? user : { ...user, grants: [...grants.values()] }
+    }
+    case 'revokeToken': {
+      const tokens = user.tokens.filter(({ id }) => id !== change.id)
+      return tokens.length === user.tokens.length ? user : { ...user, tokens }
+    }
+  }
+}
+
+function keyOf({ operation, resource, prefix, name }: Grant): string {
+  return `${operation} ${resource} ${prefix} ${name}`
+}
+
+function isAdmin(user: User | undefined): boolean {
+  return user !== undefined && findGrant(user, ADMINISTER) !== undefined
+}
+
+function replace(state: AccessState, name: string, next: User | undefined): Outcome {
+  const before = state.users.get(name)
+  if (isAdmin(before) && !isAdmin(next) && [...state.users.values()].filter(isAdmin).length === 1) {
+    const message = `user '${name}' is the last administrator: grant admin to another user first`
+    return refuse('INVALID_ARGUMENT', message)
+  }
+  for (const { id } of before?.tokens ?? []) state.tokenOwners.delete(id)
+  if (next === undefined) state.users.delete(name)
+  else putUser(state, next)
+  state.version++
+  return { ok: true, answer: { changed: true } }
+}
+
+export function putUser(state: AccessState, user: User): void {
+  state.users.set(user.name, user)
+  for (const { id } of user.tokens) state.tokenOwners.set(id, user.name)
+}

@@ -1,0 +1,67 @@
+// Validation of access changes. Messages never contain secrets.
+
+import { topicNameFault } from '../topic-name.ts'
+import { ITERATIONS_MAX, ITERATIONS_MIN } from './scram.ts'
+import {
+  type AccessChange,
+  type Grant,
+  OPERATIONS_OF,
+  type ScramCredential,
+  type Token,
+} from './types.ts'
+
+const USER_NAME = /^[\p{L}\p{N}_]([\p{L}\p{M}\p{N} ._@+/-]{0,126}[\p{L}\p{M}\p{N}_])?$/u
+const TEXT_MAX = 255
+const TOKEN_DAYS_MAX = 366
+
+export function passwordFault(password: string): string | undefined {
+  if (password.length < 8 || password.length > 1024) return 'a password needs 8 to 1024 characters'
+  if (/\p{Cc}/u.test(password)) return 'a password must be one line without control characters'
+  return undefined
+}
+
+export function changeFault(change: AccessChange, nowMs: number): string | undefined {
+  if (!USER_NAME.test(change.user)) {
+    return 'a user name has 1 to 128 letters, digits or underscores, with spaces or . @ + / - between them'
+  }
+  if ('credentials' in change) {
+    const mechanisms = new Set(change.credentials.map(({ mechanism }) => mechanism))
+    if (mechanisms.size < change.credentials.length) return 'a mechanism is given twice'
+    return change.credentials.map(credentialFault).find(Boolean)
+  }
+  if ('grants' in change) return change.grants.map(grantFault).find(Boolean)
+  return 'token' in change ? tokenFault(change.token, nowMs) : undefined
+}
+
+export function grantFault({ operation, resource, name, prefix }: Grant): string | undefined {
+  const allowed = OPERATIONS_OF[resource]
+  if (!allowed.includes(operation)) {
+    return `'${operation}' is not an operation on a ${resource}: use ${allowed.join(', ')}`
+  }
+  if (resource === 'cluster') return name === '' && !prefix ? undefined : 'the cluster has no name'
+  if (name === '') return prefix ? undefined : `the ${resource} name is empty`
+  if (resource === 'topic') return topicNameFault(name)
+  return name.length > TEXT_MAX ? `a group name has at most ${TEXT_MAX} characters` : undefined
+}
+
+function credentialFault(credential: ScramCredential): string | undefined {
+  const { mechanism, iterations, salt, storedKey, serverKey } = credential
+  if (iterations < ITERATIONS_MIN || iterations > ITERATIONS_MAX) {
+    return `a credential needs ${ITERATIONS_MIN} to ${ITERATIONS_MAX} iterations`
+  }
+  if (salt.length < 8 || salt.length > 128) return 'a salt needs 8 to 128 bytes'
+  const bytes = mechanism === 'SCRAM-SHA-256' ? 32 : 64
+  if (storedKey.length === bytes && serverKey.length === bytes) return undefined
+  return `the keys of ${mechanism} have ${bytes} bytes`
+}
+
+function tokenFault(token: Token, nowMs: number): string | undefined {
+  if (!/^[0-9a-f]{16}$/.test(token.id) || token.digest.length !== 32)
+    return 'the token is malformed'
+  if (token.label.length > TEXT_MAX) return `a token label has at most ${TEXT_MAX} characters`
+  if (token.expiresAtMs <= nowMs) return "the token has already expired by the broker's clock"
+  if (token.expiresAtMs > nowMs + TOKEN_DAYS_MAX * 86_400_000) {
+    return `a token must expire within ${TOKEN_DAYS_MAX} days`
+  }
+  return credentialFault(token.credential)
+}
