@@ -1,0 +1,219 @@
+// One Kafka client connection: request order, back-pressure and timeouts.
+//
+// Responses leave in request order. As in Kafka, a request starts only when the previous one has
+// been answered. The exception is consecutive Produce requests, which overlap so that they can
+// share a group commit. A malformed, oversized or unsupported request closes the connection.
+
+import { AssertionFailed } from '../../base/assert.ts'
+import { getI16 } from '../../base/bytes.ts'
+import { Truncated } from '../../base/cursor.ts'
+import { Deque } from '../../base/deque.ts'
+import { EastGuardError, messageOf } from '../../base/errors.ts'
+import { requestContext } from '../../broker/api.ts'
+import { FrameReader } from '../../model/frame-reader.ts'
+import type { Connection } from '../../ports/streams.ts'
+import { PRODUCE } from '../../wire/kafka/messages/produce.ts'
+import type { Services, Session } from './handler.ts'
+import { dispatch } from './requests.ts'
+
+/** Reading continues up to this backlog, so that a disconnect is noticed during a long poll. */
+const BACKLOG_BYTES_MAX = 64 * 1024
+/** The default of Kafka's connections.max.idle.ms. Clients expect it and reconnect. */
+const IDLE_MS_MAX = 600_000
+
+interface InFlight {
+  readonly isProduce: boolean
+  readonly bytes: number
+  response?: readonly Uint8Array[]
+}
+
+interface ConnectionEvents {
+  /** The broker is closing the connection because of the client's behaviour. */
+  onRejected(reason: string): void
+  onClosed(): void
+}
+
+export class KafkaConnection {
+  private readonly socket: Connection
+  private readonly events: ConnectionEvents
+  private readonly session: Session
+  private readonly reader: FrameReader
+  /** Both queues are bounded by pausing the socket. */
+  private readonly backlog = new Deque<Uint8Array>(Infinity)
+  private readonly inFlight = new Deque<InFlight>(Infinity)
+  private backlogBytes = 0
+  private inFlightBytes = 0
+  private delayed: Parameters<Session['delay']>[0] | undefined
+  private phase: 'open' | 'draining' | 'ended' | 'closed' = 'open'
+  private paused = false
+  /** The socket's send buffer is full. */
+  private blocked = false
+  private lastQueuedBytes = 0
+  /** When the client last made progress, on the monotonic clock. */
+  private activeAt: number
+
+  constructor(services: Services, socket: Connection, events: ConnectionEvents) {
+    this.socket = socket
+    this.events = events
+    this.reader = new FrameReader(services.settings.requestBytesMax)
+    this.session = {
+      ...services,
+      context: requestContext(socket.remote),
+      delay: (request) => {
+        this.delayed = request
+        if (this.phase === 'closed') request.cancel()
+        else if (this.phase !== 'open') request.finish()
+      },
+      close: (reason) => this.reject(reason),
+    }
+    this.activeAt = services.ports.clock.monotonic()
+    socket.handle({
+      onData: (chunk) => this.onData(chunk),
+      onDrain: () => {
+        this.blocked = false
+        this.markActive()
+        this.advance()
+      },
+      onClose: () => {
+        this.phase = 'closed'
+        this.delayed?.cancel()
+        events.onClosed()
+      },
+    })
+  }
+
+  private markActive(): void {
+    this.activeAt = this.session.ports.clock.monotonic()
+  }
+
+  private onData(chunk: Uint8Array): void {
+    if (this.phase !== 'open') return
+    const { backlogBytes } = this
+    const startsFrame = !this.reader.midFrame
+    try {
+      this.reader.push(chunk, (frame) => {
+        this.backlog.push(frame)
+        this.backlogBytes += frame.length
+      })
+    } catch (error) {
+      if (!(error instanceof EastGuardError)) throw error
+      this.reject(
+        `${error.message}; check kafka_max_request_bytes and the client's security.protocol`,
+      )
+    }
+    if (!this.blocked && (startsFrame || this.backlogBytes > backlogBytes)) this.markActive()
+    this.advance()
+  }
+
+  /** Starts the requests that may run now, and pauses or resumes reading. */
+  private advance(): void {
+    let produced = false
+    while (this.phase === 'open' && !this.blocked) {
+      const frame = this.backlog.peek()
+      if (frame === undefined) break
+      const isProduce = getI16(frame, 0) === PRODUCE.key
+      if (this.inFlight.size > 0 && !(isProduce && this.mayOverlap())) break
+      this.backlog.shift()
+      this.backlogBytes -= frame.length
+      this.start(frame, { isProduce, bytes: frame.length })
+      produced ||= isProduce
+    }
+    if (produced) this.session.broker.records.commit()
+    if (this.phase === 'draining' && this.inFlight.size === 0) {
+      this.phase = 'ended'
+      this.markActive()
+      this.socket.end()
+    }
+    const pause = this.phase === 'open' && this.backlogBytes > BACKLOG_BYTES_MAX
+    if (pause === this.paused) return
+    this.paused = pause
+    if (pause) this.socket.pause()
+    else this.socket.resume()
+  }
+
+  private mayOverlap(): boolean {
+    const { requestsInFlightMax, connectionBytesMax } = this.session.settings
+    return (
+      this.inFlight.peek()?.isProduce === true &&
+      this.inFlight.size < requestsInFlightMax &&
+      this.inFlightBytes < connectionBytesMax
+    )
+  }
+
+  private start(frame: Uint8Array, request: InFlight): void {
+    this.inFlight.push(request)
+    this.inFlightBytes += request.bytes
+    try {
+      dispatch(this.session, frame)
+        .then((response) => this.complete(request, response))
+        .catch((error: unknown) => this.fail(error))
+    } catch (error) {
+      this.fail(error)
+    }
+  }
+
+  private complete(request: InFlight, response: readonly Uint8Array[]): void {
+    if (this.phase === 'closed') return
+    request.response = response
+    this.delayed = undefined
+    for (
+      let first = this.inFlight.peek();
+      first?.response !== undefined;
+      first = this.inFlight.peek()
+    ) {
+      this.inFlight.shift()
+      this.inFlightBytes -= first.bytes
+      if (first.response.length > 0 && !this.socket.write(first.response)) this.blocked = true
+    }
+    this.markActive()
+    this.advance()
+  }
+
+  private fail(error: unknown): void {
+    if (error instanceof AssertionFailed) {
+      // Rethrown outside the promise chain, so that it stops the broker.
+      queueMicrotask(() => {
+        throw error
+      })
+    } else if (error instanceof Truncated)
+      this.events.onRejected(`malformed request: ${error.message}`)
+    else if (error instanceof EastGuardError) this.events.onRejected(error.message)
+    else this.session.ports.log.error(`a Kafka request failed: ${messageOf(error)}`, { err: error })
+    this.destroy()
+  }
+
+  private reject(reason: string): void {
+    if (this.phase === 'open') this.events.onRejected(reason)
+    this.drain()
+  }
+
+  /** Called periodically by the listener. */
+  checkTimeouts(now: number): void {
+    const { frameTimeoutMs, answerTimeoutMs } = this.session.settings
+    if (this.socket.queuedBytes !== this.lastQueuedBytes) this.markActive()
+    this.lastQueuedBytes = this.socket.queuedBytes
+    const expire = (limitMs: number, reason?: string): void => {
+      if (now - this.activeAt < limitMs) return
+      if (reason !== undefined) this.events.onRejected(reason)
+      this.destroy()
+    }
+    if (this.phase === 'ended') expire(answerTimeoutMs)
+    else if (this.blocked) expire(answerTimeoutMs, 'it did not read its responses in time')
+    else if (this.reader.midFrame && !this.paused)
+      expire(frameTimeoutMs, 'it did not finish a request in time')
+    else if (this.inFlight.size === 0) expire(IDLE_MS_MAX)
+  }
+
+  /** Stops accepting requests and closes once those in flight have been answered. */
+  drain(): void {
+    if (this.phase !== 'open') return
+    this.phase = 'draining'
+    this.delayed?.finish()
+    this.advance()
+  }
+
+  destroy(): void {
+    this.phase = 'closed'
+    this.socket.destroy()
+  }
+}

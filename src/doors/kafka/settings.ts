@@ -1,0 +1,19 @@
+// Settings of the Kafka listener, named after the keys in docs/reference/config.md.
+
+export interface KafkaSettings {
+  readonly port: number
+  readonly advertiseHost: string
+  /** 0: the port that the listener is bound to. */
+  readonly advertisePort: number
+  readonly requestBytesMax: number
+  readonly autoCreateTopics: boolean
+}
+
+/** The limits that the listener has in common with the native one. */
+export interface ConnectionLimits {
+  readonly connectionsMax: number
+  readonly requestsInFlightMax: number
+  readonly connectionBytesMax: number
+  readonly frameTimeoutMs: number
+  readonly answerTimeoutMs: number
+}

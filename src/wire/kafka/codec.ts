@@ -1,0 +1,182 @@
+// Compiles a schema into a reader and a writer for one version, on first use.
+
+import { assert } from '../../base/assert.ts'
+import { EMPTY, toHex } from '../../base/bytes.ts'
+import { readItems, Truncated } from '../../base/cursor.ts'
+import { type KafkaReader, KafkaWriter } from './primitives.ts'
+import {
+  type Decoded,
+  type Encodable,
+  type FieldSchema,
+  type StructSchema,
+  ZERO_UUID,
+} from './schema.ts'
+
+interface Codec<T = unknown> {
+  readonly empty: T
+  read(r: KafkaReader): unknown
+  write(w: KafkaWriter, value: T): void
+}
+
+interface Field {
+  readonly name: string
+  readonly codec: Codec
+  /** Whether this version has the field. */
+  readonly present: boolean
+  /** Whether this version allows null. */
+  readonly nullable: boolean
+  readonly tag: number | undefined
+  readonly fallback: unknown
+}
+
+type Struct = Record<string, unknown>
+
+function readBytes(r: KafkaReader): Uint8Array | null {
+  const length = r.lengthPrefix()
+  return length < 0 ? null : r.raw(length)
+}
+
+const PRIMITIVES: Readonly<Record<string, Codec>> = {
+  int8: { empty: 0, read: (r) => (r.u8() << 24) >> 24, write: (w, n: number) => w.u8(n) },
+  int16: { empty: 0, read: (r) => r.i16(), write: (w, n: number) => w.u16(n) },
+  int32: { empty: 0, read: (r) => r.i32(), write: (w, n: number) => w.i32(n) },
+  int64: { empty: 0, read: (r) => r.i64(), write: (w, n: number) => w.i64(n) },
+  bool: { empty: false, read: (r) => r.u8() !== 0, write: (w, value: boolean) => w.bool(value) },
+  string: { empty: '', read: (r) => r.string(), write: (w, text: string | null) => w.string(text) },
+  uuid: { empty: ZERO_UUID, read: (r) => toHex(r.raw(16)), write: (w, id: string) => w.hex(id) },
+  bytes: {
+    empty: EMPTY,
+    read: readBytes,
+    write: (w, bytes: Uint8Array | null) => w.lengthPrefix(bytes?.length ?? -1).raw(bytes ?? EMPTY),
+  },
+  records: {
+    empty: [],
+    read: readBytes,
+    write: (w, batches: Uint8Array[] | null) =>
+      batches === null ? w.lengthPrefix(-1) : w.records(batches),
+  },
+}
+
+function arrayCodec(element: Codec): Codec<readonly unknown[] | null> {
+  const readElement = (r: KafkaReader): unknown => element.read(r) ?? rejectNull('an array element')
+  return {
+    empty: [],
+    read(r) {
+      const count = r.lengthPrefix()
+      if (count < 0) return null
+      r.reserve(count)
+      return readItems(r, count, () => readElement(r))
+    },
+    write(w, items) {
+      w.lengthPrefix(items?.length ?? -1)
+      for (const item of items ?? []) element.write(w, item)
+    },
+  }
+}
+
+function rejectNull(name: string): never {
+  throw new Truncated(`${name} is null`)
+}
+
+const FIELD_SPEC =
+  /^(?<type>\w*|\{\})(?<array>\[\])?(?<nullable>\?)?(?: (?<from>\d+)(?:\+|-(?<to>\d+)))?(?: nullFrom=(?<nullFrom>\d+))?(?: tag=(?<tag>\d+))?(?: default=(?<fallback>\S+))?$/
+
+function compileField(name: string, schema: FieldSchema, version: number): Field {
+  const [spec, struct] = typeof schema === 'string' ? [schema] : schema
+  const groups = FIELD_SPEC.exec(spec)?.groups
+  assert(groups !== undefined, `the field ${name} has an invalid schema: ${spec}`)
+  const {
+    type = '',
+    array,
+    nullable,
+    from = 0,
+    to = Infinity,
+    nullFrom = 0,
+    tag,
+    fallback,
+  } = groups
+  const element = struct === undefined ? PRIMITIVES[type] : structCodec(struct, version)
+  assert(element !== undefined, `the field ${name} has an unknown type: ${type}`)
+  const codec = array === undefined ? element : arrayCodec(element)
+  const empty = nullable === undefined ? codec.empty : null
+  return {
+    name,
+    codec,
+    present: version >= Number(from) && version <= Number(to),
+    nullable: nullable !== undefined && version >= Number(nullFrom),
+    tag: tag === undefined ? undefined : Number(tag),
+    fallback: fallback === undefined ? empty : JSON.parse(fallback),
+  }
+}
+
+function readField(r: KafkaReader, { name, codec, nullable }: Field, into: Struct): void {
+  into[name] = codec.read(r) ?? (nullable ? null : rejectNull(name))
+}
+
+function writeField(w: KafkaWriter, field: Field, from: Struct): void {
+  const { name, codec, nullable, fallback } = field
+  codec.write(w, from[name] ?? fallback ?? (nullable ? null : codec.empty))
+}
+
+function structCodec(schema: StructSchema, version: number): Codec<Struct> {
+  const fields = Object.entries(schema).map(([name, field]) => compileField(name, field, version))
+  const ordered = fields.filter(({ present, tag }) => present && tag === undefined)
+  const tagged = fields.filter(({ present, tag }) => present && tag !== undefined)
+  const empty = Object.fromEntries(fields.map(({ name, fallback }) => [name, fallback]))
+  return {
+    empty,
+    read(r) {
+      const struct = { ...empty }
+      for (const field of ordered) readField(r, field, struct)
+      if (!r.flexible) return struct
+      r.taggedFields((tag) => {
+        const field = tagged.find((known) => known.tag === tag)
+        if (field !== undefined) readField(r, field, struct)
+      })
+      return struct
+    },
+    write(w, struct) {
+      for (const field of ordered) writeField(w, field, struct)
+      if (!w.flexible) return
+      const given = tagged.filter(({ name }) => struct[name] !== undefined)
+      w.uvarint(given.length)
+      for (const field of given) {
+        const value = new KafkaWriter()
+        value.flexible = true
+        writeField(value, field, struct)
+        w.uvarint(field.tag ?? 0)
+          .uvarint(value.size)
+          .raw(value.finish())
+      }
+    },
+  }
+}
+
+const compiled = new Map<StructSchema, Codec[]>()
+
+function codecOf(schema: StructSchema, version: number): Codec {
+  let versions = compiled.get(schema)
+  if (versions === undefined) {
+    versions = []
+    compiled.set(schema, versions)
+  }
+  return (versions[version] ??= structCodec(schema, version))
+}
+
+/** Throws Truncated. Ignores trailing bytes, which librdkafka sends in some Metadata requests. */
+export function decode<S extends StructSchema>(
+  r: KafkaReader,
+  schema: S,
+  version: number,
+): Decoded<S> {
+  return codecOf(schema, version).read(r) as Decoded<S>
+}
+
+export function encode<S extends StructSchema>(
+  w: KafkaWriter,
+  schema: S,
+  version: number,
+  value: Encodable<S>,
+): void {
+  codecOf(schema, version).write(w, value)
+}

@@ -1,0 +1,59 @@
+// Kafka request and response frames. Headers have tagged fields only in flexible versions.
+//
+//   request   i32 size │ i16 key │ i16 version │ i32 correlation id │ client id │ tags │ body
+//   response  i32 size │ i32 correlation id │ tags │ body
+
+import { decode, encode } from './codec.ts'
+import { API_VERSIONS } from './messages/api-versions.ts'
+import { KafkaReader, KafkaWriter, totalBytes } from './primitives.ts'
+import type { ApiSchema, RequestOf, ResponseOf } from './schema.ts'
+
+export interface RequestHeader {
+  readonly key: number
+  readonly version: number
+  readonly correlationId: number
+  readonly clientId: string
+  /** Positioned after the client id. */
+  readonly rest: KafkaReader
+}
+
+export function isFlexible(api: ApiSchema, version: number): boolean {
+  return version >= (api.flexibleFrom ?? Infinity)
+}
+
+/** `frame` excludes the size. Throws Truncated. */
+export function decodeHeader(frame: Uint8Array): RequestHeader {
+  const r = new KafkaReader(frame)
+  return {
+    key: r.i16(),
+    version: r.i16(),
+    correlationId: r.i32(),
+    clientId: r.string() ?? '',
+    rest: r,
+  }
+}
+
+/** Throws Truncated. */
+export function decodeRequest<A extends ApiSchema>(
+  api: A,
+  { version, rest }: RequestHeader,
+): RequestOf<A> {
+  rest.flexible = isFlexible(api, version)
+  if (rest.flexible) rest.taggedFields()
+  return decode<A['request']>(rest, api.request, version)
+}
+
+export function encodeResponse<A extends ApiSchema>(
+  api: A,
+  { version, correlationId }: Pick<RequestHeader, 'version' | 'correlationId'>,
+  response: ResponseOf<A>,
+): Uint8Array[] {
+  const w = new KafkaWriter().u32(0).i32(correlationId)
+  w.flexible = isFlexible(api, version)
+  // A client reads the ApiVersions response before it knows which versions the broker supports.
+  if (w.flexible && api.key !== API_VERSIONS.key) w.uvarint(0)
+  encode<A['response']>(w, api.response, version, response)
+  const parts = w.parts()
+  w.setU32(0, totalBytes(parts) - 4)
+  return parts
+}

@@ -1,0 +1,22 @@
+export const API_VERSIONS = {
+  name: 'ApiVersions',
+  key: 18,
+  versions: [0, 4],
+  flexibleFrom: 3,
+  request: {
+    clientSoftwareName: 'string 3+',
+    clientSoftwareVersion: 'string 3+',
+  },
+  response: {
+    errorCode: 'int16',
+    apiKeys: [
+      '[]',
+      {
+        apiKey: 'int16',
+        minVersion: 'int16',
+        maxVersion: 'int16',
+      },
+    ],
+    throttleTimeMs: 'int32 1+',
+  },
+} as const

@@ -1,0 +1,126 @@
+// Kafka's primitive encodings. Classic versions prefix a value with a signed length, -1 for null.
+// Flexible versions use an unsigned varint of the length plus one.
+
+import { fromUtf8, getI64, utf8 } from '../../base/bytes.ts'
+import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
+
+/** Array elements and tagged fields per message. A one-byte element decodes to a whole object. */
+export const ELEMENTS_MAX = 250_000
+const STRING_BYTES_MAX = 0x7fff
+/** Smaller batches are cheaper to copy than to pass to the socket separately. */
+const BY_REFERENCE_BYTES_MIN = 1024
+
+/** Throws only Truncated. */
+export class KafkaReader extends ByteReader {
+  flexible: boolean = false
+  private elements = 0
+
+  i16(): number {
+    return (this.u16() << 16) >> 16
+  }
+
+  /** Clamps instead of failing, because clients send Long.MAX_VALUE to mean "no limit". */
+  override i64(): number {
+    const value = getI64(this.raw(8), 0)
+    return Math.max(Number.MIN_SAFE_INTEGER, Math.min(value, Number.MAX_SAFE_INTEGER))
+  }
+
+  uvarint(): number {
+    let value = 0
+    for (let scale = 1; scale <= 2 ** 28; scale *= 128) {
+      const byte = this.u8()
+      value += (byte & 0x7f) * scale
+      if (byte < 0x80) return value
+    }
+    throw new Truncated('a varint is longer than five bytes')
+  }
+
+  /** The length of an array or a byte string; negative for null. */
+  lengthPrefix(): number {
+    return this.flexible ? this.uvarint() - 1 : this.i32()
+  }
+
+  string(): string | null {
+    const length = this.flexible ? this.uvarint() - 1 : this.i16()
+    if (length < 0) return null
+    if (length > STRING_BYTES_MAX) throw new Truncated(`a string declares ${length} bytes`)
+    const bytes = this.raw(length)
+    try {
+      return fromUtf8(bytes)
+    } catch (cause) {
+      throw new Truncated('a string is not UTF-8', { cause })
+    }
+  }
+
+  /** Call before allocating `count` elements. */
+  reserve(count: number): void {
+    this.elements += count
+    if (count > this.left)
+      throw new Truncated(`${count} elements declared, ${this.left} bytes left`)
+    if (this.elements > ELEMENTS_MAX) {
+      throw new Truncated(`the message has more than ${ELEMENTS_MAX} elements`)
+    }
+  }
+
+  /** Skips the tagged fields that `read` leaves unread. */
+  taggedFields(read?: (tag: number) => void): void {
+    const count = this.uvarint()
+    this.reserve(count)
+    for (let i = 0; i < count; i++) {
+      const tag = this.uvarint()
+      const size = this.uvarint()
+      const end = this.at + size
+      read?.(tag)
+      if (end > this.end || this.at > end) throw new Truncated(`tag ${tag} has a wrong size`)
+      this.at = end
+    }
+  }
+}
+
+export class KafkaWriter extends ByteWriter {
+  flexible: boolean = false
+  private readonly references: { readonly at: number; readonly batch: Uint8Array }[] = []
+
+  uvarint(value: number): this {
+    let rest = value
+    for (; rest >= 0x80; rest >>>= 7) this.u8(rest | 0x80)
+    return this.u8(rest)
+  }
+
+  lengthPrefix(length: number): this {
+    return this.flexible ? this.uvarint(length + 1) : this.i32(length)
+  }
+
+  string(value: string | null): this {
+    if (value === null) return this.flexible ? this.u8(0) : this.u16(0xffff)
+    const bytes = utf8(value)
+    if (bytes.length > STRING_BYTES_MAX) throw new RangeError('a string exceeds 32,767 bytes')
+    return (this.flexible ? this.uvarint(bytes.length + 1) : this.u16(bytes.length)).raw(bytes)
+  }
+
+  records(batches: readonly Uint8Array[]): void {
+    this.lengthPrefix(totalBytes(batches))
+    for (const batch of batches) {
+      if (batch.length < BY_REFERENCE_BYTES_MIN) this.raw(batch)
+      else this.references.push({ at: this.size, batch })
+    }
+  }
+
+  /** The encoded bytes, interleaved with the batches that were not copied. */
+  parts(): Uint8Array[] {
+    const bytes = this.finish()
+    const parts: Uint8Array[] = []
+    let from = 0
+    for (const { at, batch } of this.references) {
+      if (at > from) parts.push(bytes.subarray(from, at))
+      parts.push(batch)
+      from = at
+    }
+    if (from < bytes.length) parts.push(bytes.subarray(from))
+    return parts
+  }
+}
+
+export function totalBytes(parts: readonly Uint8Array[]): number {
+  return parts.reduce((sum, part) => sum + part.length, 0)
+}
