@@ -2,7 +2,15 @@
 
 import { EastGuardError } from '../base/errors.ts'
 import { BATCH_BYTES_MAX } from './limits.ts'
-import { ACKS, MIB, PARTITIONS_MAX, RANGE_MODES, TIERS, type TopicPolicy } from './policy.ts'
+import {
+  ACKS,
+  LEADER_ROTATIONS,
+  MIB,
+  PARTITIONS_MAX,
+  RANGE_MODES,
+  TIERS,
+  type TopicPolicy,
+} from './policy.ts'
 import { policyKeyName as name, REQUIRED_POLICY_PROPERTIES } from './policy-keys.ts'
 
 const REPLICATION_FACTOR_MAX = 7
@@ -62,6 +70,7 @@ export function checkPolicy(policy: TopicPolicy): void {
   mustBeOneOf(policy, 'acksDefault', ACKS)
   mustBeOneOf(policy, 'tier', TIERS)
   mustBeOneOf(policy, 'rangeMode', RANGE_MODES)
+  if (policy.leaderRotation !== undefined) mustBeOneOf(policy, 'leaderRotation', LEADER_ROTATIONS)
 }
 
 function mustBeOneOf(

@@ -5,6 +5,7 @@ export const ACKS = ['0', '1', 'all'] as const
 export type Acks = (typeof ACKS)[number]
 export const RANGE_MODES = ['auto', 'fixed'] as const
 type RangeMode = (typeof RANGE_MODES)[number]
+export const LEADER_ROTATIONS = ['sticky', 'round-robin'] as const
 export const TIERS = ['low', 'standard', 'critical'] as const
 export type Tier = (typeof TIERS)[number]
 
@@ -30,6 +31,8 @@ export interface TopicPolicy {
   // Further keys are optional, because topics and brokers of an older release lack them.
   /** Idle time after which a partition forgets an idempotent producer. Fixed once set. */
   readonly producerIdExpiryMs?: number
+  /** `round-robin` passes leadership to the next broker at each planned roll. Default: `sticky`. */
+  readonly leaderRotation?: (typeof LEADER_ROTATIONS)[number]
 }
 
 export const MIB: number = 1024 * 1024

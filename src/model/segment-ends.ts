@@ -16,6 +16,7 @@ export const END_REASONS = [
   'fenced',
   'forced',
   'disk-full',
+  'rebalance',
 ] as const
 export type EndReason = (typeof END_REASONS)[number]
 

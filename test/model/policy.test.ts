@@ -9,6 +9,7 @@ const GOOD: TopicPolicy = {
   replicationFactor: 3,
   minInsyncReplicas: 2,
   producerIdExpiryMs: 60_000,
+  leaderRotation: 'round-robin',
 }
 
 describe('a topic policy', () => {

@@ -4,7 +4,9 @@ import { placeSegment } from '../../core/placement/segment-placement.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { NodeRole } from '../../model/metadata.ts'
 import type { BrokerOptions } from '../common/options.ts'
+import { eligibleBrokers, seenBroker } from '../coordinator/placement/eligibility.ts'
 import type { NodeLoad } from '../metadata/segment-load.ts'
+import type { CoordinatorClient } from '../range/types.ts'
 
 export interface Place {
   readonly node: NodeId
@@ -12,21 +14,20 @@ export interface Place {
   readonly rackLabel: string
 }
 
-/** Live brokers that are neither draining nor removed. */
+/** The eligible brokers. Without `status`, stopping brokers and full disks are included. */
 export function usablePlaces(
-  options: Pick<BrokerOptions, 'nodeId' | 'hostLabel' | 'rackLabel' | 'others'>,
+  options: Pick<BrokerOptions, 'nodeId' | 'hostLabel' | 'rackLabel' | 'boot' | 'others'>,
   nodes: ReadonlyMap<NodeId, { readonly role: NodeRole }>,
+  status?: Pick<CoordinatorClient, 'isStopping' | 'diskFull'>,
 ): readonly Place[] {
-  const { nodeId: node, hostLabel, rackLabel } = options
-  const others = options.others().filter(({ state }) => state === 'alive')
-  return [
-    { node, hostLabel, rackLabel },
-    ...others.map((other) => ({
-      node: other.nodeId,
-      hostLabel: other.hostLabel,
-      rackLabel: other.rackLabel,
-    })),
-  ].filter((place) => (nodes.get(place.node)?.role ?? 'member') === 'member')
+  const { nodeId, hostLabel, rackLabel, boot } = options
+  const own = { node: nodeId, hostLabel, rackLabel, boot, alive: true }
+  return eligibleBrokers([own, ...options.others().map(seenBroker)], {
+    // The registration of a broker that has just joined may not be applied here yet.
+    roleOf: (node) => nodes.get(node)?.role ?? 'member',
+    isStopping: (node) => status?.isStopping(node) === true,
+    isFull: (node) => status?.diskFull(node) === true,
+  })
 }
 
 /**

@@ -3,9 +3,11 @@
 //              ┌─ lease-answer ──────────────────> LeaseRenewer
 //   receive ───┼─ ask-end, fence, ... ───────────> CoordinatorRequestHandler ──> Replicas
 //              ├─ troubles ──────────────────────> AlertBroadcaster
+//              ├─ load-report, move-range ───────> Placer
 //              └─ lease-request, give-end, ... ──> Coordinator
 //   send ──> MessageBatcher ──> peers, or this broker in a later turn
 
+import type { BrokerUsage } from '../../model/broker-usage.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Forceable } from '../../model/segment-ends.ts'
 import type { SegmentKey } from '../../model/segment-key.ts'
@@ -94,6 +96,10 @@ export class ControlPlane implements CoordinatorClient {
     switch (message.kind) {
       case 'lease-answer':
         return this.leases.onResponse(message)
+      case 'load-report':
+        return this.coordinator.placer.reports.receive(from, message)
+      case 'move-range':
+        return this.coordinator.placer.move(message)
       case 'troubles':
         return this.alertBroadcaster.onAlerts(from, message.troubles)
       case 'ask-end':
@@ -153,6 +159,13 @@ export class ControlPlane implements CoordinatorClient {
   private hasOthers(): boolean {
     const { nodeId } = this.options
     return this.options.brokers().some(({ node, alive }) => node !== nodeId && alive)
+  }
+
+  usageOf(node: NodeId): BrokerUsage {
+    const { load, placer } = this.coordinator
+    const { led, held, heldRate } = load.table.of(node)
+    const storedBytes = placer.reports.of(node)?.storedBytes
+    return { rangesLed: led, openReplicas: held, writeBytesPerSecond: heldRate, storedBytes }
   }
 
   loadOf(node: NodeId): NodeLoad {

@@ -7,7 +7,7 @@ import type { EndReason, FenceAnswer, InspectAnswer } from '../../model/segment-
 import { placeOfKey, type SegmentKey } from '../../model/segment-key.ts'
 import { EntryDigest } from '../../storage/segment/digest.ts'
 import type { SegmentLog } from '../../storage/types.ts'
-import type { ShardAt, StageOrder, UnfitSegment } from '../../wire/peer/segments.ts'
+import type { RangeRate, ShardAt, StageOrder, UnfitSegment } from '../../wire/peer/segments.ts'
 import type { RangeContext } from '../range/context.ts'
 import { RangeFollower } from '../range/follower.ts'
 import { RangeLeader } from '../range/leader.ts'
@@ -152,6 +152,10 @@ export class LocalReplicas implements Replicas {
       yield unfitSegment(copy, true)
     }
     for (const copy of replicaIndex.unfit) if (!waited.has(copy)) yield unfitSegment(copy, false)
+  }
+
+  sampleRates(elapsedMs: number): readonly RangeRate[] {
+    return this.options.context.replicaIndex.writes.sample(elapsedMs)
   }
 
   ledShards(): readonly ShardAt[] {

@@ -5,6 +5,7 @@
 
 import type { NodeRecord } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { eligibleBrokers } from './placement/eligibility.ts'
 import type { SeenBroker } from './types.ts'
 
 /** How long after start-up unknown brokers count as alive. */
@@ -136,11 +137,17 @@ export class BrokerStatusTracker {
     return members
   }
 
-  /** Brokers eligible for placement, ignoring disk space. */
+  all(): readonly SeenBroker[] {
+    return [...this.known.values()]
+  }
+
+  roleOf(node: NodeId): NodeRecord['role'] | undefined {
+    return this.roles.get(node)
+  }
+
+  /** Brokers that may keep the sealed segments they have. */
   healthy(): readonly SeenBroker[] {
-    return [...this.known.values()].filter(({ node, alive }) => {
-      return alive && this.roles.get(node) === 'member' && !this.isStopping(node)
-    })
+    return eligibleBrokers(this.all(), this, [...this.known.keys()], 'sealed')
   }
 }
 
@@ -148,6 +155,7 @@ function isSame(a: SeenBroker, b: SeenBroker | undefined): boolean {
   return (
     a.alive === b?.alive &&
     a.boot === b.boot &&
+    a.suspect === b.suspect &&
     a.hostLabel === b.hostLabel &&
     a.rackLabel === b.rackLabel
   )

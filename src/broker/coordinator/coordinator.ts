@@ -19,10 +19,10 @@ import type { LeaseRequest, SegmentMessage, ShardAt } from '../../wire/peer/segm
 import { msUntilAlignedTick } from '../common/aligned-tick.ts'
 import { SegmentLoad } from '../metadata/segment-load.ts'
 import { BrokerStatusTracker } from './broker-status-tracker.ts'
-import { candidatesFor } from './candidates.ts'
 import { EffectExecutor } from './effect-executor.ts'
 import { forceEnd } from './force-end.ts'
 import { LedShard } from './led-shard.ts'
+import { Placer } from './placement/placer.ts'
 import { RangeReconcileQueue } from './range-reconcile-queue.ts'
 import { SealedReconcileQueue } from './sealed-reconcile-queue.ts'
 import type { ControlOptions, RangeAlert } from './types.ts'
@@ -52,6 +52,7 @@ export type Report = Extract<
 export class Coordinator {
   /** Open segments per broker. Topic creation uses the same counts as rolls. */
   readonly load: SegmentLoad
+  readonly placer: Placer
   private readonly options: ControlOptions
   private readonly send: (to: NodeId, message: SegmentMessage) => void
   private readonly brokers: BrokerStatusTracker
@@ -92,6 +93,7 @@ export class Coordinator {
       },
     })
     this.load = new SegmentLoad(metadata)
+    this.placer = new Placer(options, this.brokers, this.load, send)
     const among = {
       clock: ports.clock,
       timing,
@@ -100,7 +102,7 @@ export class Coordinator {
     const forAny =
       (state: 'open' | 'sealed') =>
       (range: string): Candidates =>
-        candidatesFor(this.brokers, this.load, range, state)
+        this.placer.candidates(range, state)
     this.ranges = new RangeReconcileQueue({
       ...among,
       candidatesOf: forAny('open'),
@@ -203,6 +205,7 @@ export class Coordinator {
     }
     this.scanShards()
     this.sealed.tick()
+    this.placer.tick()
   }
 
   /** Restarts lease timers after a process pause: missed requests are not leader failures. */

@@ -32,7 +32,7 @@ const NOT_APPENDED: ReadonlySet<string> = new Set([
   'TOO_MANY_REQUESTS',
 ])
 /** Roll reasons that do not indicate a failure. */
-const PLANNED: ReadonlySet<string> = new Set(['full', 'old', 'policy'])
+const PLANNED: ReadonlySet<string> = new Set(['full', 'old', 'policy', 'rebalance'])
 
 /** Minimum interval between identical log messages from different ranges. */
 const SHARED_LOG_INTERVAL_MS = 60_000

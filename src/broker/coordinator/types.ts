@@ -6,7 +6,7 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 import type { Random } from '../../ports/random.ts'
-import type { SegmentMessage } from '../../wire/peer/segments.ts'
+import type { DiskUsage, SegmentMessage } from '../../wire/peer/segments.ts'
 import type { ShardLeader } from '../../wire/peer/types.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import type { Shards } from '../metadata/shards/shards.ts'
@@ -20,6 +20,8 @@ export interface SeenBroker {
   readonly rackLabel: string
   /** True unless SWIM reports the broker as dead or left. */
   readonly alive: boolean
+  /** SWIM suspects that the broker has failed. */
+  readonly suspect?: boolean
   /** Latest known boot count. */
   readonly boot: number | undefined
 }
@@ -49,6 +51,9 @@ export interface ControlOptions {
   oldestSyncMs(): number
   /** Whether this broker is refusing writes because its disk is full. */
   diskFull(): boolean
+  diskUsage(): DiskUsage
+  /** Whether this broker runs the balancer while it leads metadata shard 0. */
+  readonly autoBalance: boolean
   /** Sends to a peer, in order but best effort. */
   send(to: NodeId, messages: readonly SegmentMessage[]): void
   /** This broker's local replicas. */

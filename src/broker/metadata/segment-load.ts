@@ -1,56 +1,101 @@
-// Per-broker counts of open segments held and led, for replica placement. Updated incrementally so
-// that creating a topic needs no full scan.
+// Keeps the load table in step with the metadata, incrementally so that placement needs no scan.
+// A planned roll reserves its replicas, so that concurrent rolls do not all choose one broker.
 
-import type { MetadataView, Topic } from '../../core/metadata/types.ts'
+import type { MetadataView, Segment } from '../../core/metadata/types.ts'
+import { LoadTable } from '../../core/placement/load-table.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
+import type { SegmentKey } from '../../model/segment-key.ts'
 import type { MetadataLog } from './types.ts'
+
+/** A reservation ends after this long if its roll has neither committed nor been cancelled. */
+const RESERVATION_MS = 10_000
 
 export interface NodeLoad {
   readonly held: number
   readonly led: number
 }
 
-const NOTHING: NodeLoad = { held: 0, led: 0 }
+interface OpenReplicas extends Pick<Segment, 'attempt' | 'replicas'> {
+  readonly key: SegmentKey
+}
+
+/** The range's key in the load table. */
+export function rangeId({ topicId, range }: Pick<SegmentKey, 'topicId' | 'range'>): string {
+  return `${topicId}/${range}`
+}
 
 export class SegmentLoad {
+  readonly table: LoadTable = new LoadTable()
   private readonly state: MetadataView
-  private readonly counts = new Map<NodeId, { held: number; led: number }>()
-  /** The version of each topic that `counts` reflects. */
-  private readonly counted = new Map<TopicId, Topic>()
+  private readonly open = new Map<string, OpenReplicas>()
+  private readonly idsByTopic = new Map<TopicId, ReadonlySet<string>>()
+  private readonly reservedMs = new Map<string, number>()
 
   constructor(metadata: MetadataLog) {
     this.state = metadata.state
-    for (const topicId of this.state.topics.keys()) this.changed(topicId)
+    for (const topicId of this.state.topics.keys()) this.onTopicChanged(topicId)
     metadata.onChange((changed) => {
-      for (const topicId of changed) this.changed(topicId)
+      for (const topicId of changed) this.onTopicChanged(topicId)
     })
   }
 
   of(node: NodeId): NodeLoad {
-    return this.counts.get(node) ?? NOTHING
+    return this.table.of(node)
   }
 
-  private changed(topicId: TopicId): void {
-    const before = this.counted.get(topicId)
-    const now = this.state.topics.get(topicId)
-    if (before !== undefined) this.count(before, -1)
-    if (now === undefined) this.counted.delete(topicId)
-    else {
-      this.count(now, 1)
-      this.counted.set(topicId, now)
-    }
+  /** The range's committed open segment. */
+  openSegment(id: string): OpenReplicas | undefined {
+    return this.open.get(id)
   }
 
-  private count(topic: Topic, by: 1 | -1): void {
-    for (const range of topic.active) {
-      const replicas = range.segments.at(-1)?.replicas ?? []
-      for (const [at, node] of replicas.entries()) {
-        const load = this.counts.get(node) ?? { held: 0, led: 0 }
-        load.held += by
-        if (at === 0) load.led += by
-        if (load.held > 0) this.counts.set(node, load)
-        else this.counts.delete(node)
-      }
+  /** Counts the range as if it had already rolled onto `replicas`. */
+  reserve(id: string, replicas: readonly NodeId[], nowMs: number): void {
+    this.reservedMs.set(id, nowMs)
+    this.table.update(id, { replicas })
+  }
+
+  reservation(id: string): readonly NodeId[] | undefined {
+    return this.reservedMs.has(id) ? this.table.get(id)?.replicas : undefined
+  }
+
+  release(id: string): void {
+    const replicas = this.open.get(id)?.replicas
+    if (this.reservedMs.delete(id) && replicas !== undefined) this.table.update(id, { replicas })
+  }
+
+  expireReservations(nowMs: number): void {
+    for (const [id, atMs] of this.reservedMs) if (nowMs - atMs >= RESERVATION_MS) this.release(id)
+  }
+
+  private onTopicChanged(topicId: TopicId): void {
+    const topic = this.state.topics.get(topicId)
+    const rotates = topic?.policy.leaderRotation === 'round-robin'
+    const ids = new Set<string>()
+    for (const { range, segments } of topic?.active ?? []) {
+      const open = segments.at(-1)
+      if (open === undefined) continue
+      const { segment, attempt, replicas } = open
+      ids.add(this.track({ key: { topicId, range, segment }, attempt, replicas }, rotates))
     }
+    for (const id of this.idsByTopic.get(topicId) ?? []) {
+      if (ids.has(id)) continue
+      this.open.delete(id)
+      this.table.delete(id)
+    }
+    if (topic === undefined) this.idsByTopic.delete(topicId)
+    else this.idsByTopic.set(topicId, ids)
+  }
+
+  /** Records the range's open segment and returns the range's id. */
+  private track(open: OpenReplicas, rotates: boolean): string {
+    const id = rangeId(open.key)
+    const before = this.open.get(id)
+    const range = this.table.get(id)
+    const same = before?.key.segment === open.key.segment && before.attempt === open.attempt
+    if (same && range?.rotates === rotates) return id
+    this.open.set(id, open)
+    this.reservedMs.delete(id)
+    this.table.set(id, { replicas: open.replicas, rate: range?.rate ?? 0, rotates })
+    return id
   }
 }

@@ -190,6 +190,7 @@ export class RangeLeader implements RangeRole {
     this.replicator.onAppended()
     context.totals.batches++
     context.totals.bytes += batch.length
+    copy.context.replicaIndex.writes.record(copy.key, batch.length)
     if (this.isFull(log, now)) this.roll('full')
     return true
   }

@@ -3,11 +3,13 @@
 
 import type { TopicId } from '../../model/ids.ts'
 import type { RangeReplica } from './range-replica.ts'
+import { WriteMeter } from './write-meter.ts'
 
 export class ReplicaIndex {
   private readonly shardOf: (topicId: TopicId) => number
   private readonly byShard = new Map<number, Set<RangeReplica>>()
   readonly unfit: Set<RangeReplica> = new Set()
+  readonly writes: WriteMeter = new WriteMeter()
 
   constructor(shardOf: (topicId: TopicId) => number) {
     this.shardOf = shardOf

@@ -4,6 +4,7 @@
 //   coordinator <── give-end, stage-report ── ReplicaHooks
 
 import type { ErrorCode } from '../../base/errors.ts'
+import type { BrokerUsage } from '../../model/broker-usage.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type {
   EndReason,
@@ -14,7 +15,13 @@ import type {
   StageReport,
 } from '../../model/segment-ends.ts'
 import type { SegmentKey } from '../../model/segment-key.ts'
-import type { RangeAlert, ShardAt, StageOrder, UnfitSegment } from '../../wire/peer/segments.ts'
+import type {
+  RangeAlert,
+  RangeRate,
+  ShardAt,
+  StageOrder,
+  UnfitSegment,
+} from '../../wire/peer/segments.ts'
 import type { NodeLoad } from '../metadata/segment-load.ts'
 
 export interface Replicas {
@@ -40,6 +47,8 @@ export interface Replicas {
   unfit(): Iterable<UnfitSegment>
   /** Shards in which this broker leads open segments, each with its applied index. */
   ledShards(): readonly ShardAt[]
+  /** Ends a sampling period and returns the write rates of the ranges led here, highest first. */
+  sampleRates(elapsedMs: number): readonly RangeRate[]
 }
 
 /** Reports from replicas to the topic's coordinator. They may be lost, so callers repeat them. */
@@ -74,5 +83,6 @@ export interface CoordinatorClient {
   isStopping(node: NodeId): boolean
   /** The number of open segments that `node` holds and leads. */
   loadOf(node: NodeId): NodeLoad
+  usageOf(node: NodeId): BrokerUsage
   stop(): void
 }

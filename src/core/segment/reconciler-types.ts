@@ -35,6 +35,8 @@ export interface Candidates {
     first?: NodeId,
     without?: ReadonlySet<NodeId>,
   ): readonly NodeId[]
+  /** Picks replicas by load for a planned roll. If absent, such a roll keeps its replicas. */
+  stripe?(view: ReconcilerView, without: ReadonlySet<NodeId>): readonly NodeId[]
   /** Whether SWIM considers the broker alive or suspect. */
   alive(node: NodeId): boolean
   /** When the broker died or left, if known. */

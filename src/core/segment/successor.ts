@@ -1,6 +1,8 @@
 // Successor placement: chooses the next segment's replicas, and the holder that sends them the
 // range state and tail.
 //
+// A planned roll places the successor by load. After a failure, or with too few brokers for that:
+//
 //   - The holder leads the successor unless it is distrusted or draining.
 //   - Healthy replicas are kept; only vacancies are filled.
 //   - Recently failed brokers are used only to reach the minimum, oldest failure first.
@@ -9,6 +11,8 @@
 import type { NodeId } from '../../model/ids.ts'
 import type { Candidates, ReconcilerView } from './reconciler-types.ts'
 import type { EndReason } from './types.ts'
+
+const STRIPED: ReadonlySet<EndReason> = new Set(['full', 'old', 'rebalance'])
 
 interface Facts {
   readonly view: ReconcilerView
@@ -56,7 +60,7 @@ export function planSuccessor(facts: Facts): Plan {
       first,
       out,
     )
-  let replicas = pick()
+  let replicas = striped(facts) ?? pick()
   for (const node of without) {
     if (replicas.length >= min) break
     out.delete(node)
@@ -70,6 +74,16 @@ export function planSuccessor(facts: Facts): Plan {
   if (distrusted && replicas[0] === leader)
     replicas = [...replicas.slice(1), ...replicas.slice(0, 1)]
   return { holder, end, why, tailFrom, replicas }
+}
+
+function striped(facts: Facts): readonly NodeId[] | undefined {
+  const { view, candidates, why, without, distrusted } = facts
+  if (!STRIPED.has(why) || distrusted) return undefined
+  const replicas = candidates.stripe?.(view, without) ?? []
+  // A set that is no smaller will do, so that leadership still rotates while a broker is down.
+  const { replicationFactor } = view.policy
+  const needed = Math.min(replicationFactor, view.segment.replicas.length)
+  return replicas.length >= Math.max(needed, view.policy.minInsyncReplicas) ? replicas : undefined
 }
 
 /**

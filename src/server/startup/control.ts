@@ -1,6 +1,8 @@
 // Connects the segment control plane to the metadata, peer discovery and the log store.
 
 import { ControlPlane } from '../../broker/control/control-plane.ts'
+import { diskUsageOf } from '../../broker/coordinator/placement/disk-usage.ts'
+import { seenBroker } from '../../broker/coordinator/placement/eligibility.ts'
 import type { SeenBroker } from '../../broker/coordinator/types.ts'
 import type { Replicas } from '../../broker/range/types.ts'
 import type { LogStore } from '../../storage/types.ts'
@@ -34,19 +36,14 @@ export function openControl(
     },
     timing: settings.segmentTiming,
     leaseSyncMs: settings.leaseSyncMs,
-    brokers: () => [own, ...discovery.known().map(seen)],
+    brokers: () => [own, ...discovery.known().map(seenBroker)],
     oldestSyncMs: () => store.oldestSyncAgeMs(),
     diskFull: () => store.isFull,
+    diskUsage: diskUsageOf(store, ports.clock),
+    autoBalance: true,
     send: (to, messages) => part.send(to, messages),
     replicas,
   })
   part.onMessages((from, messages) => control.receive(from, messages))
   return control
-}
-
-type Neighbour = ReturnType<MetadataOptions['discovery']['known']>[number]
-
-function seen({ nodeId: node, hostLabel, rackLabel, state, boot }: Neighbour): SeenBroker {
-  const alive = state === 'alive' || state === 'suspect'
-  return { node, hostLabel, rackLabel, alive, boot }
 }

@@ -19,6 +19,8 @@
 //                                         │ u8 4 │ number digested        reading
 //                                         │ u8 5 │ text digest │ number bytes      whole, with its size
 //   20 troubles         u32 count, { key │ text │ bool stuck }
+//   21 load-report      number free bytes │ number stored bytes │ u32 count, { key │ number rate }
+//   22 move-range       key │ node ids
 //
 //   key       16B topic id │ number range │ number segment
 //   shards    u32 count, { u32 shard │ number index }
@@ -58,7 +60,7 @@ import {
   writeNumber,
   writeOptional,
 } from './fields.ts'
-import type { RangeAlert, SegmentMessage, ShardAt, UnfitSegment } from './segments.ts'
+import type { RangeAlert, RangeRate, SegmentMessage, ShardAt, UnfitSegment } from './segments.ts'
 
 export const SEGMENT_KINDS: readonly SegmentMessage['kind'][] = [
   'lease-request',
@@ -73,6 +75,8 @@ export const SEGMENT_KINDS: readonly SegmentMessage['kind'][] = [
   'inspect',
   'inspect-answer',
   'troubles',
+  'load-report',
+  'move-range',
 ]
 
 const KEY_BYTES_MIN = 18
@@ -101,6 +105,10 @@ export function writeSegmentMessage(w: ByteWriter, message: SegmentMessage): voi
     writeNumber(w, message.seq)
     writeList(w, message.shards, writeShard)
     writeList(w, message.withheld, writeKey)
+  } else if (message.kind === 'load-report') {
+    writeNumber(w, message.freeBytes)
+    writeNumber(w, message.storedBytes)
+    writeList(w, message.rates, writeRate)
   } else if (message.kind === 'troubles') {
     writeList(w, message.troubles, writeAlert)
   } else {
@@ -112,6 +120,9 @@ export function writeSegmentMessage(w: ByteWriter, message: SegmentMessage): voi
 type OfSegment = Extract<SegmentMessage, { readonly key: SegmentKey }>
 function writeOfSegment(w: ByteWriter, message: OfSegment): void {
   switch (message.kind) {
+    case 'move-range':
+      writeNodeIds(w, message.replicas)
+      return
     case 'ask-end':
       writeNumber(w, message.attempt)
       writeChoice(w, END_REASONS, message.why)
@@ -166,6 +177,14 @@ export function readSegmentMessage(r: ByteReader, kind: SegmentMessage['kind']):
       withheld: readList(r, KEY_BYTES_MIN, readKey),
     }
   }
+  if (kind === 'load-report') {
+    return {
+      kind,
+      freeBytes: readNumber(r),
+      storedBytes: readNumber(r),
+      rates: readList(r, KEY_BYTES_MIN + 1, readRate),
+    }
+  }
   if (kind === 'troubles') return { kind, troubles: readList(r, KEY_BYTES_MIN + 3, readAlert) }
   return readOfSegment(r, kind)
 }
@@ -173,6 +192,8 @@ export function readSegmentMessage(r: ByteReader, kind: SegmentMessage['kind']):
 function readOfSegment(r: ByteReader, kind: OfSegment['kind']): OfSegment {
   const key = readKey(r)
   switch (kind) {
+    case 'move-range':
+      return { kind, key, replicas: readNodeIds(r) }
     case 'ask-end':
       return { kind, key, attempt: readNumber(r), why: readChoice(r, END_REASONS) }
     case 'give-end':
@@ -223,6 +244,14 @@ function writeShard(w: ByteWriter, { shard, index }: ShardAt): void {
 }
 function readShard(r: ByteReader): ShardAt {
   return { shard: r.u32(), index: readNumber(r) }
+}
+
+function writeRate(w: ByteWriter, { key, rate }: RangeRate): void {
+  writeKey(w, key)
+  writeNumber(w, rate)
+}
+function readRate(r: ByteReader): RangeRate {
+  return { key: readKey(r), rate: readNumber(r) }
 }
 
 function writeUnfit(w: ByteWriter, { key, why, waited }: UnfitSegment): void {

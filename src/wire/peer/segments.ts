@@ -130,7 +130,32 @@ interface Troubles {
   readonly troubles: readonly RangeAlert[]
 }
 
+/** Bytes per second that the sender recently appended to a range as its leader. */
+export interface RangeRate extends OfSegment {
+  readonly rate: number
+}
+
+export interface DiskUsage {
+  readonly freeBytes: number
+  /** Size of all local segments. */
+  readonly storedBytes: number
+}
+
+/** Sent to every broker. Replaces the sender's previous report. */
+export interface LoadReport extends DiskUsage {
+  readonly kind: 'load-report'
+  readonly rates: readonly RangeRate[]
+}
+
+/** The balancer asks a coordinator to roll an open segment onto `replicas`, leader first. */
+export interface MoveRange extends OfSegment {
+  readonly kind: 'move-range'
+  readonly replicas: readonly NodeId[]
+}
+
 export type SegmentMessage =
+  | LoadReport
+  | MoveRange
   | LeaseRequest
   | LeaseAnswer
   | AskEnd

@@ -106,6 +106,7 @@ export class Machine {
       },
       digested: () => 0,
       unfit: () => this.unfit(),
+      sampleRates: () => [],
       ledShards: () => {
         const shards = new Set(this.led().map(({ topicId }) => shardOfTopic(topicId, SHARDS)))
         return [...shards].map((shard) => ({ shard, index: world.state.appliedIndex }))
@@ -256,6 +257,8 @@ export class World {
       brokers: () => this.seen(),
       oldestSyncMs: () => machine.oldestSyncMs,
       diskFull: () => machine.diskFull,
+      diskUsage: () => ({ freeBytes: 2 ** 30, storedBytes: 0 }),
+      autoBalance: false,
       send: (to, messages) => this.send(machine, to, messages),
       replicas: machine.replicas(),
     })

@@ -3,10 +3,11 @@ import type { CoordinatorClient } from '../../../src/broker/range/types.ts'
 /** Defaults for a fake control plane: all brokers are healthy and no end can be forced. */
 export const CONTROL_DEFAULTS: Pick<
   CoordinatorClient,
-  'forceEnd' | 'troubles' | 'diskFull' | 'isStopping' | 'loadOf'
+  'forceEnd' | 'troubles' | 'diskFull' | 'isStopping' | 'loadOf' | 'usageOf'
 > = {
   forceEnd: () => ({ coordinator: undefined }),
   loadOf: () => ({ held: 0, led: 0 }),
+  usageOf: () => ({ rangesLed: 0, openReplicas: 0, writeBytesPerSecond: 0, storedBytes: 0 }),
   troubles: () => [],
   diskFull: () => false,
   isStopping: () => false,

@@ -248,6 +248,13 @@ const SEGMENT: {
       fc.record({ moved: whole }),
     ),
   }),
+  'load-report': fc.record({
+    kind: fc.constant('load-report'),
+    freeBytes: whole,
+    storedBytes: whole,
+    rates: fc.array(fc.record({ key, rate: whole }), few),
+  }),
+  'move-range': fc.record({ kind: fc.constant('move-range'), key, replicas: fc.array(node, few) }),
   troubles: fc.record({
     kind: fc.constant('troubles'),
     troubles: fc.array(fc.record({ key, text, stuck: fc.boolean() }), { maxLength: 3 }),

@@ -1,0 +1,37 @@
+// The rule for which brokers may hold a replica. Topic creation, rolls, repair and the balancer
+// all use it.
+
+import type { NodeId } from '../../../model/ids.ts'
+import type { NodeRole } from '../../../model/metadata.ts'
+import type { PeerInfo } from '../../common/options.ts'
+import type { SeenBroker } from '../types.ts'
+
+export interface BrokerStatus {
+  roleOf(node: NodeId): NodeRole | undefined
+  isStopping(node: NodeId): boolean
+  isFull(node: NodeId): boolean
+}
+
+export function seenBroker(peer: PeerInfo): SeenBroker {
+  const { nodeId: node, hostLabel, rackLabel, state, boot } = peer
+  const suspect = state === 'suspect'
+  return { node, hostLabel, rackLabel, alive: state === 'alive' || suspect, suspect, boot }
+}
+
+/**
+ * Live members that are not stopping and have disk space. A suspect broker gets no new replica,
+ * but stays eligible if it is one of the `current` replicas.
+ */
+export function eligibleBrokers(
+  brokers: readonly SeenBroker[],
+  status: BrokerStatus,
+  current: readonly NodeId[] = [],
+  state: 'open' | 'sealed' = 'open',
+): readonly SeenBroker[] {
+  return brokers.filter(({ node, alive, suspect }) => {
+    if (!alive || status.roleOf(node) !== 'member' || status.isStopping(node)) return false
+    // A sealed segment does not grow, so an existing replica may stay on a full disk.
+    if (current.includes(node)) return state === 'sealed' || !status.isFull(node)
+    return suspect !== true && !status.isFull(node)
+  })
+}

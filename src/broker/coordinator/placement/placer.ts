@@ -1,0 +1,136 @@
+// Chooses replicas for the coordinator's reconcilers and carries out the balancer's moves.
+
+import { placeSegment } from '../../../core/placement/segment-placement.ts'
+import { type StripeBroker, Striping } from '../../../core/placement/striping.ts'
+import type { Candidates, ReconcilerView } from '../../../core/segment/reconciler-types.ts'
+import type { NodeId } from '../../../model/ids.ts'
+import { shardOfTopic } from '../../../model/shards.ts'
+import type { MoveRange, SegmentMessage } from '../../../wire/peer/segments.ts'
+import { rangeId, type SegmentLoad } from '../../metadata/segment-load.ts'
+import type { BrokerStatusTracker } from '../broker-status-tracker.ts'
+import type { ControlOptions } from '../types.ts'
+import { Balancer } from './balancer.ts'
+import { eligibleBrokers } from './eligibility.ts'
+import { LoadReports } from './load-reports.ts'
+
+/** How long planned rolls add no replicas to a broker after it failed in any range. */
+const AVOID_MS = 30_000
+
+type Send = (to: NodeId, message: SegmentMessage) => void
+
+export class Placer {
+  readonly reports: LoadReports
+  private readonly options: ControlOptions
+  private readonly brokers: BrokerStatusTracker
+  private readonly load: SegmentLoad
+  private readonly send: Send
+  private readonly balancer: Balancer
+  private readonly avoidedUntilMs = new Map<NodeId, number>()
+
+  constructor(
+    options: ControlOptions,
+    brokers: BrokerStatusTracker,
+    load: SegmentLoad,
+    send: Send,
+  ) {
+    this.options = options
+    this.brokers = brokers
+    this.load = load
+    this.send = send
+    this.reports = new LoadReports(options, load.table, send)
+    this.balancer = new Balancer(options, load, send)
+  }
+
+  private get now(): number {
+    return this.options.ports.clock.monotonic()
+  }
+
+  tick(): void {
+    const { autoBalance, shards } = this.options
+    this.load.expireReservations(this.now)
+    this.reports.tick(this.now)
+    const brokers = autoBalance && shards.leads(0) !== undefined ? this.eligible([]) : []
+    this.balancer.tick(
+      brokers.filter(({ node }) => this.reports.of(node) !== undefined),
+      this.now,
+    )
+  }
+
+  /** `salt` breaks ties, so that ranges spread over equally loaded brokers. */
+  candidates(salt: string, state: 'open' | 'sealed'): Candidates {
+    const { brokers } = this
+    return {
+      alive: (node) => brokers.isAlive(node),
+      leaving: (node) => brokers.isLeaving(node) || (state === 'open' && brokers.isStopping(node)),
+      stopping: (node) => brokers.isStopping(node),
+      diskFull: (node) => brokers.isFull(node),
+      members: () => brokers.members(),
+      boot: (node) => brokers.boot(node),
+      deadSince: (node) => brokers.deadSince(node),
+      pick: (count, keep, first, without) => {
+        const usable = this.eligible(keep, state).filter(({ node }) => without?.has(node) !== true)
+        const weighted = new Striping(this.load.table, usable).weighted()
+        return placeSegment(weighted, { count, keep, first, salt })
+      },
+      stripe: (view, without) => this.stripe(view, without),
+    }
+  }
+
+  /** Starts the roll that the balancer asked for, unless the request is outdated. */
+  move({ key, replicas }: MoveRange): void {
+    const { shards } = this.options
+    const id = rangeId(key)
+    const open = this.load.openSegment(id)
+    const leader = open?.replicas[0]
+    if (open?.key.segment !== key.segment || leader === undefined) return
+    if (shards.leads(shardOfTopic(key.topicId, shards.count)) === undefined) return
+    if (!isSubset(replicas, this.eligible([]))) return
+    this.load.reserve(id, replicas, this.now)
+    this.options.ports.log.info('rolling a segment early to balance load', {
+      ...key,
+      from: open.replicas,
+      to: replicas,
+      bytesPerSecond: this.load.table.get(id)?.rate,
+    })
+    this.send(leader, { kind: 'ask-end', key, attempt: open.attempt, why: 'rebalance' })
+  }
+
+  private stripe(view: ReconcilerView, without: ReadonlySet<NodeId>): readonly NodeId[] {
+    const { load, now } = this
+    const { replicas: current, segment, attempt } = view.segment
+    const count = view.policy.replicationFactor
+    const id = rangeId(view)
+    for (const node of without) this.avoidedUntilMs.set(node, now + AVOID_MS)
+    const usable = this.eligible(current).filter(({ node }) => !without.has(node))
+    const reserved = load.reservation(id)
+    if (reserved?.length === count && isSubset(reserved, usable)) return reserved
+    load.release(id)
+    const range = load.table.get(id)
+    if (range === undefined) return []
+    // After a cancelled roll, do not risk a second pause on an untried broker.
+    const mayJoin = (node: NodeId): boolean =>
+      attempt === 0 &&
+      this.reports.of(node) !== undefined &&
+      now >= (this.avoidedUntilMs.get(node) ?? now)
+    const brokers = usable.filter(({ node }) => current.includes(node) || mayJoin(node))
+    const replicas = new Striping(load.table, brokers).next(range, count, `${id}/${segment}`)
+    load.reserve(id, replicas, now)
+    return replicas
+  }
+
+  private eligible(current: readonly NodeId[], state?: 'open' | 'sealed'): readonly StripeBroker[] {
+    return eligibleBrokers(this.brokers.all(), this.brokers, current, state).map(
+      ({ node, hostLabel: host, rackLabel: rack }) => ({
+        node,
+        host,
+        rack,
+        freeBytes: this.reports.of(node)?.freeBytes,
+      }),
+    )
+  }
+}
+
+/** Whether `nodes` are distinct and all among `brokers`. */
+function isSubset(nodes: readonly NodeId[], brokers: readonly StripeBroker[]): boolean {
+  return brokers.filter(({ node }) => nodes.includes(node)).length === nodes.length
+}

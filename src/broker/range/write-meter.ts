@@ -1,0 +1,37 @@
+// Smoothed write rates of the ranges that this broker leads. Idle ranges cost nothing.
+//
+// After a leader change the old leader's rate decays as the new leader's rises, so a range's rate
+// is the sum over all brokers.
+
+import type { SegmentKey } from '../../model/segment-key.ts'
+import type { RangeRate } from '../../wire/peer/segments.ts'
+import { rangeId } from '../metadata/segment-load.ts'
+
+/** Time constant of the exponential moving average. */
+const SMOOTHING_MS = 15_000
+
+export class WriteMeter {
+  /** Bytes since the last sample, by key identity because `record` runs for every batch. */
+  private readonly written = new Map<SegmentKey, number>()
+  private readonly rates = new Map<string, { readonly key: SegmentKey; rate: number }>()
+
+  record(key: SegmentKey, bytes: number): void {
+    this.written.set(key, (this.written.get(key) ?? 0) + bytes)
+  }
+
+  /** Ends a sampling period of `elapsedMs` and returns the rates, highest first. */
+  sample(elapsedMs: number): readonly RangeRate[] {
+    const kept = Math.exp(-elapsedMs / SMOOTHING_MS)
+    for (const one of this.rates.values()) one.rate *= kept
+    for (const [key, bytes] of this.written) {
+      const before = this.rates.get(rangeId(key))?.rate ?? 0
+      this.rates.set(rangeId(key), { key, rate: before + ((1 - kept) * bytes * 1000) / elapsedMs })
+    }
+    this.written.clear()
+    for (const [id, { rate }] of this.rates) if (rate < 1) this.rates.delete(id)
+    return Array.from(this.rates.values(), ({ key, rate }) => ({
+      key,
+      rate: Math.round(rate),
+    })).sort((a, b) => b.rate - a.rate)
+  }
+}

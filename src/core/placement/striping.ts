@@ -1,0 +1,180 @@
+// Load-aware placement of a range's next segment.
+//
+// Imbalance is the sum over brokers of (load / mean load)², for four loads: replicas held, their
+// write rate, ranges led and their write rate. A placement's cost is the imbalance that it adds.
+// The balancer moves a range only if that lowers the cost by a margin. Every move therefore lowers
+// the imbalance, and moves cannot form a cycle under steady load.
+
+import type { NodeId } from '../../model/ids.ts'
+import type { BrokerTotals, LoadTable, RangeLoad } from './load-table.ts'
+import { type PlacedBroker, placeSegment } from './segment-placement.ts'
+
+/** Differences below these fractions of the mean do not justify an early roll. */
+const COUNT_MARGIN = 0.05
+const RATE_MARGIN = 0.1
+/** Lower bound of the mean write rate, in bytes per second, so that light traffic moves nothing. */
+const MEAN_RATE_MIN = 256 * 1024
+/** A leader's writes are already counted once among those of its replicas. */
+const LEADER_RATE_WEIGHT = 0.25
+/** Below this fraction of the mean free space, a broker's share shrinks with its free space. */
+const LOW_SPACE = 0.5
+const CAPACITY_MIN = 0.05
+/** Small enough that free space decides only between about equally loaded brokers. */
+const FREE_SPACE_BIAS = 0.01
+
+export interface StripeBroker extends Pick<PlacedBroker, 'node' | 'host' | 'rack'> {
+  /** Undefined if not reported yet. */
+  readonly freeBytes: number | undefined
+}
+
+interface SizedBroker extends Pick<PlacedBroker, 'node' | 'host' | 'rack'> {
+  /** The broker's share of replicas, relative to a broker with ample space. */
+  readonly capacity: number
+  /** Cost factor, slightly above 1, that falls as free space grows. */
+  readonly bias: number
+}
+
+/** A short-lived view of the eligible brokers. It follows moves recorded in the table. */
+export class Striping {
+  private readonly table: LoadTable
+  private readonly brokers: readonly SizedBroker[]
+  private readonly mean: Omit<BrokerTotals, 'led'>
+
+  constructor(table: LoadTable, brokers: readonly StripeBroker[]) {
+    this.table = table
+    const meanFree = meanOf(brokers.flatMap(({ freeBytes }) => freeBytes ?? []))
+    this.brokers = brokers.map(({ node, host, rack, freeBytes = meanFree }) => {
+      const free = meanFree > 0 ? freeBytes / meanFree : 1
+      const capacity = Math.min(1, Math.max(CAPACITY_MIN, free / LOW_SPACE))
+      return { node, host, rack, capacity, bias: 1 + FREE_SPACE_BIAS / (1 + free) }
+    })
+    const mean = (load: keyof BrokerTotals, min: number): number =>
+      Math.max(min, meanOf(brokers.map(({ node }) => table.of(node)[load])))
+    this.mean = {
+      held: mean('held', 1),
+      heldRate: mean('heldRate', MEAN_RATE_MIN),
+      stickyLed: mean('stickyLed', 1),
+      stickyLedRate: mean('stickyLedRate', MEAN_RATE_MIN),
+    }
+  }
+
+  /** The brokers weighted by load and free space, for placing a range of unknown write rate. */
+  weighted(): readonly PlacedBroker[] {
+    const rate = meanOf(this.brokers.map(({ node }) => this.table.of(node).heldRate))
+    const average = { replicas: [], rate: rate / this.mean.held, rotates: false }
+    return this.brokers.map((broker) => ({
+      ...broker,
+      held: this.replicaCost(broker, average, false),
+      led: this.table.of(broker.node).led,
+    }))
+  }
+
+  /** Replicas for a planned roll. The leader stays or rotates, and followers are chosen afresh. */
+  next(range: RangeLoad, count: number, salt: string): readonly NodeId[] {
+    const [leader] = range.replicas
+    const costs = this.brokers.map((broker) => {
+      const { node, host, rack, bias } = broker
+      return { node, host, rack, held: this.replicaCost(broker, range, false) * bias, led: 0 }
+    })
+    return placeSegment(costs, { count, first: range.rotates ? this.after(leader) : leader, salt })
+  }
+
+  /** Replicas that are enough of an improvement to justify an early roll, if there are any. */
+  improve(range: RangeLoad, salt: string): readonly NodeId[] | undefined {
+    const { replicas, rotates } = range
+    const costs = this.brokers.map((broker) => {
+      const { node, host, rack } = broker
+      const held = this.replicaCost(broker, range, true)
+      return { node, host, rack, held, led: this.leaderCost(node, range) }
+    })
+    const priced = (nodes: readonly NodeId[]): readonly PlacedBroker[] =>
+      nodes.flatMap((node) => costs.find((one) => one.node === node) ?? [])
+    const current = priced(replicas)
+    // A range with an ineligible replica is left to fail-over.
+    if (current.length < replicas.length) return undefined
+    const leaders = new Set([replicas[0]])
+    if (!rotates) {
+      leaders.add(current.reduce((a, b) => (b.led < a.led ? b : a)).node)
+      leaders.add(costs.reduce((a, b) => (b.led + b.held < a.led + a.held ? b : a)).node)
+    }
+    let best = current
+    for (const first of leaders) {
+      const option = priced(placeSegment(costs, { count: replicas.length, first, salt }))
+      if (isBetter(option, best)) best = option
+    }
+    return best === current ? undefined : best.map(({ node }) => node)
+  }
+
+  /** Whether all loads are within their margins, so that no range needs to be examined. */
+  isEven(): boolean {
+    const excess = (load: keyof Striping['mean'], margin: number, bySpace: boolean): number => {
+      const loads = this.brokers.map(
+        ({ node, capacity }) => this.table.of(node)[load] / (bySpace ? capacity : 1),
+      )
+      return Math.max(...loads) - Math.min(...loads) - margin * this.mean[load]
+    }
+    return (
+      excess('held', COUNT_MARGIN, true) <= 1 &&
+      excess('stickyLed', COUNT_MARGIN, false) <= 1 &&
+      excess('heldRate', RATE_MARGIN, true) <= 0 &&
+      excess('stickyLedRate', RATE_MARGIN, false) <= 0
+    )
+  }
+
+  /** The next broker in node id order, wrapping around. */
+  private after(leader: NodeId | undefined): NodeId | undefined {
+    const nodes = this.brokers.map(({ node }) => node).sort()
+    return nodes.find((node) => leader !== undefined && node > leader) ?? nodes[0]
+  }
+
+  private replicaCost(broker: SizedBroker, range: RangeLoad, withMargin: boolean): number {
+    const { held, heldRate } = this.table.of(broker.node)
+    const holds = range.replicas.includes(broker.node)
+    const cost =
+      addedImbalance(held, 1, holds, this.mean.held, withMargin ? COUNT_MARGIN : 0) +
+      addedImbalance(heldRate, range.rate, holds, this.mean.heldRate, withMargin ? RATE_MARGIN : 0)
+    return cost / broker.capacity
+  }
+
+  private leaderCost(node: NodeId, { replicas, rate }: RangeLoad): number {
+    const { stickyLed, stickyLedRate } = this.table.of(node)
+    const leads = replicas[0] === node
+    const byRate = addedImbalance(stickyLedRate, rate, leads, this.mean.stickyLedRate, RATE_MARGIN)
+    const byCount = addedImbalance(stickyLed, 1, leads, this.mean.stickyLed, COUNT_MARGIN)
+    return byCount + LEADER_RATE_WEIGHT * byRate
+  }
+}
+
+/**
+ * Half the growth of (load / mean)² due to `amount`. If `load` does not include the amount yet,
+ * the broker counts as more loaded by `margin`.
+ */
+function addedImbalance(
+  load: number,
+  amount: number,
+  included: boolean,
+  mean: number,
+  margin: number,
+): number {
+  const others = included ? load - amount : load + margin * mean
+  return (amount * (others + amount / 2)) / (mean * mean)
+}
+
+/** Compares by distinct hosts, then distinct racks, then cost. */
+function isBetter(a: readonly PlacedBroker[], b: readonly PlacedBroker[]): boolean {
+  const spread = domains(a, 'host') - domains(b, 'host') || domains(a, 'rack') - domains(b, 'rack')
+  // The factor absorbs rounding, since the same replicas may be summed in a different order.
+  return spread === 0 ? costOf(a) < costOf(b) * (1 - 1e-9) : spread > 0
+}
+
+function domains(replicas: readonly PlacedBroker[], label: 'host' | 'rack'): number {
+  return new Set(replicas.map((one) => one[label] || one.node)).size
+}
+
+function costOf(replicas: readonly PlacedBroker[]): number {
+  return replicas.reduce((sum, { held }) => sum + held, replicas[0]?.led ?? 0)
+}
+
+function meanOf(values: readonly number[]): number {
+  return values.reduce((sum, value) => sum + value, 0) / Math.max(1, values.length)
+}
