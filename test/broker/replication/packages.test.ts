@@ -54,7 +54,7 @@ function world(): World {
     timing: SEGMENT_TIMING,
     staged: new StagedSnapshots(),
     stored: () => {},
-    store: { stagePackage: () => new Promise<void>((resolve) => writes.push(resolve)) },
+    store: { stageSnapshot: () => new Promise<void>((resolve) => writes.push(resolve)) },
   } as unknown as RangeContext
   const links = {
     send: (_to: unknown, word: DataControlMessage) => told.push(word) > 0,

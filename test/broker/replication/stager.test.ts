@@ -101,7 +101,7 @@ test('a fold with many producers is written in turns with others', async () => {
 
 /** What it is written to is counted as so many bytes. */
 function large(bytes: number): RangeState {
-  return Object.defineProperty(new RangeState(0, [0], 1000), 'encodedBytesMost', { value: bytes })
+  return Object.defineProperty(new RangeState(0, [0], 1000), 'encodedBytesMax', { value: bytes })
 }
 
 test('what is sent to slow replicas takes no more than its room: others are made when something has left, small ones at once', async () => {
