@@ -11,6 +11,8 @@ import { secondsSince } from './support/time.ts'
 // One more than the cores, because real-process tests spend much of their time waiting.
 const JOBS = availableParallelism() + 1
 const SLOWEST_SHOWN = 10
+/** Files that tell blocked from unblocked calls by their real latency. Nothing runs beside them. */
+const RUN_ALONE = new Set(['faults/slow.test.ts'])
 
 const command = new Command('npm test --')
   .argument('[prefix...]', 'run only the files whose path starts with a prefix, such as core/raft')
@@ -29,7 +31,7 @@ function select(prefix: string): string[] {
 
 const files = [...new Set(command.args.length === 0 ? select('') : command.args.flatMap(select))]
 const quick = files.filter(isQuick)
-const slow = files.filter((name) => !quick.includes(name))
+const slow = files.filter((name) => !quick.includes(name) && !RUN_ALONE.has(name))
 const results: (RunResult & { readonly name: string })[] = []
 
 async function drain(queues: readonly string[][]): Promise<void> {
@@ -51,6 +53,7 @@ function total(kind: string): number {
 }
 
 const began = performance.now()
+await drain([files.filter((name) => RUN_ALONE.has(name))])
 // Half of the jobs start with the slow files, so that waiting overlaps with computing.
 await Promise.all(
   Array.from({ length: options.jobs }, (_, i) =>
