@@ -25,6 +25,12 @@ export const OPERATION = {
   FORCE_END: 18,
   RESUME_SEARCH: 19,
   SCRUB: 20,
+  CLAIM_OFFSETS: 60,
+  COMMIT_OFFSETS: 61,
+  FETCH_OFFSETS: 62,
+  RESET_OFFSETS: 63,
+  DELETE_GROUP: 64,
+  LIST_GROUPS: 65,
 } as const
 export type OperationName = keyof typeof OPERATION
 

@@ -1,0 +1,164 @@
+// The groups of one offsets partition, as a range state section. Version 1:
+//
+//   u32 groups, then each: group header, i64 last active time, list { offset, i64 epoch }
+
+import { EMPTY } from '../../base/bytes.ts'
+import { xxh32 } from '../../base/checksum.ts'
+import { type ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import type { Steps } from '../../base/steps.ts'
+import { RecordReader } from '../../model/batch/decode.ts'
+import type { Entry } from '../../model/entry.ts'
+import type { StoredGroup } from '../../model/offsets.ts'
+import { readGroup, readOffset, writeGroup, writeOffset } from '../../model/offsets-codec.ts'
+import { MIB } from '../../model/policy.ts'
+import {
+  SECTION_BYTES_MAX,
+  type SectionType,
+  type StateSection,
+} from '../../model/state-section.ts'
+import { decodeCommand } from './commands.ts'
+import { type Change, decide, type GroupState, type Position, positionKey } from './rules.ts'
+
+/** Keeps one group from filling a partition that it shares with others. */
+export const GROUP_BYTES_MAX: number = 2 * MIB
+/** The last active time and the position count. */
+const GROUP_FIXED_BYTES = 12
+const POSITIONS_PER_STEP = 1000
+
+/** The encoded size and hash of a group, as sums over its header and positions. */
+interface Totals {
+  bytes: number
+  hash: number
+}
+
+interface Group extends GroupState, Totals {
+  readonly positions: Map<string, Position>
+}
+
+export class OffsetStore implements StateSection {
+  encodedBytes = 4
+  private readonly byName = new Map<string, Group>()
+
+  get groups(): ReadonlyMap<string, GroupState> {
+    return this.byName
+  }
+
+  apply({ batch, baseOffset }: Entry): EastGuardError | undefined {
+    try {
+      const { command, timeMs } = decodeCommand(new RecordReader(batch).next()?.value ?? EMPTY)
+      const group = this.byName.get(command.group)
+      const change = decide(group, command, baseOffset + 1)
+      if (change === 'delete') {
+        this.encodedBytes -= group?.bytes ?? 0
+        this.byName.delete(command.group)
+      } else this.update(change, timeMs)
+      return undefined
+    } catch (error) {
+      if (error instanceof EastGuardError) return error
+      if (!(error instanceof Truncated)) throw error
+      return new EastGuardError('MALFORMED_REQUEST', `invalid offsets record: ${error.message}`)
+    }
+  }
+
+  /** Throws OFFSETS_TOO_LARGE before changing anything. */
+  private update({ header, put = [], remove = [] }: Change, activeAtMs: number): void {
+    const old = this.byName.get(header.group)
+    const {
+      bytes = GROUP_FIXED_BYTES,
+      hash = 0,
+      positions = new Map<string, Position>(),
+    } = old ?? {}
+    const group: Group = { header, positions, activeAtMs, bytes, hash }
+    const changes = new Map<string, Position | undefined>()
+    for (const position of put) changes.set(positionKey(position), position)
+    for (const partition of remove) changes.set(positionKey(partition), undefined)
+    recount<StoredGroup>(group, writeGroup, old?.header, header)
+    for (const [key, next] of changes) recount(group, writePosition, positions.get(key), next)
+    const total = this.encodedBytes + group.bytes - (old?.bytes ?? 0)
+    checkSize(`group '${header.group}'`, group.bytes, GROUP_BYTES_MAX)
+    checkSize(`the offsets partition of group '${header.group}'`, total, SECTION_BYTES_MAX)
+    for (const [key, next] of changes) {
+      if (next === undefined) positions.delete(key)
+      else positions.set(key, next)
+    }
+    this.encodedBytes = total
+    this.byName.set(header.group, group)
+  }
+
+  digest(): number {
+    let digest = 0
+    for (const { hash, activeAtMs } of this.byName.values()) {
+      digest = Math.imul(digest ^ hash, 0x9e3779b1) ^ activeAtMs
+    }
+    return digest
+  }
+
+  *encode(w: ByteWriter): Steps<void> {
+    let written = 0
+    w.u32(this.byName.size)
+    for (const { header, activeAtMs, positions } of this.byName.values()) {
+      writeGroup(w, header).i64(activeAtMs).u32(positions.size)
+      for (const position of positions.values()) {
+        writePosition(w, position)
+        if (++written % POSITIONS_PER_STEP === 0) yield
+      }
+    }
+  }
+
+  static *decode(r: ByteReader): Steps<OffsetStore> {
+    const store = new OffsetStore()
+    let read = 0
+    for (let groups = r.count(GROUP_FIXED_BYTES); groups > 0; groups--) {
+      const header = readGroup(r)
+      const positions = new Map<string, Position>()
+      const group = { header, positions, activeAtMs: r.i64(), bytes: GROUP_FIXED_BYTES, hash: 0 }
+      recount(group, writeGroup, undefined, header)
+      for (let left = r.count(1); left > 0; left--) {
+        const position = { ...readOffset(r), epoch: r.i64() }
+        positions.set(positionKey(position), position)
+        recount(group, writePosition, undefined, position)
+        if (++read % POSITIONS_PER_STEP === 0) yield
+      }
+      store.byName.set(header.group, group)
+      store.encodedBytes += group.bytes
+    }
+    return store
+  }
+}
+
+export const OFFSETS_SECTION: SectionType<OffsetStore> = {
+  id: 1,
+  version: 1,
+  create: () => new OffsetStore(),
+  decode: (r) => OffsetStore.decode(r),
+}
+
+export function checkSize(what: string, bytes: number, limit: number): void {
+  if (bytes <= limit) return
+  throw new EastGuardError(
+    'OFFSETS_TOO_LARGE',
+    `${what} needs ${bytes} bytes; the limit is ${limit}`,
+  )
+}
+
+function writePosition(w: ByteWriter, position: Position): ByteWriter {
+  return writeOffset(w, position).i64(position.epoch)
+}
+
+/** Updates the totals for the replacement of one value by another. */
+function recount<T>(
+  totals: Totals,
+  write: (w: ByteWriter, value: T) => ByteWriter,
+  before: T | undefined,
+  after: T | undefined,
+): void {
+  if (before === after) return
+  const add = (value: T, sign: number): void => {
+    const bytes = write(new ByteWriter(), value).finish()
+    totals.bytes += sign * bytes.length
+    totals.hash = (totals.hash + sign * xxh32(bytes)) | 0
+  }
+  if (before !== undefined) add(before, -1)
+  if (after !== undefined) add(after, 1)
+}
