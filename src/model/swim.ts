@@ -32,6 +32,8 @@ export interface Profile {
   readonly client: Address
   /** The TCP address for replication. */
   readonly data: Address
+  /** Absent if the Kafka listener is off. */
+  readonly kafka?: Address
   /** Brokers of one host, or one rack, fail together. */
   readonly hostLabel: string
   readonly rackLabel: string

@@ -8,9 +8,22 @@ import type {
 import type { NodeId } from '../../model/ids.ts'
 import type { NodeRole } from '../../model/metadata.ts'
 import type { ScrubStatus } from '../../model/scrub.ts'
+import type { Address } from '../../ports/streams.ts'
 import type { RequestContext } from './request-context.ts'
 
+export interface BrokerEndpoint {
+  readonly nodeId: NodeId
+  /** The broker id in the Kafka protocol. */
+  readonly nodeNumber: number
+  readonly isAlive: boolean
+  readonly rackLabel: string
+  /** The advertised Kafka address. Undefined if the listener is off or the address is unknown. */
+  readonly kafka: Address | undefined
+}
+
 export interface ClusterApi {
+  /** All registered brokers, from local state. Cheap enough for routing. */
+  brokers(context: RequestContext): readonly BrokerEndpoint[]
   /** Brokers and health. Visits every range, so it is too slow for routing. */
   describe(context: RequestContext): Promise<DescribeClusterResponse>
   /** Drains, reinstates or removes a broker. Rejects with UNKNOWN_BROKER or METADATA_CONFLICT. */

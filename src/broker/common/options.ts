@@ -38,6 +38,8 @@ export interface PeerInfo {
   readonly cluster: Address
   readonly client: Address
   readonly data: Address
+  /** Absent if the peer's Kafka listener is off. */
+  readonly kafka?: Address
 }
 
 /** Replication timing. */
@@ -62,6 +64,7 @@ export interface BrokerOptions extends ReplicationOptions {
   readonly version: string
   /** The address advertised to clients. */
   readonly advertised: Address
+  readonly advertisedKafka?: Address | undefined
   readonly hostLabel: string
   readonly rackLabel: string
   /** The other brokers of the cluster, as far as they are known. */

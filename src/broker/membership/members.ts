@@ -259,6 +259,7 @@ export class Members {
         cluster,
         client,
         data,
+        ...(member.profile.kafka !== undefined && { kafka: member.profile.kafka }),
       })
     }
     return all

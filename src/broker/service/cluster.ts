@@ -27,6 +27,21 @@ interface Dependencies {
 export function clusterApi(deps: Dependencies): ClusterApi {
   const { options, metadata, store, topics, control, replicaIndex, scrubber } = deps
   return {
+    brokers() {
+      const self = { state: 'alive', rackLabel: options.rackLabel, kafka: options.advertisedKafka }
+      const peers = new Map(options.others().map((peer) => [peer.nodeId, peer]))
+      return Array.from(metadata.state.nodes, ([nodeId, { number: nodeNumber }]) => {
+        const known = nodeId === options.nodeId ? self : peers.get(nodeId)
+        const isAlive = known?.state === 'alive' || known?.state === 'suspect'
+        return {
+          nodeId,
+          nodeNumber,
+          isAlive,
+          rackLabel: known?.rackLabel ?? '',
+          kafka: known?.kafka,
+        }
+      })
+    },
     async describe() {
       const space = await deps.space()
       const alerts = [...control.troubles(), ...localDamageAlerts(replicaIndex)]

@@ -8,6 +8,7 @@
 //   cluster  id │ u64 founded │ u16 shards │ bool lone
 //   life     u32 boot │ u32 nonce
 //   update   id node │ life │ u64 incarnation │ state │ profile │ u8 count (at most 3, 0 unless suspect), ids of suspecters
+//            if the state has bit 0x80, a compact Kafka address follows the profile
 //   profile  name │ address cluster │ compact client │ compact data │ name host label │
 //            name rack label │ u64 capacity │ u64 load
 //   compact  bool same host as the cluster address │ host, if different │ u16 port
@@ -32,6 +33,10 @@ import {
   type Update,
 } from '../../model/swim.ts'
 
+const HAS_KAFKA = 0x80
+/** Size of a compact address without a host. */
+const COMPACT_BYTES = 3
+
 export const CLUSTER_BYTES: number = ID_BYTES + 8 + 2 + 1
 export const LIFE_BYTES = 8
 export const HINT_BYTES: number = 4 + 8 + ID_BYTES
@@ -41,11 +46,17 @@ export const UPDATE_BYTES_MIN: number = ID_BYTES + LIFE_BYTES + 8 + 1 + PROFILE_
 
 /** Size of an update with the longest strings and the most suspecters. */
 export const UPDATE_BYTES_MAX: number =
-  UPDATE_BYTES_MIN + 3 * NAME_BYTES_MAX + 3 * HOST_BYTES_MAX + 2 + SUSPECTERS_MAX * ID_BYTES
+  UPDATE_BYTES_MIN +
+  3 * NAME_BYTES_MAX +
+  4 * HOST_BYTES_MAX +
+  3 +
+  COMPACT_BYTES +
+  SUSPECTERS_MAX * ID_BYTES
 
 export function updateBytes({ member, suspectedBy }: Update): number {
-  const { name, cluster, client, data, hostLabel, rackLabel } = member.profile
+  const { name, cluster, client, data, kafka, hostLabel, rackLabel } = member.profile
   let texts = extraHostBytes(client, cluster) + extraHostBytes(data, cluster)
+  if (kafka !== undefined) texts += COMPACT_BYTES + extraHostBytes(kafka, cluster)
   for (const text of [name, cluster.host, hostLabel, rackLabel]) {
     texts += utf8(text).length
   }
@@ -142,8 +153,11 @@ function readProfile(r: ByteReader): Profile {
 export function writeUpdate(w: ByteWriter, { member, suspectedBy }: Update): void {
   writeId(w, member.node)
   writeLife(w, member)
-  w.i64(member.incarnation).u8(MEMBER_STATES.indexOf(member.state))
+  const { kafka, cluster } = member.profile
+  w.i64(member.incarnation)
+  w.u8(MEMBER_STATES.indexOf(member.state) | (kafka === undefined ? 0 : HAS_KAFKA))
   writeProfile(w, member.profile)
+  if (kafka !== undefined) writeCompactAddress(w, kafka, cluster)
   w.u8(suspectedBy.length)
   for (const node of suspectedBy) writeId(w, node)
 }
@@ -153,9 +167,10 @@ export function readUpdate(r: ByteReader): Update {
   const incarnation = r.u53()
   if (incarnation > INCARNATION_MAX) throw new Truncated(`incarnation ${incarnation} is too large`)
   const code = r.u8()
-  const state = MEMBER_STATES[code]
+  const state = MEMBER_STATES[code & ~HAS_KAFKA]
   if (state === undefined) throw new Truncated(`unknown member state ${code}`)
-  const profile = readProfile(r)
+  let profile = readProfile(r)
+  if (code >= HAS_KAFKA) profile = { ...profile, kafka: readCompactAddress(r, profile.cluster) }
   const count = r.u8()
   if (count > (state === 'suspect' ? SUSPECTERS_MAX : 0)) {
     throw new Truncated(`too many suspecters (${count}) for a member that is ${state}`)
