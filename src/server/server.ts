@@ -48,7 +48,7 @@ async function runPhases(startup: Startup): Promise<RunningBroker> {
   const discovery = await joinCluster(startup, dataDir)
   const member = await loadJournal(startup, dataDir, discovery)
   const metadata = await catchUpMetadata(startup, member)
-  const started = await startBroker(startup, member, metadata, listeners.addresses.client)
+  const started = await startBroker(startup, member, metadata, listeners.addresses)
   await finishRecovery(startup, discovery, metadata, started.broker)
   await serve(startup, member, metadata, started, listeners)
   let stopped: Promise<void> | undefined
@@ -181,7 +181,7 @@ async function serve(
   shutdown.add(() => listeners.stop(fatal.reason === undefined ? settings.drainTimeoutMs : 0))
   await started.listenForPeers()
   listeners.open(started.broker.api)
-  discovery.advertiseClientPort(listeners.addresses.client.port)
+  discovery.advertiseListeners(listeners.addresses)
   startup.removal = watchRemoval(startup, dataDir, metadata.log)
   shutdown.add(async () => startup.removal?.stop())
   // The first shutdown step transfers range leadership, so that no produce request fails.

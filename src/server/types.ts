@@ -4,6 +4,7 @@ import type { BrokerOptions, PeerInfo, ReplicationOptions } from '../broker/comm
 import type { MembersOptions } from '../broker/membership/types.ts'
 import type { Shards } from '../broker/metadata/shards/shards.ts'
 import type { ShardTiming } from '../broker/metadata/shards/types.ts'
+import type { KafkaSettings } from '../doors/kafka/settings.ts'
 import type { NativeListenerSettings } from '../doors/native/settings.ts'
 import type { ClusterId, NodeId } from '../model/ids.ts'
 import type { Clock } from '../ports/clock.ts'
@@ -56,6 +57,8 @@ export interface ServerSettings
   /** The replication port. A stand-alone broker does not bind it. */
   readonly dataPort: number
   readonly httpPort: number
+  /** Absent: no Kafka listener. */
+  readonly kafka?: KafkaSettings
   readonly drainTimeoutMs: number
   /** The size of one metadata journal file. Snapshots allow older files to be deleted. */
   readonly journalFileBytes: number
@@ -138,6 +141,8 @@ export interface ServerOptions {
 export interface ListenerAddresses {
   /** The native listener. */
   readonly client: Address
+  /** Undefined if the Kafka listener is off. */
+  readonly kafka?: Address | undefined
 }
 
 export interface RunningBroker extends ListenerAddresses {

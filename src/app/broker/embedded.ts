@@ -39,6 +39,7 @@ export async function startBroker(brokerOptions?: TestBrokerOptions): Promise<Te
   try {
     const given = {
       ...TEST_CONFIG,
+      ...(options.kafka === true && { kafka_port: 0 }),
       ...options.config,
       data_dir: dataDir,
       client_port: options.port ?? 0,
@@ -62,6 +63,7 @@ export async function startBroker(brokerOptions?: TestBrokerOptions): Promise<Te
       host: server.client.host,
       port: server.client.port,
       httpPort: server.http?.port ?? 0,
+      kafkaBrokers: server.kafka === undefined ? [] : [`${server.kafka.host}:${server.kafka.port}`],
       dataDir,
       stop,
       [Symbol.asyncDispose]: stop,
@@ -72,7 +74,14 @@ export async function startBroker(brokerOptions?: TestBrokerOptions): Promise<Te
   }
 }
 
-const OPTION_NAMES: readonly string[] = ['dataDir', 'port', 'httpPort', 'config', 'onFatal']
+const OPTION_NAMES: readonly string[] = [
+  'dataDir',
+  'port',
+  'httpPort',
+  'kafka',
+  'config',
+  'onFatal',
+]
 const warnedNames = new Set<string>()
 
 /** The directory and the ports are checked with the rest of the configuration. */
@@ -85,7 +94,8 @@ function checkBrokerOptions(given: unknown): TestBrokerOptions {
       `ignoring an unknown option: ${unknownName('startBroker', name, OPTION_NAMES).message}`,
     )
   }
-  const { onFatal = null, config } = options
+  const { onFatal = null, config, kafka = false } = options
+  if (typeof kafka !== 'boolean') throw invalidArgument('kafka', kafka, 'true or false is needed')
   if (onFatal !== null && typeof onFatal !== 'function')
     throw invalidArgument('onFatal', onFatal, 'a function is needed')
   return { ...options, config: optionalObject('config', config) }

@@ -111,6 +111,15 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
     clientPort: config.clientPort,
     dataPort: config.dataPort,
     httpPort: config.httpPort,
+    ...(config.kafkaPort >= 0 && {
+      kafka: {
+        port: config.kafkaPort,
+        advertiseHost: config.advertiseKafkaHost || config.advertiseHost,
+        advertisePort: config.advertiseKafkaPort,
+        requestBytesMax: config.kafkaMaxRequestBytes,
+        autoCreateTopics: config.kafkaAutoCreateTopics === 'true',
+      },
+    }),
     displayName: config.displayName,
     hostLabel: config.hostLabel,
     defaultReplicationFactor: config.defaultReplicationFactor,

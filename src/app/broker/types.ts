@@ -6,6 +6,8 @@ export interface TestBrokerOptions {
   /** Default 0: a free port. Pass a stopped broker's port to restart at the same address. */
   readonly port?: number
   readonly httpPort?: number
+  /** Opens the Kafka listener on a free port; see `kafkaBrokers`. */
+  readonly kafka?: boolean
   /** Any configuration keys, snake_case as in eastguard.yaml. */
   readonly config?: Readonly<Record<string, unknown>>
   readonly onFatal?: (error: Error) => void
@@ -17,6 +19,8 @@ export interface TestBroker {
   readonly host: string
   readonly port: number
   readonly httpPort: number
+  /** `host:port` for a Kafka client's bootstrap servers. Empty without a Kafka listener. */
+  readonly kafkaBrokers: string[]
   readonly dataDir: string
   stop(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>

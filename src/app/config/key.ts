@@ -14,6 +14,8 @@ export interface KeySpec {
   readonly most?: number
   /** -1, "no limit", is allowed too. */
   readonly unlimited?: true
+  /** For a port: `off`, which resolves to -1, disables the listener. */
+  readonly optional?: true
   readonly choices?: readonly string[]
   /** Other spellings of the choices, in lower case. */
   readonly aliases?: Readonly<Record<string, string>>

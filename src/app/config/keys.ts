@@ -8,6 +8,7 @@
 import { CLUSTER_KEYS } from './keys/cluster.ts'
 import { CONNECTION_KEYS } from './keys/connections.ts'
 import { IDENTITY_KEYS } from './keys/identity.ts'
+import { KAFKA_KEYS } from './keys/kafka.ts'
 import { MAINTENANCE_KEYS } from './keys/maintenance.ts'
 import { MEMORY_KEYS } from './keys/memory.ts'
 import { PORT_KEYS } from './keys/ports.ts'
@@ -23,6 +24,7 @@ type Keys = typeof IDENTITY_KEYS &
   typeof WAL_KEYS &
   typeof MEMORY_KEYS &
   typeof CONNECTION_KEYS &
+  typeof KAFKA_KEYS &
   typeof MAINTENANCE_KEYS
 
 export const KEYS: Keys = {
@@ -34,5 +36,6 @@ export const KEYS: Keys = {
   ...WAL_KEYS,
   ...MEMORY_KEYS,
   ...CONNECTION_KEYS,
+  ...KAFKA_KEYS,
   ...MAINTENANCE_KEYS,
 }

@@ -186,6 +186,7 @@ function derive(values: Record<string, ConfigValue>, machineName: string): Resol
     // Truncate long host names at the end, where the domain is.
     displayName: values['displayName'] ?? machineName.slice(0, NAME_BYTES_MAX),
     hostLabel: values['hostLabel'] ?? machineName.slice(0, NAME_BYTES_MAX),
+    advertiseKafkaHost: socketHost((values['advertiseKafkaHost'] as string | undefined) ?? ''),
     rackLabel: values['rackLabel'] ?? '',
     clusterKey: values['clusterKey'] ?? '',
     clusterKeyFile: values['clusterKeyFile'] ?? '',
@@ -240,6 +241,7 @@ function relationFaults(config: ResolvedConfig): string[] {
     ['host_label', config.hostLabel, NAME_BYTES_MAX],
     ['rack_label', config.rackLabel, NAME_BYTES_MAX],
     ['advertise_host', config.advertiseHost, HOST_BYTES_MAX],
+    ['advertise_kafka_host', config.advertiseKafkaHost, HOST_BYTES_MAX],
   ] as const) {
     const bytes = utf8(text).length
     if (bytes > most) faults.push(`${key} has ${bytes} bytes: at most ${most} are allowed`)
@@ -249,10 +251,11 @@ function relationFaults(config: ResolvedConfig): string[] {
     ['cluster_port', config.clusterPort],
     ['data_port', config.dataPort],
     ['http_port', config.httpPort],
+    ['kafka_port', config.kafkaPort],
   ] as const
   for (const [i, [key, port]] of ports.entries()) {
     for (const [other, same] of ports.slice(i + 1)) {
-      if (port !== 0 && port === same) faults.push(`${key} and ${other} are both ${port}`)
+      if (port > 0 && port === same) faults.push(`${key} and ${other} are both ${port}`)
     }
   }
   if (config.defaultMinInsyncReplicas > config.defaultReplicationFactor) {

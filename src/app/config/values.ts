@@ -32,7 +32,7 @@ function listOf(raw: unknown): unknown {
 }
 
 function choiceOf(spec: KeySpec, raw: unknown): unknown {
-  if (typeof raw !== 'string' && typeof raw !== 'number') return raw
+  if (typeof raw !== 'string' && typeof raw !== 'number' && typeof raw !== 'boolean') return raw
   const text = String(raw).trim().toLowerCase()
   return spec.choices?.find((choice) => choice.toLowerCase() === text) ?? spec.aliases?.[text]
 }
@@ -73,6 +73,8 @@ export type Parsed =
   | { readonly ok: false; readonly expected: string }
 
 export function parseValue(spec: KeySpec, raw: unknown): Parsed {
+  if (spec.optional === true && /^(off|false|-1)$/i.test(String(raw)))
+    return { ok: true, value: -1 }
   const result = schemaOf(spec).safeParse(raw)
   if (result.success) return { ok: true, value: result.data as ConfigValue }
   const ambiguity =

@@ -24,12 +24,21 @@ const POLL_MS = 25
  */
 export async function startCluster(options: TestClusterOptions = {}): Promise<TestCluster> {
   checkObject('the options', options)
-  const { brokers: count = 3, timeoutMs = 60_000, config = {}, client = {}, ...rest } = options
+  const {
+    brokers: count = 3,
+    timeoutMs = 60_000,
+    config = {},
+    client = {},
+    kafka = false,
+    ...rest
+  } = options
   const [unknown] = Object.keys(rest)
-  if (unknown !== undefined) refuse('an option', 'brokers, config, client or timeoutMs', unknown)
+  if (unknown !== undefined)
+    refuse('an option', 'brokers, config, client, kafka or timeoutMs', unknown)
   checkInteger('brokers', count, BROKERS_MAX)
   checkInteger('timeoutMs', timeoutMs, TIMEOUT_MS_MAX)
   checkObject('client', client)
+  if (typeof kafka !== 'boolean') refuse('kafka', 'true or false', kafka)
 
   const dir = await mkdtemp(join(tmpdir(), 'eastguard-'))
   const pool = new PortPool()
@@ -50,7 +59,7 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
       const name = `broker-${index + 1}`
       const custom = typeof config === 'function' ? config(index) : config
       checkObject('config', custom)
-      const own = await brokerConfig(name, custom, pool)
+      const own = await brokerConfig(name, kafka ? { kafka_port: 0, ...custom } : custom, pool)
       voters = Math.min(count, loadTestConfig(own.config).config.metadataReplicationFactor)
       const peers = (): string[] => brokers.toSpliced(index, 1).map((each) => each.clusterAddress)
       brokers.push(new ChildBroker({ ...own, name, dataDir: join(dir, name), timeoutMs, peers }))
@@ -64,7 +73,10 @@ export async function startCluster(options: TestClusterOptions = {}): Promise<Te
     throw error
   }
   const seeds = brokers.map(({ address }) => address)
-  return { seeds, brokers, broker, healthy, stop, [Symbol.asyncDispose]: stop }
+  const kafkaBrokers = brokers.flatMap(({ host, ports: { kafka_port: port } }) =>
+    port === undefined ? [] : [`${host}:${port}`],
+  )
+  return { seeds, kafkaBrokers, brokers, broker, healthy, stop, [Symbol.asyncDispose]: stop }
 }
 
 interface HealthCheck {

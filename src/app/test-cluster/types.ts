@@ -7,6 +7,8 @@ type Config = Readonly<Record<string, unknown>>
 export interface TestClusterOptions {
   /** The number of brokers, 1 to 15. Default 3. */
   readonly brokers?: number
+  /** Opens each broker's Kafka listener on a free port; see `kafkaBrokers`. */
+  readonly kafka?: boolean
   /**
    * Configuration keys, snake_case as in eastguard.yaml, or a function that returns them for the
    * broker at `index`. A listener port of 0 is replaced by a free port, listed in `ports`.
@@ -45,6 +47,8 @@ export interface TestClusterBroker {
 export interface TestCluster {
   /** The addresses of all brokers, for `new EastGuard({ seeds })`. */
   readonly seeds: string[]
+  /** `host:port` of each Kafka listener, for a Kafka client's bootstrap servers. */
+  readonly kafkaBrokers: string[]
   readonly brokers: readonly TestClusterBroker[]
   /** `brokers[index]`; throws INVALID_ARGUMENT when there is none. */
   broker(index: number): TestClusterBroker

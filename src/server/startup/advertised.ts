@@ -3,6 +3,16 @@
 import type { Address } from '../../ports/streams.ts'
 import type { ServerSettings } from '../types.ts'
 
+/** Undefined if the listener is off, or its port is not chosen yet. */
+export function advertisedKafkaAddress(
+  { kafka }: ServerSettings,
+  bound?: Address,
+): Address | undefined {
+  if (kafka === undefined) return undefined
+  const port = kafka.advertisePort || (bound ?? kafka).port
+  return port === 0 ? undefined : { host: kafka.advertiseHost, port }
+}
+
 export function advertisedAddress(
   settings: ServerSettings,
   listener: keyof NonNullable<ServerSettings['advertisePorts']>,

@@ -6,11 +6,11 @@ import { settleRecovered } from '../../broker/maintenance/recovery.ts'
 import { catalogOf } from '../../broker/metadata/catalog.ts'
 import type { ShardedLog } from '../../broker/metadata/sharded-log.ts'
 import type { BrokerParts } from '../../broker/parts.ts'
-import type { Address } from '../../ports/streams.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
 import { openLogStore } from '../../storage/log-store.ts'
 import type { LogStore } from '../../storage/types.ts'
-import { advertisedAddress } from './advertised.ts'
+import type { ListenerAddresses } from '../types.ts'
+import { advertisedAddress, advertisedKafkaAddress } from './advertised.ts'
 import { openControl } from './control.ts'
 import { dataLinks } from './data.ts'
 import type { MetadataOptions, OpenedMetadata } from './metadata.ts'
@@ -28,7 +28,7 @@ export async function startBroker(
   startup: Startup,
   member: MetadataOptions,
   opened: OpenedMetadata,
-  client: Address,
+  bound: ListenerAddresses,
 ): Promise<StartedBroker> {
   const { ports, settings, shutdown, fatal } = startup
   const { dataDir, wallClocks, discovery } = member
@@ -61,7 +61,7 @@ export async function startBroker(
   await settleRecovered(parts, (done, of) => recovering('applying segment ends', done, of))
   await fatal.unlessAborted(dataDir.confirm('wal'))
 
-  const running = new Broker(brokerOptions(startup, member, metadata, client), parts)
+  const running = new Broker(brokerOptions(startup, member, metadata, bound), parts)
   broker = running
   shutdown.add(() => running.stop())
   return {
@@ -79,7 +79,7 @@ function brokerOptions(
   { settings, version }: Startup,
   { dataDir, cluster, discovery }: MetadataOptions,
   metadata: ShardedLog,
-  client: Address,
+  bound: ListenerAddresses,
 ): BrokerOptions {
   return {
     nodeId: dataDir.nodeId,
@@ -89,7 +89,8 @@ function brokerOptions(
     rackLabel: settings.membership?.rackLabel ?? '',
     shards: () => metadata.shards.places(),
     version,
-    advertised: advertisedAddress(settings, 'client', client.port),
+    advertised: advertisedAddress(settings, 'client', bound.client.port),
+    advertisedKafka: advertisedKafkaAddress(settings, bound.kafka),
     defaultPolicy: settings.defaultPolicy,
     defaultReplicationFactor: settings.defaultReplicationFactor,
     retentionCheckMs: settings.retentionCheckMs,

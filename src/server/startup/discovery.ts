@@ -14,8 +14,13 @@ import { clusterId, type NodeId } from '../../model/ids.ts'
 import type { Profile, ShardHint } from '../../model/swim.ts'
 import type { Address, Streams } from '../../ports/streams.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
-import type { MembershipSettings, ServerPorts, ServerSettings } from '../types.ts'
-import { advertisedAddress } from './advertised.ts'
+import type {
+  ListenerAddresses,
+  MembershipSettings,
+  ServerPorts,
+  ServerSettings,
+} from '../types.ts'
+import { advertisedAddress, advertisedKafkaAddress } from './advertised.ts'
 import { awaitBrokers, LoneFounderGuard } from './founding.ts'
 import { PeerAddressStore } from './peer-address-store.ts'
 
@@ -35,8 +40,8 @@ export interface Discovery {
   /** The membership view used to rebalance shards. Undefined with a static peer list. */
   membershipView(): LiveBrokers | undefined
   lead(shard: number, term: number): void
-  /** Advertises the port of the native listener. */
-  advertiseClientPort(port: number): void
+  /** Advertises the ports of the client listeners. */
+  advertiseListeners(bound: ListenerAddresses): void
   /** Subscribes to gossiped shard leader hints. */
   onHint(listener: (hint: ShardHint) => void): void
   /** Called once during start-up; resolves when the start may continue. See founding.ts. */
@@ -91,7 +96,7 @@ async function staticDiscovery({ ports, settings, dataDir }: DiscoveryOptions): 
     known: neighbours,
     membershipView: () => undefined,
     lead: () => {},
-    advertiseClientPort: () => {},
+    advertiseListeners: () => {},
     onHint: () => {},
     metadataLoaded: async () => {},
     leave: async () => {},
@@ -160,8 +165,7 @@ async function gossipDiscovery(
       known: () => members.known(),
       membershipView: () => membershipViewOf(members),
       lead: (shard, term) => members.lead(shard, term),
-      advertiseClientPort: (port) =>
-        members.setProfile({ client: advertisedAddress(settings, 'client', port) }),
+      advertiseListeners: (bound) => members.setProfile(clientAddresses(settings, bound)),
       onHint: (heard) => {
         listener = heard
       },
@@ -191,12 +195,21 @@ function dataAddress({ host, dataPort: port }: ServerSettings): Address {
   return { host, port }
 }
 
+function clientAddresses(
+  settings: ServerSettings,
+  bound?: ListenerAddresses,
+): Pick<Profile, 'client' | 'kafka'> {
+  const client = advertisedAddress(settings, 'client', bound?.client.port ?? settings.clientPort)
+  const kafka = advertisedKafkaAddress(settings, bound?.kafka)
+  return kafka === undefined ? { client } : { client, kafka }
+}
+
 function profileOf(settings: ServerSettings, membership: MembershipSettings): Profile {
-  const { clientPort, displayName: name, hostLabel } = settings
+  const { displayName: name, hostLabel } = settings
   return {
     name,
     cluster: advertisedAddress(settings, 'cluster', membership.port),
-    client: advertisedAddress(settings, 'client', clientPort),
+    ...clientAddresses(settings),
     data: advertisedAddress(settings, 'data', settings.dataPort),
     hostLabel,
     rackLabel: membership.rackLabel,

@@ -4,6 +4,7 @@
 // new cluster behind. Clients are served only after recovery.
 
 import type { BrokerApi } from '../../broker/api.ts'
+import { KafkaListener } from '../../doors/kafka/listener.ts'
 import { NativeListener } from '../../doors/native/listener.ts'
 import type { Address } from '../../ports/streams.ts'
 import type { ShutdownStack } from '../lifecycle/shutdown-stack.ts'
@@ -34,6 +35,12 @@ export async function bindListeners(
   return {
     addresses: {
       client: await bind(new NativeListener(ports, settings), settings.clientPort),
+      kafka:
+        settings.kafka &&
+        (await bind(
+          new KafkaListener(ports, { ...settings, ...settings.kafka }),
+          settings.kafka.port,
+        )),
     },
     open(api) {
       for (const listener of listeners) listener.open(api)
