@@ -92,7 +92,7 @@ export class TopicService {
     return this.findFresh({ name })
   }
 
-  private policyOf(given: Partial<TopicPolicy>): TopicPolicy {
+  policyOf(given: Partial<TopicPolicy>): TopicPolicy {
     const asked = given.replicationFactor ?? 0
     const replicationFactor = asked > 0 ? asked : this.replicasByDefault()
     this.checkBrokers(replicationFactor)
@@ -219,20 +219,20 @@ export class TopicService {
     const { metadata, ports } = this.parts
     const fresh = metadata.readBarrier(ref)
     await settledWithin(ports.clock, fresh, ROUTE_FRESH_MS)
-    const known =
-      ref.name !== undefined
-        ? metadata.state.topicsByName.get(ref.name)
-        : metadata.state.topics.get(ref.topicId)
+    const known = this.findLocal(ref)
     if (known !== undefined) return known
     await fresh
     return this.find(ref)
   }
 
+  findLocal(ref: TopicRef): Topic | undefined {
+    const { state } = this.parts.metadata
+    return ref.name !== undefined ? state.topicsByName.get(ref.name) : state.topics.get(ref.topicId)
+  }
+
   /** Looks up local metadata, which may be stale. Throws UNKNOWN_TOPIC. */
   find(ref: TopicRef): Topic {
-    const { state } = this.parts.metadata
-    const topic =
-      ref.name !== undefined ? state.topicsByName.get(ref.name) : state.topics.get(ref.topicId)
+    const topic = this.findLocal(ref)
     if (topic !== undefined) return topic
     const what = ref.name !== undefined ? `named '${ref.name}'` : `with the id ${ref.topicId}`
     throw new EastGuardError('UNKNOWN_TOPIC', `there is no topic ${what}`)

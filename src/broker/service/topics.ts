@@ -40,6 +40,8 @@ export function topicsApi({ topics, store, scrubber, pendingDrop }: Dependencies
       return withLocalSizes(topic, store)
     },
     route: (_context, ref) => topics.findRoute(ref),
+    local: (_context, ref) => topics.findLocal(ref),
+    resolvePolicy: (_context, policy) => topics.policyOf(policy),
     list: () => topics.list(),
   }
 }
