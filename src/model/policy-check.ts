@@ -9,6 +9,7 @@ import {
   PARTITIONS_MAX,
   RANGE_MODES,
   TIERS,
+  TIMESTAMP_TYPES,
   type TopicPolicy,
 } from './policy.ts'
 import { policyKeyName as name, REQUIRED_POLICY_PROPERTIES } from './policy-keys.ts'
@@ -69,6 +70,7 @@ export function checkPolicy(policy: TopicPolicy): void {
   }
   mustBeOneOf(policy, 'acksDefault', ACKS)
   mustBeOneOf(policy, 'tier', TIERS)
+  if (policy.timestampType !== undefined) mustBeOneOf(policy, 'timestampType', TIMESTAMP_TYPES)
   mustBeOneOf(policy, 'rangeMode', RANGE_MODES)
   if (policy.leaderRotation !== undefined) mustBeOneOf(policy, 'leaderRotation', LEADER_ROTATIONS)
 }

@@ -2,7 +2,14 @@
 // policy.ts in snake_case; values are decimal numbers or keywords.
 
 import { EastGuardError } from '../base/errors.ts'
-import { ACKS, LEADER_ROTATIONS, RANGE_MODES, TIERS, type TopicPolicy } from './policy.ts'
+import {
+  ACKS,
+  LEADER_ROTATIONS,
+  RANGE_MODES,
+  TIERS,
+  TIMESTAMP_TYPES,
+  type TopicPolicy,
+} from './policy.ts'
 
 type Reader = (key: string, text: string) => number | string
 
@@ -43,6 +50,7 @@ const KEYS: ReadonlyMap<string, readonly [keyof TopicPolicy, Reader]> = new Map<
   ['max_message_bytes', ['maxMessageBytes', number]],
   ['tier', ['tier', word(TIERS)]],
   ['producer_id_expiry_ms', ['producerIdExpiryMs', number]],
+  ['timestamp_type', ['timestampType', word(TIMESTAMP_TYPES)]],
   ['leader_rotation', ['leaderRotation', word(LEADER_ROTATIONS)]],
 ])
 

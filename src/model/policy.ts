@@ -6,6 +6,7 @@ export type Acks = (typeof ACKS)[number]
 export const RANGE_MODES = ['auto', 'fixed'] as const
 type RangeMode = (typeof RANGE_MODES)[number]
 export const LEADER_ROTATIONS = ['sticky', 'round-robin'] as const
+export const TIMESTAMP_TYPES = ['create', 'log_append'] as const
 export const TIERS = ['low', 'standard', 'critical'] as const
 export type Tier = (typeof TIERS)[number]
 
@@ -31,6 +32,8 @@ export interface TopicPolicy {
   // Further keys are optional, because topics and brokers of an older release lack them.
   /** Idle time after which a partition forgets an idempotent producer. Fixed once set. */
   readonly producerIdExpiryMs?: number
+  /** With `log_append`, the leader's clock replaces producers' timestamps. Default `create`. */
+  readonly timestampType?: (typeof TIMESTAMP_TYPES)[number]
   /** `round-robin` passes leadership to the next broker at each planned roll. Default: `sticky`. */
   readonly leaderRotation?: (typeof LEADER_ROTATIONS)[number]
 }

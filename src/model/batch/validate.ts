@@ -2,7 +2,7 @@
 // records of an uncompressed batch are checked too. This is on the produce path: it steps over keys
 // and values and allocates nothing per record, except to decode a header key that is not ASCII.
 
-import { putI64 } from '../../base/bytes.ts'
+import { putI64, putU16 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { headerKey, LOG_APPEND_TIME } from './decode.ts'
 import {
@@ -18,6 +18,7 @@ import {
 } from './header.ts'
 import { decodeFailed, VarintReader } from './varint.ts'
 
+const ATTRIBUTES_AT = 21
 const MAX_TIMESTAMP_AT = 35
 
 /**
@@ -27,7 +28,23 @@ const MAX_TIMESTAMP_AT = 35
 export function validateProducedBatch(batch: Uint8Array, maxBytes: number): BatchFault | undefined {
   const fault = batchFault(batch, maxBytes)
   if (fault !== undefined || batchCodec(batch) !== 'none') return fault
-  const input = new VarintReader(batch, BATCH_HEADER_BYTES, batch.length)
+  return validateRecords(batch, batch, BATCH_HEADER_BYTES)
+}
+
+/** Makes `timeMs` the timestamp of every record. Only the header changes. */
+export function setLogAppendTime(batch: Uint8Array, timeMs: number): void {
+  putU16(batch, ATTRIBUTES_AT, attributes(batch) | LOG_APPEND_TIME)
+  putI64(batch, MAX_TIMESTAMP_AT, timeMs)
+  setBatchCrc(batch)
+}
+
+/** The record checks of `validateProducedBatch`, on uncompressed records that start at `from`. */
+export function validateRecords(
+  batch: Uint8Array,
+  records: Uint8Array,
+  from: number = 0,
+): BatchFault | undefined {
+  const input = new VarintReader(records, from, records.length)
   const count = recordCount(batch)
   let maxDelta = -Infinity
   let index = 0
