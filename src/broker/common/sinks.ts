@@ -13,6 +13,8 @@ export interface ProduceSink {
   produced(slot: number, baseOffset: number, logTimeMs: number): void
   /** With NOT_LEADER, `redirect` names the leader. */
   refused(slot: number, code: ErrorCode, message: string, redirect?: Redirect): void
+  /** Asked at append time: whether an unknown producer may start at a sequence other than 0. */
+  allowsAnyFirstSequence?(slot: number): boolean
 }
 
 /** Acknowledgement levels, as encoded in a native produce request. */

@@ -15,7 +15,7 @@ import { backoffDelayMs } from '../../core/segment/broker-backoff.ts'
 import { SegmentLeader } from '../../core/segment/leader.ts'
 import type { EndReason } from '../../core/segment/types.ts'
 import { NO_PRODUCER, placeBatch, producerId, recordCount } from '../../model/batch/header.ts'
-import { validateProducedBatch } from '../../model/batch/validate.ts'
+import { setLogAppendTime, validateProducedBatch } from '../../model/batch/validate.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../model/entry.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { IN_FLIGHT_BYTES_MAX } from '../../model/limits.ts'
@@ -127,6 +127,8 @@ export class RangeLeader implements RangeRole {
       sink.refused(slot, fault.code, fault.message)
       return
     }
+    if (this.copy.topic.policy.timestampType === 'log_append')
+      setLogAppendTime(batch, this.context.clock.wall())
     if (
       this.queue.size === 0 &&
       this.tryAppend(partition, batch, leastKeyHash, greatestKeyHash, acks, sink, slot)
@@ -157,7 +159,7 @@ export class RangeLeader implements RangeRole {
     }
     if (!context.leased(copy.key)) return false
     if (producerId(batch) !== NO_PRODUCER) {
-      const verdict = state.check(partition, batch)
+      const verdict = state.check(partition, batch, sink.allowsAnyFirstSequence?.(slot))
       if (verdict !== 'accept') {
         this.retries.answer(verdict, state, this.logTime(), sink, slot)
         return true

@@ -136,13 +136,15 @@ export class RangeState {
   }
 
   /** Checks a batch without allocating. The verdict fields are valid until the next call. */
-  check(partition: number, batch: Uint8Array): Verdict {
+  check(partition: number, batch: Uint8Array, anyFirstSequence: boolean = false): Verdict {
     const id = producerId(batch)
     if (id < 0) return 'accept'
     const count = recordCount(batch)
     const at = this.at(partition)
     const epoch = producerEpoch(batch)
     const { producers, greatestExpired } = this
+    const isWellFormed = epoch >= 0 && baseSequence(batch) >= 0
+    if (anyFirstSequence && isWellFormed && !producers.has(at, id)) return 'accept'
     return producers.check(at, id, epoch, baseSequence(batch), count, greatestExpired, this)
   }
 
