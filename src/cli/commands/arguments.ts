@@ -3,7 +3,13 @@
 import { InvalidArgumentError } from 'commander'
 import { durationAmbiguity, parseDuration, parseSize } from '../../app/config/units.ts'
 import type { PolicyChanges } from '../../client/api.ts'
-import { ACKS, LEADER_ROTATIONS, TIERS, type TopicPolicy } from '../../model/policy.ts'
+import {
+  ACKS,
+  LEADER_ROTATIONS,
+  TIERS,
+  TIMESTAMP_TYPES,
+  type TopicPolicy,
+} from '../../model/policy.ts'
 import { policyKeyName } from '../../model/policy-keys.ts'
 import { UsageError } from '../failure.ts'
 import { showBytesCount, showDuration } from '../output.ts'
@@ -67,6 +73,7 @@ const POLICY_READERS: Readonly<Record<keyof PolicyChanges, Reader>> = {
   producerIdExpiryMs: DURATION,
   maxMessageBytes: SIZE,
   tier: oneOf(TIERS),
+  timestampType: oneOf(TIMESTAMP_TYPES),
   leaderRotation: oneOf(LEADER_ROTATIONS),
 }
 
