@@ -2,6 +2,7 @@
 
 import { reachable } from './admin/describe-cluster.ts'
 import type { BrokerOptions } from './common/options.ts'
+import { PartitionMeter } from './elastic/partition-meter.ts'
 import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
 import { LeaderTicker } from './range/leader-ticker.ts'
@@ -42,6 +43,7 @@ export function makeContext(
     staged: new StagedSnapshots(),
     replicaIndex: new ReplicaIndex((topicId) => metadata.shardOf(topicId)),
     seals: new SegmentSealer(clock, log),
+    partitionMeter: new PartitionMeter(clock, (key, written) => control().reportLoad(key, written)),
     hooks: {
       gave: (key, given) => control().hooks.gave(key, given),
       staged: (key, token, report) => control().hooks.staged(key, token, report),

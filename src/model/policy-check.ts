@@ -39,6 +39,10 @@ const BOUNDS: readonly (readonly [NumberKey, Bounds])[] = [
   ['segmentMs', { min: 1000, max: 365 * 24 * 3600 * 1000 }],
   ['maxMessageBytes', { min: 1024, max: BATCH_BYTES_MAX }],
   ['producerIdExpiryMs', { min: 1000, max: 365 * 24 * 3600 * 1000 }],
+  ['splitBytesPerSecond', { min: 1024, max: Number.MAX_SAFE_INTEGER, unlimited: true }],
+  ['splitWindowMs', { min: 1000, max: 24 * 3600 * 1000 }],
+  ['mergeWindowMs', { min: 1000, max: Number.MAX_SAFE_INTEGER, unlimited: true }],
+  ['maxRanges', { min: 1, max: PARTITIONS_MAX }],
 ]
 
 /** Throws INVALID_POLICY with the key, the value and what is allowed. */

@@ -50,6 +50,10 @@ const KEYS: ReadonlyMap<string, readonly [keyof TopicPolicy, Reader]> = new Map<
   ['max_message_bytes', ['maxMessageBytes', number]],
   ['tier', ['tier', word(TIERS)]],
   ['producer_id_expiry_ms', ['producerIdExpiryMs', number]],
+  ['split_bytes_per_second', ['splitBytesPerSecond', number]],
+  ['split_window_ms', ['splitWindowMs', number]],
+  ['merge_window_ms', ['mergeWindowMs', number]],
+  ['max_ranges', ['maxRanges', number]],
   ['timestamp_type', ['timestampType', word(TIMESTAMP_TYPES)]],
   ['leader_rotation', ['leaderRotation', word(LEADER_ROTATIONS)]],
 ])

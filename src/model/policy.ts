@@ -32,6 +32,14 @@ export interface TopicPolicy {
   // Further keys are optional, because topics and brokers of an older release lack them.
   /** Idle time after which a partition forgets an idempotent producer. Fixed once set. */
   readonly producerIdExpiryMs?: number
+  /** The write rate at which a range splits. -1 turns automatic splits and merges off. */
+  readonly splitBytesPerSecond?: number
+  /** The period over which write rates are averaged. */
+  readonly splitWindowMs?: number
+  /** How long two neighbouring ranges must be cold before they merge. */
+  readonly mergeWindowMs?: number
+  /** A topic with this many ranges does not split. */
+  readonly maxRanges?: number
   /** With `log_append`, the leader's clock replaces producers' timestamps. Default `create`. */
   readonly timestampType?: (typeof TIMESTAMP_TYPES)[number]
   /** `round-robin` passes leadership to the next broker at each planned roll. Default: `sticky`. */
@@ -58,4 +66,22 @@ export const PARTITIONS_MAX = 100_000
 
 export function minInsyncDefault(replicationFactor: number): number {
   return Math.max(1, replicationFactor - 1)
+}
+
+export type ScalingPolicy = Required<
+  Pick<TopicPolicy, 'splitBytesPerSecond' | 'splitWindowMs' | 'mergeWindowMs' | 'maxRanges'>
+>
+
+/** The keys that control splits and merges, with their defaults. */
+export function scalingPolicy({
+  splitBytesPerSecond = 16 * MIB,
+  splitWindowMs = 30_000,
+  mergeWindowMs = 600_000,
+  maxRanges = 64,
+}: Partial<ScalingPolicy>): ScalingPolicy {
+  return { splitBytesPerSecond, splitWindowMs, mergeWindowMs, maxRanges }
+}
+
+export function scalesByLoad({ rangeMode, splitBytesPerSecond }: TopicPolicy): boolean {
+  return rangeMode === 'auto' && splitBytesPerSecond !== -1
 }

@@ -9,6 +9,10 @@ const GOOD: TopicPolicy = {
   replicationFactor: 3,
   minInsyncReplicas: 2,
   producerIdExpiryMs: 60_000,
+  splitBytesPerSecond: 2048,
+  splitWindowMs: 2048,
+  mergeWindowMs: 2048,
+  maxRanges: 2048,
   leaderRotation: 'round-robin',
 }
 

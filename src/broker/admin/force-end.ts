@@ -9,8 +9,9 @@ import {
   type ForceEndResponse,
 } from '../../model/cluster-admin.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { type RedirectBroker, redirectError, SEGMENT_UNKNOWN } from '../../model/redirect.ts'
+import type { RedirectBroker } from '../../model/redirect.ts'
 import type { CoordinatorClient } from '../range/types.ts'
+import { notCoordinator } from './not-coordinator.ts'
 
 /** Throws END_NOT_FORCED, METADATA_UNAVAILABLE, or NOT_LEADER with the broker that coordinates the topic. */
 export function forceEnd(
@@ -33,11 +34,5 @@ export function forceEnd(
   const key = { topicId: topic.topicId, range: number, segment }
   const known = control.forceEnd(key, end === FORCE_END_DRY_RUN ? undefined : end)
   if ('answers' in known) return { segment, ...known }
-  if (known.coordinator === undefined) {
-    const message = `topic ${topic.name} currently has no coordinator`
-    throw new EastGuardError('METADATA_UNAVAILABLE', message)
-  }
-  const message = `topic ${topic.name} is coordinated by node ${known.coordinator}`
-  const brokers = reach(known.coordinator)
-  throw redirectError('NOT_LEADER', message, { segment: SEGMENT_UNKNOWN, brokers })
+  throw notCoordinator(topic.name, known, reach)
 }

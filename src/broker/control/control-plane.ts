@@ -7,8 +7,10 @@
 //              └─ lease-request, give-end, ... ──> Coordinator
 //   send ──> MessageBatcher ──> peers, or this broker in a later turn
 
+import type { Topic } from '../../core/metadata/types.ts'
 import type { BrokerUsage } from '../../model/broker-usage.ts'
-import type { NodeId } from '../../model/ids.ts'
+import type { NodeId, TopicId } from '../../model/ids.ts'
+import type { PartitionBytes, ResizeRequest } from '../../model/resize.ts'
 import type { Forceable } from '../../model/segment-ends.ts'
 import type { SegmentKey } from '../../model/segment-key.ts'
 import { shardOfTopic } from '../../model/shards.ts'
@@ -77,11 +79,26 @@ export class ControlPlane implements CoordinatorClient {
   }
 
   forceEnd(key: SegmentKey, end: number | undefined): Forceable | CoordinatorRedirect {
-    const { shards, nodeId } = this.options
-    const known = this.coordinator.forceEnd(key, end)
-    if (known !== undefined) return known
-    const leader = shards.leaderOf(shardOfTopic(key.topicId, shards.count))
-    return { coordinator: leader?.node === nodeId ? undefined : leader?.node }
+    return this.coordinator.forceEnd(key, end) ?? this.redirect(key.topicId)
+  }
+
+  resize(topic: Topic, request: ResizeRequest): Promise<readonly number[]> | CoordinatorRedirect {
+    return this.coordinator.resize(topic, request) ?? this.redirect(topic.topicId)
+  }
+
+  reportLoad(key: SegmentKey, written: readonly PartitionBytes[]): void {
+    const to = this.coordinatorOf(key.topicId)
+    if (to !== undefined) this.batcher.send(to, { kind: 'partition-load', key, written })
+  }
+
+  private coordinatorOf(topicId: TopicId): NodeId | undefined {
+    const { shards } = this.options
+    return shards.leaderOf(shardOfTopic(topicId, shards.count))?.node
+  }
+
+  private redirect(topicId: TopicId): CoordinatorRedirect {
+    const node = this.coordinatorOf(topicId)
+    return { coordinator: node === this.options.nodeId ? undefined : node }
   }
 
   /** Dispatches segment messages and ignores metadata shard messages. */
@@ -112,6 +129,7 @@ export class ControlPlane implements CoordinatorClient {
       case 'give-end':
       case 'fence-answer':
       case 'stage-report':
+      case 'partition-load':
       case 'inspect-answer':
         return this.coordinator.receive(from, message)
     }

@@ -11,12 +11,15 @@ import type { Topic } from '../../core/metadata/types.ts'
 import { LeaseGrantor } from '../../core/segment/lease-grantor.ts'
 import type { Candidates } from '../../core/segment/reconciler-types.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
+import type { ResizeRequest } from '../../model/resize.ts'
 import type { Forceable } from '../../model/segment-ends.ts'
 import { keyText, type SegmentKey } from '../../model/segment-key.ts'
 import { shardOfTopic } from '../../model/shards.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { LeaseRequest, SegmentMessage, ShardAt } from '../../wire/peer/segments.ts'
 import { msUntilAlignedTick } from '../common/aligned-tick.ts'
+import { Autoscaler } from '../elastic/autoscaler.ts'
+import { Resizer } from '../elastic/resizer.ts'
 import { SegmentLoad } from '../metadata/segment-load.ts'
 import { BrokerStatusTracker } from './broker-status-tracker.ts'
 import { EffectExecutor } from './effect-executor.ts'
@@ -45,7 +48,13 @@ const WITHHELD_MAX = 4096
 export type Report = Extract<
   SegmentMessage,
   {
-    readonly kind: 'lease-request' | 'give-end' | 'fence-answer' | 'stage-report' | 'inspect-answer'
+    readonly kind:
+      | 'lease-request'
+      | 'give-end'
+      | 'fence-answer'
+      | 'stage-report'
+      | 'inspect-answer'
+      | 'partition-load'
   }
 >
 
@@ -58,6 +67,8 @@ export class Coordinator {
   private readonly brokers: BrokerStatusTracker
   private readonly ranges: RangeReconcileQueue
   private readonly sealed: SealedReconcileQueue
+  private readonly resizer: Resizer
+  private readonly autoscaler: Autoscaler
   private readonly led = new Map<number, LedShard>()
   private readonly grantor: LeaseGrantor
   /** Shards due for a scan. */
@@ -114,6 +125,20 @@ export class Coordinator {
       candidatesOf: forAny('sealed'),
       perform: (one, effect) => effects.sealed(one, effect),
     })
+    this.resizer = new Resizer(options, {
+      send,
+      candidatesOf: forAny('open'),
+      termOf: (topicId) => this.ledOfTopic(topicId)?.term,
+      isRolling: (topicId, range) => {
+        const reconciler = this.ranges.of({ topicId, range })?.reconciler
+        return reconciler !== undefined && (reconciler.isRolling || reconciler.isLeaseWithheld)
+      },
+    })
+    this.autoscaler = new Autoscaler(
+      options,
+      this.resizer,
+      (id) => this.ledOfTopic(id) !== undefined,
+    )
     this.unlisten = metadata.onChange((changed, shard) => this.onMetadataChanged(changed, shard))
     const { metrics } = ports
     metrics.gauge('eastguard_ranges_under_care', 'Ranges being reconciled', () => {
@@ -167,7 +192,13 @@ export class Coordinator {
     return forceEnd(this.ranges, key, end)
   }
 
+  /** Undefined if this broker does not coordinate the topic. */
+  resize(topic: Topic, request: ResizeRequest): Promise<readonly number[]> | undefined {
+    return this.ledOfTopic(topic.topicId) && this.resizer.run(topic, request)
+  }
+
   stop(): void {
+    this.resizer.stop()
     this.timer?.cancel()
     this.timer = undefined
     this.unlisten()
@@ -193,6 +224,8 @@ export class Coordinator {
     this.tickedMs = this.now
     if (this.ticks++ % 2 === 0) this.check()
     this.ranges.tick()
+    this.resizer.tick()
+    this.autoscaler.tick()
   }
 
   private check(): void {
@@ -276,6 +309,7 @@ export class Coordinator {
       led.onTopicChanged(topicId, topic, this.now)
       this.ranges.onTopicChanged(topicId)
       this.sealed.onTopicChanged(topicId)
+      this.resizer.onTopicChanged(topicId)
       if (topic !== undefined) this.scanTopic(led, topic, this.factsOf(led))
     }
   }
@@ -295,6 +329,7 @@ export class Coordinator {
 
   private scanTopic(led: LedShard, topic: Topic, facts: ClusterStatus): void {
     const { topicId } = topic
+    this.autoscaler.observe(topic)
     for (const { range, urgent } of findUnhealthyRanges(topic, facts)) {
       this.ranges.enqueue(led, { topicId, range }, urgent)
     }
@@ -329,7 +364,8 @@ export class Coordinator {
         care.onInspectAnswer(from, answer, nowMs, boot),
       )
     }
-    if (this.openSegment(key) !== key.segment) return
+    if (message.kind === 'partition-load') return this.autoscaler.onReport(key, message.written)
+    if (this.openSegment(key) !== key.segment || this.resizer.receive(message)) return
     switch (message.kind) {
       case 'give-end': {
         const { boot, given } = message

@@ -11,7 +11,14 @@ import { applyRetention } from './retention.ts'
 
 type SchedulerDeps = Pick<
   RangeContext,
-  'clock' | 'blockedLeaders' | 'log' | 'metadata' | 'nodeId' | 'producerIdExpiryMs' | 'store'
+  | 'clock'
+  | 'blockedLeaders'
+  | 'log'
+  | 'metadata'
+  | 'nodeId'
+  | 'partitionMeter'
+  | 'producerIdExpiryMs'
+  | 'store'
 >
 
 type SchedulerOptions = Pick<BrokerOptions, 'retentionCheckMs' | 'others'>
@@ -125,6 +132,7 @@ export class MaintenanceScheduler {
     this.stopped = true
     this.deadlineTimer?.cancel()
     this.passTimer?.cancel()
+    this.context.partitionMeter.stop()
     await this.passing
   }
 }

@@ -7,6 +7,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { openOf, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
+import { lastSegment } from '../../core/metadata/topic.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { keyText, type SegmentKey } from '../../model/segment-key.ts'
@@ -20,6 +21,11 @@ interface Staged {
   readonly key: SegmentKey
   readonly token: string
 }
+
+type NeededState = Pick<Segment, 'segment' | 'token'>
+
+/** Later than every staged state, so that all of them are removed. */
+const NO_STATE: NeededState = { segment: Number.MAX_SAFE_INTEGER, token: '' }
 
 export class StorageGarbageCollector {
   private readonly context: CollectorDeps
@@ -49,9 +55,8 @@ export class StorageGarbageCollector {
     note(this.tails, { ...key, segment: key.segment - 1 }, token)
     const topic = this.context.metadata.state.topics.get(key.topicId)
     if (topic === undefined) return this.onTopicDeleted(key.topicId)
-    const range = rangeByNumber(topic, key.range)
-    const open = range === undefined ? undefined : openOf(range)
-    if (open === undefined || open.segment < key.segment) return
+    const needed = neededState(topic, key.range)
+    if (needed === undefined || needed.segment < key.segment) return
     // The roll committed before this write finished, so collect now.
     this.dropStates(topic)
     this.dropTails(topic)
@@ -65,6 +70,12 @@ export class StorageGarbageCollector {
   }
 
   onTopicChanged(topic: Topic, before: Topic | undefined): void {
+    // A range that was split or merged no longer needs the state of its last segment.
+    for (const range of before?.nextRange === topic.nextRange ? [] : (before?.active ?? [])) {
+      if (neededState(topic, range.range) !== NO_STATE) continue
+      const { segment, token } = lastSegment(range)
+      note(this.states, { topicId: topic.topicId, range: range.range, segment }, token)
+    }
     this.dropStates(topic)
     this.dropTails(topic)
     if (before !== undefined) this.removeExpired(topic, before)
@@ -78,10 +89,9 @@ export class StorageGarbageCollector {
     const all = this.states.get(topic.topicId)
     if (all === undefined) return
     const left: Staged[] = []
-    const passed = new Map<number, Segment>()
+    const passed = new Map<number, NeededState>()
     for (const one of all) {
-      const range = rangeByNumber(topic, one.key.range)
-      const open = range === undefined ? undefined : openOf(range)
+      const open = neededState(topic, one.key.range)
       if (open === undefined || open.segment < one.key.segment) left.push(one)
       else {
         passed.set(one.key.range, open)
@@ -179,6 +189,13 @@ export class StorageGarbageCollector {
       this.context.log.info(`garbage collection could not remove ${what}`, { err: error })
     })
   }
+}
+
+/** The oldest state that a range needs. Undefined for a child that is not committed yet. */
+function neededState(topic: Topic, number: number): NeededState | undefined {
+  if (number >= topic.nextRange) return undefined
+  const range = rangeByNumber(topic, number)
+  return (range && openOf(range)) ?? NO_STATE
 }
 
 function note(all: Map<TopicId, Staged[]>, key: SegmentKey, token: string): void {

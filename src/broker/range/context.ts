@@ -9,6 +9,7 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { LogStore } from '../../storage/types.ts'
+import type { PartitionMeter } from '../elastic/partition-meter.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { RangeFollower } from './follower.ts'
 import type { LeaderTicker } from './leader-ticker.ts'
@@ -35,6 +36,7 @@ export interface RangeContext {
   readonly ticker: LeaderTicker
   readonly staged: StagedSnapshots
   readonly seals: SegmentSealer
+  readonly partitionMeter: PartitionMeter
   readonly replicaIndex: ReplicaIndex
   readonly hooks: ReplicaHooks
   readonly replicators: ReplicatorFactory

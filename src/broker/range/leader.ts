@@ -38,6 +38,7 @@ export type LeaderDeps = Pick<
   | 'leased'
   | 'log'
   | 'metadata'
+  | 'partitionMeter'
   | 'replicators'
   | 'store'
   | 'ticker'
@@ -192,6 +193,7 @@ export class RangeLeader implements RangeRole {
     this.replicator.onAppended()
     context.totals.batches++
     context.totals.bytes += batch.length
+    context.partitionMeter.record(copy, partition, batch.length)
     copy.context.replicaIndex.writes.record(copy.key, batch.length)
     if (this.isFull(log, now)) this.roll('full')
     return true
@@ -320,7 +322,12 @@ export class RangeLeader implements RangeRole {
 
   // Queued produce requests.
 
-  private enqueue(held: QueuedProduce): void {
+  /** Empties the queue, so that a child range can take over its requests. */
+  *takeQueued(): Generator<QueuedProduce> {
+    for (let h = this.queue.shift(); h !== undefined; h = this.queue.shift()) yield h
+  }
+
+  enqueue(held: QueuedProduce): void {
     const fault = this.copy.fault ?? this.rollRejection()
     if (fault !== undefined) {
       held.sink.refused(held.slot, fault.code, fault.message, fault.redirect)

@@ -76,13 +76,14 @@ export class PendingRing {
   }
 
   /** Passes every unanswered request to `fail` and removes all entries. */
-  clear(fail: (sink: ProduceSink, slot: number) => void): void {
+  clear(fail: (sink: ProduceSink, slot: number, partition: number) => void): void {
     while (this.count > 0) {
       const at = this.take()
       const sink = this.sinks[at]
+      const { partition } = this.entries[at] as Entry
       this.entries[at] = undefined
       this.sinks[at] = undefined
-      if (sink !== undefined) fail(sink, this.slots[at] as number)
+      if (sink !== undefined) fail(sink, this.slots[at] as number, partition)
     }
   }
 

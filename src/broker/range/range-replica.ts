@@ -213,6 +213,13 @@ export class RangeReplica implements SegmentListener {
     if (this.status === 'broken') this.clearFault()
   }
 
+  /** Commits and seals the local segment of a range that was split or merged. */
+  sealAt(end: number): void {
+    const { context, key } = this
+    if (this.status === 'live') this.commitToSealedEnd(end)
+    context.seals.seal(key, this.log ?? context.store.find(key), end)
+  }
+
   /** Commits the entries below the sealed end. Returns true if the state stands exactly there. */
   private commitToSealedEnd(end: number | undefined): boolean {
     const { state, log } = this

@@ -5,6 +5,7 @@ import { fromHex } from '../../base/bytes.ts'
 import { activeRange, openOf, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import { isSystemTopic } from '../../model/topic-name.ts'
+import type { ProduceSink } from '../common/sinks.ts'
 import type { RangeContext } from './context.ts'
 import { type FollowerDeps, RangeFollower } from './follower.ts'
 import { type LeaderDeps, RangeLeader } from './leader.ts'
@@ -64,12 +65,15 @@ export class TopicRuntime {
       if (copy === undefined) changed = this.addReplica(range, open, restarted) || changed
       else changed = this.updateReplica(copy, range, open) || changed
     }
+    const parents: RangeReplica[] = []
     for (const [number, copy] of this.copies) {
       if (activeRange(topic, copy.range.firstPartition)?.range === number) continue
-      this.removeReplica(copy, rangeByNumber(topic, number))
-      changed = true
+      this.copies.delete(number)
+      parents.push(copy)
     }
-    if (changed) this.index()
+    // Index first, so that the parents' waiting readers and producers find the children.
+    if (changed || parents.length > 0) this.index()
+    for (const copy of parents) this.closeParent(copy)
   }
 
   private addReplica(range: Range, open: Segment, restarted: boolean): boolean {
@@ -125,12 +129,25 @@ export class TopicRuntime {
   }
 
   /** Closes the replica of a range that was split or merged. */
-  private removeReplica(copy: RangeReplica, range: Range | undefined): void {
-    const end = range === undefined ? undefined : segmentByNumber(range, copy.key.segment)?.endEntry
-    if (end !== undefined) copy.context.seals.seal(copy.key, copy.log, end)
-    this.copies.delete(copy.range.range)
-    const { range: number } = copy.range
-    const message = `range ${number} of ${this.topic.name} is not active any more`
+  private closeParent(copy: RangeReplica): void {
+    const { key, role } = copy
+    const range = rangeByNumber(this.topic, key.range)
+    const end = range === undefined ? undefined : segmentByNumber(range, key.segment)?.endEntry
+    const message = `range ${key.range} of topic ${this.topic.name} was split or merged`
+    const redirect = (sink: ProduceSink, slot: number, partition: number): void => {
+      const open = this.openSegment(partition)
+      sink.refused(slot, 'NOT_LEADER', message, open && this.notLedHere(copy.range, open).redirect)
+    }
+    if (end !== undefined) copy.sealAt(end)
+    copy.pending.clear(redirect)
+    if (role instanceof RangeLeader) {
+      role.onSealed(end)
+      for (const queued of role.takeQueued()) {
+        const child = this.leaderOf(queued.partition)
+        if (child === undefined) redirect(queued.sink, queued.slot, queued.partition)
+        else child.enqueue(queued)
+      }
+    }
     copy.stop('gone', { code: 'NOT_LEADER', message })
   }
 

@@ -4,8 +4,10 @@
 //   coordinator <── give-end, stage-report ── ReplicaHooks
 
 import type { ErrorCode } from '../../base/errors.ts'
+import type { Topic } from '../../core/metadata/types.ts'
 import type { BrokerUsage } from '../../model/broker-usage.ts'
 import type { NodeId } from '../../model/ids.ts'
+import type { PartitionBytes, ResizeRequest } from '../../model/resize.ts'
 import type {
   EndReason,
   FenceAnswer,
@@ -75,6 +77,10 @@ export interface CoordinatorClient {
    * Throws END_NOT_FORCED.
    */
   forceEnd(key: SegmentKey, end: number | undefined): Forceable | CoordinatorRedirect
+  /** Splits or merges ranges. Resolves with the children once the change is committed. */
+  resize(topic: Topic, request: ResizeRequest): Promise<readonly number[]> | CoordinatorRedirect
+  /** Reports a local leader's recent writes to its coordinator. */
+  reportLoad(key: SegmentKey, written: readonly PartitionBytes[]): void
   /** Range faults that coordinators cannot resolve. */
   troubles(): readonly RangeAlert[]
   /** True if `node` has reported a full disk to this broker. */

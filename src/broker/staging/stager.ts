@@ -4,6 +4,8 @@
 //                   read the tail, entries [tailFrom, end)        ─┴─> other replicas
 //                                     all stored ──> report next offsets and state digest
 //
+// For a split or merge, the order names a child range, which gets its own state and no tail.
+//
 // Staging has no effect until the roll commits, so it may fail, be cancelled or restart under a new
 // token. The coordinator uses the reported byte count to decide whether to keep waiting. Large
 // states are copied and encoded in steps, while the segment takes no appends.
@@ -19,6 +21,7 @@ import { keyText, type SegmentKey } from '../../model/segment-key.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
 import type { StageOrder as StageOrderMessage } from '../../wire/peer/segments.ts'
+import { childState } from '../elastic/child-state.ts'
 import type { RangeContext } from '../range/context.ts'
 import { RangeLeader } from '../range/leader.ts'
 import { stagedState } from '../range/load.ts'
@@ -72,7 +75,8 @@ interface Job {
 export class Stager {
   private readonly context: StagerDeps
   private readonly transport: SnapshotTransport
-  private readonly jobs = new Map<string, Job>()
+  /** Jobs by segment. Only a split has two, one for each child. */
+  private readonly jobs = new Map<string, readonly Job[]>()
   private readonly budget = new SnapshotMemoryBudget()
 
   constructor(context: StagerDeps, roads: SnapshotTransport) {
@@ -83,21 +87,27 @@ export class Stager {
   /** Stages the successor of the replica's open segment. A repeated order only reports progress. */
   stage(copy: RangeReplica, order: StageOrder): void {
     const text = keyText(order.key)
-    const running = this.jobs.get(text)
-    if (running?.order.token === order.token) return this.report(running)
-    this.cancel(order.key)
+    const jobs = this.jobs.get(text) ?? []
+    const running = jobs.find((one) => one.order.token === order.token)
+    if (running !== undefined) return this.report(running)
+    const sibling = jobs.find((one) => areSiblings(one.order, order))
     const job: Job = { copy, order, moved: 0, outcome: undefined }
-    this.jobs.set(text, job)
+    this.jobs.set(text, sibling === undefined ? [job] : [sibling, job])
+    this.abandon(jobs.filter((one) => one !== sibling))
     void this.run(job)
   }
 
-  /** Cancels the segment's staging job, if any. */
+  /** Cancels the segment's staging jobs. */
   cancel(key: SegmentKey): void {
     const text = keyText(key)
-    const job = this.jobs.get(text)
+    const jobs = this.jobs.get(text) ?? []
     this.jobs.delete(text)
-    if (job === undefined) return
-    this.transport.cancel(job.order.token)
+    this.abandon(jobs)
+  }
+
+  private abandon(jobs: readonly Job[]): void {
+    if (jobs.length === 0) return
+    for (const { order } of jobs) this.transport.cancel(order.token)
     this.budget.admitWaiters()
   }
 
@@ -112,7 +122,7 @@ export class Stager {
 
   /** False once the job has been superseded or the segment is no longer open here. */
   private isCurrent(job: Job): boolean {
-    return this.jobs.get(keyText(job.order.key)) === job
+    return this.jobs.get(keyText(job.order.key))?.includes(job) === true
   }
 
   /** Records progress and extends the local leader's roll time-out accordingly. */
@@ -135,7 +145,7 @@ export class Stager {
       const bytes = (copy.state?.encodedBytesMax ?? 0) + entriesBytes(tail)
       leave = await this.budget.reserve(bytes, () => this.isCurrent(job))
       if (!this.isCurrent(job)) return { failed: [] }
-      return await this.distribute(job, await this.stateAtEnd(copy, order), tail)
+      return await this.distribute(job, await this.successorState(copy, order), tail)
     } catch (error) {
       const why = messageOf(error)
       const { nodeId, log } = this.context
@@ -153,7 +163,8 @@ export class Stager {
   ): Promise<StageOutcome> {
     const { order } = job
     const { token, tailFrom } = order
-    const key = { ...order.key, segment: order.key.segment + 1 }
+    const { range = order.key.range, segment = order.key.segment + 1 } = order.child ?? {}
+    const key = { ...order.key, range, segment }
     const pack = { key, token, state: fold.bytes, tailFrom, tail }
     if (!this.isCurrent(job)) return { failed: [] }
     this.onProgress(job, pack.state.length + entriesBytes(pack.tail))
@@ -175,6 +186,12 @@ export class Stager {
     } catch (error) {
       return { node, why: messageOf(error) }
     }
+  }
+
+  private async successorState(copy: RangeReplica, order: StageOrder): Promise<EncodedState> {
+    const atEnd = await this.stateAtEnd(copy, order)
+    if (order.child === undefined) return atEnd
+    return await encoded(await childState(copy, atEnd.bytes, order.child), this.context.clock)
   }
 
   /** Returns the range state after exactly the entries below the order's end. */
@@ -240,6 +257,11 @@ export class Stager {
     const what = `entries ${from} to ${end - 1} are needed, but only ${found.length} are durable on this replica`
     throw new EastGuardError('METADATA_CONFLICT', what)
   }
+}
+
+function areSiblings({ child: a }: StageOrder, { child: b }: StageOrder): boolean {
+  if (a === undefined || b === undefined) return false
+  return a.endPartition === b.firstPartition || b.endPartition === a.firstPartition
 }
 
 async function encoded(state: RangeState, clock: Clock): Promise<EncodedState> {

@@ -73,6 +73,10 @@ const POLICY_READERS: Readonly<Record<keyof PolicyChanges, Reader>> = {
   producerIdExpiryMs: DURATION,
   maxMessageBytes: SIZE,
   tier: oneOf(TIERS),
+  splitBytesPerSecond: SIZE,
+  splitWindowMs: DURATION,
+  mergeWindowMs: DURATION,
+  maxRanges: COUNT,
   timestampType: oneOf(TIMESTAMP_TYPES),
   leaderRotation: oneOf(LEADER_ROTATIONS),
 }
@@ -109,6 +113,7 @@ export function showPolicyValue(key: string, value: unknown): string {
   if (value === -1) return 'no limit'
   if (key.endsWith('Ms')) return showDuration(Number(value))
   if (key.endsWith('Bytes')) return showBytesCount(Number(value))
+  if (key.endsWith('BytesPerSecond')) return `${showBytesCount(Number(value))}/s`
   return String(value)
 }
 

@@ -314,47 +314,65 @@ export class RangeState {
     this.committedTime = timeMs
   }
 
-  /** Splits into the states of the partitions below `at` and from `at` on. */
-  split(at: number): readonly [RangeState, RangeState] {
-    assert(at > this.firstPartition && at < this.endPartition, 'a split is inside the range')
+  /** Copies the state of the partitions in [from, to), for a child of a split. */
+  *slicing(from: number, to: number): Steps<RangeState> {
+    const inside = this.firstPartition <= from && from < to && to <= this.endPartition
+    assert(inside, 'a split is inside the range')
     assert(this.waiting === 0, 'a range is split at its end')
-    return [this.part(this.firstPartition, at), this.part(at, this.endPartition)]
+    const first = from - this.firstPartition
+    const offsets = this.committedOffsets().slice(first, to - this.firstPartition)
+    const part = new RangeState(from, offsets, this.expiryMs, this.sections.types)
+    yield* part.sections.copyFrom(this.sections, from, to)
+    let visited = 0
+    for (const producer of this.producers) {
+      const at = producer.partition - first
+      if (at >= 0 && at < offsets.length) copyInto(part.producers, producer, at, 0)
+      if (++visited % PRODUCERS_PER_STEP === 0) yield
+    }
+    part.passed(this.greatestExpired, this.committedTime)
+    return part
   }
 
-  /** Merges the states of two adjacent ranges; the inverse of `split`. */
-  static join(left: RangeState, right: RangeState): RangeState {
+  /**
+   * Merges the states of two adjacent ranges. Their log clocks are unrelated, so the result takes
+   * the later one and each producer keeps the idle time that it had in its own range.
+   */
+  static *joining(left: RangeState, right: RangeState): Steps<RangeState> {
     assert(left.endPartition === right.firstPartition, 'joined ranges are neighbours')
     assert(left.waiting + right.waiting === 0, 'ranges are joined at their ends')
     const offsets = [...left.committed, ...right.committed]
     const joined = new RangeState(left.firstPartition, offsets, left.expiryMs, left.sections.types)
-    for (const { sections } of [left, right]) {
-      joined.sections.copyFrom(sections, left.firstPartition, right.endPartition)
-    }
-    const cut = left.next.length
-    const all = [
-      ...Array.from(left.producers, (producer) => ({ producer, at: producer.partition })),
-      ...Array.from(right.producers, (producer) => ({ producer, at: cut + producer.partition })),
-    ].sort((a, b) => a.producer.lastTimeMs - b.producer.lastTimeMs)
-    for (const { producer, at } of all) copyInto(joined.producers, producer, at)
-    const expired = Math.max(left.greatestExpired, right.greatestExpired)
     const time = Math.max(left.committedTime, right.committedTime)
+    for (const { sections } of [left, right]) {
+      yield* joined.sections.copyFrom(sections, left.firstPartition, right.endPartition)
+    }
+    let copied = 0
+    for (const [side, producer] of RangeState.byIdleTime(left, right)) {
+      const at = side.firstPartition - left.firstPartition + producer.partition
+      copyInto(joined.producers, producer, at, time - side.committedTime)
+      if (++copied % PRODUCERS_PER_STEP === 0) yield
+    }
+    const expired = Math.max(left.greatestExpired, right.greatestExpired)
     // The merged table may exceed the producer limit.
     joined.passed(joined.producers.expire(time - left.expiryMs, expired), time)
     return joined
   }
 
-  private part(from: number, to: number): RangeState {
-    const first = from - this.firstPartition
-    const end = to - this.firstPartition
-    const offsets = this.committedOffsets().slice(first, end)
-    const part = new RangeState(from, offsets, this.expiryMs, this.sections.types)
-    part.sections.copyFrom(this.sections, from, to)
-    for (const producer of this.producers) {
-      const at = producer.partition - first
-      if (at >= 0 && at < end - first) copyInto(part.producers, producer, at)
+  /** The producers of both states, the one idle for longest first. */
+  private static *byIdleTime(
+    left: RangeState,
+    right: RangeState,
+  ): Generator<readonly [RangeState, Producer]> {
+    let [other] = right.producers
+    for (const producer of left.producers) {
+      const idleMs = left.committedTime - producer.lastTimeMs
+      while (other !== undefined && right.committedTime - other.lastTimeMs > idleMs) {
+        yield [right, other]
+        other = other.newer
+      }
+      yield [left, producer]
     }
-    part.passed(this.greatestExpired, this.committedTime)
-    return part
+    for (; other !== undefined; other = other.newer) yield [right, other]
   }
 }
 
@@ -362,10 +380,10 @@ function newPending(): Pending {
   return { partition: 0, records: 0, timeMs: 0, producer: undefined, source: undefined }
 }
 
-function copyInto(table: ProducerTable, producer: Producer, at: number): void {
+function copyInto(table: ProducerTable, producer: Producer, at: number, shiftMs: number): void {
   const { id, epoch, wrapped, lastTimeMs, window, windowCount } = producer
   const batches = window.slice(0, WINDOW_STRIDE * windowCount)
-  table.restore(at, id, epoch, wrapped, lastTimeMs, batches)
+  table.restore(at, id, epoch, wrapped, lastTimeMs + shiftMs, batches)
 }
 
 function writeProducer(w: ByteWriter, producer: Producer): void {

@@ -5,7 +5,7 @@
 
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import type { EastGuardError } from '../../base/errors.ts'
-import { runStepsSync, type Steps } from '../../base/steps.ts'
+import type { Steps } from '../../base/steps.ts'
 import type { Entry } from '../../model/entry.ts'
 import type { SectionType, StateSection } from '../../model/state-section.ts'
 import { mix } from './producer-table.ts'
@@ -87,12 +87,12 @@ export class Sections {
   }
 
   /** Adds independent copies of the sections of the partitions in [from, to). */
-  copyFrom(source: Sections, from: number, to: number): void {
+  *copyFrom(source: Sections, from: number, to: number): Steps<void> {
     for (const [type, partition, section] of source.all()) {
       if (partition < from || partition >= to) continue
       const w = new ByteWriter(section.encodedBytes)
-      runStepsSync(section.encode(w))
-      const copy = runStepsSync(type.decode(new ByteReader(w.finish()), type.version))
+      yield* section.encode(w)
+      const copy = yield* type.decode(new ByteReader(w.finish()), type.version)
       this.byType.get(type)?.set(partition, copy)
     }
   }

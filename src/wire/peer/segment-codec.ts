@@ -7,7 +7,7 @@
 //   13 end-refused      key │ u16 error code │ text
 //   14 fence            key
 //   15 fence-answer     key │ number boot │ number end │ number high watermark │ optional text unsure
-//   16 stage-order      key │ text token │ number end │ number tail from │ node ids
+//   16 stage-order      key │ text token │ number end │ number tail from │ node ids │ optional child
 //   17 stage-report     key │ text token │ u8 0 │ failed                                              failed
 //                                        │ u8 1 │ u32 count, number next offsets │ text digest       stored
 //                                        │ u8 2 │ number bytes                                       in progress
@@ -21,7 +21,9 @@
 //   20 troubles         u32 count, { key │ text │ bool stuck }
 //   21 load-report      number free bytes │ number stored bytes │ u32 count, { key │ number rate }
 //   22 move-range       key │ node ids
+//   23 partition-load   key │ u32 count, { number partition │ number bytes }
 //
+//   child     number range │ number segment │ number first partition │ number end partition │ text join token
 //   key       16B topic id │ number range │ number segment
 //   shards    u32 count, { u32 shard │ number index }
 //   failed    u8 count, { 16B node │ text why }
@@ -43,6 +45,7 @@ import {
   writeId,
   writeNodeIds,
 } from '../../model/id-bytes.ts'
+import type { ChildTarget, PartitionBytes } from '../../model/resize.ts'
 import {
   END_REASONS,
   type FailedReplica,
@@ -77,6 +80,7 @@ export const SEGMENT_KINDS: readonly SegmentMessage['kind'][] = [
   'troubles',
   'load-report',
   'move-range',
+  'partition-load',
 ]
 
 const KEY_BYTES_MIN = 18
@@ -142,6 +146,10 @@ function writeOfSegment(w: ByteWriter, message: OfSegment): void {
       writeNumber(w, message.end)
       writeNumber(w, message.tailFrom)
       writeNodeIds(w, message.replicas)
+      writeOptional(w, message.child, writeChild)
+      return
+    case 'partition-load':
+      writeList(w, message.written, writePartitionBytes)
       return
     case 'stage-report':
       w.text(message.token)
@@ -210,7 +218,10 @@ function readOfSegment(r: ByteReader, kind: OfSegment['kind']): OfSegment {
         end: readNumber(r),
         tailFrom: readNumber(r),
         replicas: readNodeIds(r),
+        ...readOptional(r, () => ({ child: readChild(r) })),
       }
+    case 'partition-load':
+      return { kind, key, written: readList(r, 2, readPartitionBytes) }
     case 'stage-report':
       return { kind, key, token: readToken(r), report: readReport(r) }
     case 'inspect-answer':
@@ -236,6 +247,29 @@ function readToken(r: ByteReader): string {
   const token = r.text()
   if (!isToken(token)) throw new Truncated('invalid staging token')
   return token
+}
+
+function writeChild(w: ByteWriter, child: ChildTarget): void {
+  for (const n of [child.range, child.segment, child.firstPartition, child.endPartition])
+    writeNumber(w, n)
+  w.text(child.joinToken)
+}
+function readChild(r: ByteReader): ChildTarget {
+  return {
+    range: readNumber(r),
+    segment: readNumber(r),
+    firstPartition: readNumber(r),
+    endPartition: readNumber(r),
+    joinToken: readToken(r),
+  }
+}
+
+function writePartitionBytes(w: ByteWriter, { partition, bytes }: PartitionBytes): void {
+  writeNumber(w, partition)
+  writeNumber(w, bytes)
+}
+function readPartitionBytes(r: ByteReader): PartitionBytes {
+  return { partition: readNumber(r), bytes: readNumber(r) }
 }
 
 function writeShard(w: ByteWriter, { shard, index }: ShardAt): void {

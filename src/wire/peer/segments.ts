@@ -4,6 +4,7 @@
 
 import type { ErrorCode } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
+import type { ChildTarget, PartitionBytes } from '../../model/resize.ts'
 import type {
   EndReason,
   FenceAnswer,
@@ -97,6 +98,14 @@ export interface StageOrder extends OfSegment {
   readonly end: number
   readonly tailFrom: number
   readonly replicas: readonly NodeId[]
+  /** In a split or merge, the range to stage instead of this range's next segment. */
+  readonly child?: ChildTarget
+}
+
+/** A leader's writes since its previous report, for automatic splits and merges. */
+interface PartitionLoad extends OfSegment {
+  readonly kind: 'partition-load'
+  readonly written: readonly PartitionBytes[]
 }
 
 interface StageReported extends OfSegment {
@@ -165,6 +174,7 @@ export type SegmentMessage =
   | FenceAnswered
   | StageOrder
   | StageReported
+  | PartitionLoad
   | Inspect
   | Inspected
   | Troubles

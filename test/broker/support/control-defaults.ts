@@ -3,9 +3,18 @@ import type { CoordinatorClient } from '../../../src/broker/range/types.ts'
 /** Defaults for a fake control plane: all brokers are healthy and no end can be forced. */
 export const CONTROL_DEFAULTS: Pick<
   CoordinatorClient,
-  'forceEnd' | 'troubles' | 'diskFull' | 'isStopping' | 'loadOf' | 'usageOf'
+  | 'forceEnd'
+  | 'resize'
+  | 'reportLoad'
+  | 'troubles'
+  | 'diskFull'
+  | 'isStopping'
+  | 'loadOf'
+  | 'usageOf'
 > = {
   forceEnd: () => ({ coordinator: undefined }),
+  resize: () => ({ coordinator: undefined }),
+  reportLoad: () => {},
   loadOf: () => ({ held: 0, led: 0 }),
   usageOf: () => ({ rangesLed: 0, openReplicas: 0, writeBytesPerSecond: 0, storedBytes: 0 }),
   troubles: () => [],

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { Truncated } from '../../../src/base/cursor.ts'
 import { type Prng, prng } from '../../../src/base/prng.ts'
+import { runStepsSync } from '../../../src/base/steps.ts'
 import { RangeState } from '../../../src/core/producers/range-state.ts'
 import { seedCount } from '../../support/seed-count.ts'
 import { batchOf, entryOf, type Made } from './support.ts'
@@ -172,8 +173,9 @@ test('splitting and joining again changes nothing, and a part judges as the whol
   fc.assert(
     fc.property(seeds, fc.integer({ min: 1, max: PARTITIONS - 1 }), (seed, cut) => {
       const { state } = drive(seed, 120, false)
-      const [left, right] = state.split(FIRST + cut)
-      assert.equal(RangeState.join(left, right).digest(), state.digest())
+      const left = runStepsSync(state.slicing(FIRST, FIRST + cut))
+      const right = runStepsSync(state.slicing(FIRST + cut, state.endPartition))
+      assert.equal(runStepsSync(RangeState.joining(left, right)).digest(), state.digest())
       const chance = prng(seed)
       for (let i = 0; i < 50; i++) {
         const made = randomBatch(chance)

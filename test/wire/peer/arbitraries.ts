@@ -230,13 +230,28 @@ const SEGMENT: {
       unsure: fc.option(text, { nil: undefined }),
     }),
   }),
-  'stage-order': fc.record({
-    kind: fc.constant('stage-order'),
+  'stage-order': fc.record(
+    {
+      kind: fc.constant('stage-order'),
+      key,
+      token,
+      end: whole,
+      tailFrom: whole,
+      replicas: nodes,
+      child: fc.record({
+        range: whole,
+        segment: whole,
+        firstPartition: whole,
+        endPartition: whole,
+        joinToken: token,
+      }),
+    },
+    { requiredKeys: ['kind', 'key', 'token', 'end', 'tailFrom', 'replicas'] },
+  ),
+  'partition-load': fc.record({
+    kind: fc.constant('partition-load'),
     key,
-    token,
-    end: whole,
-    tailFrom: whole,
-    replicas: nodes,
+    written: fc.array(fc.record({ partition: whole, bytes: whole }), few),
   }),
   'stage-report': fc.record({
     kind: fc.constant('stage-report'),

@@ -1,0 +1,145 @@
+// Splits and merges the ranges of `range_mode: auto` topics by load. It tracks only topics that
+// have several ranges or were recently reported as busy. A new coordinator starts with empty
+// windows, which only delays its decisions.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { Topic } from '../../core/metadata/types.ts'
+import { decideScaling, type ScalingDecision } from '../../core/placement/range-scaling.ts'
+import { RateWindow } from '../../core/placement/rate-window.ts'
+import { backoffDelayMs } from '../../core/segment/broker-backoff.ts'
+import type { TopicId } from '../../model/ids.ts'
+import { scalesByLoad, scalingPolicy } from '../../model/policy.ts'
+import type { PartitionBytes } from '../../model/resize.ts'
+import type { SegmentKey } from '../../model/segment-key.ts'
+import type { ControlOptions } from '../coordinator/types.ts'
+import { REPORT_INTERVAL_MS } from './partition-meter.ts'
+import type { Resizer } from './resizer.ts'
+
+const RETRY_MIN_MS = 2000
+const WARN_INTERVAL_MS = 10 * 60_000
+const MESSAGES: Readonly<Record<ScalingDecision['kind'], string>> = {
+  split: 'splitting a busy range',
+  merge: 'merging two cold ranges',
+  'hot-partition': 'one partition has most of the load of a busy range; spread its keys',
+  'at-limit': 'a busy range cannot split; raise max_ranges',
+}
+
+interface TrackedRange {
+  readonly window: RateWindow
+  warnAtMs: number
+}
+
+interface TrackedTopic {
+  readonly ranges: Map<number, TrackedRange>
+  hotPartitions: number
+  failures: number
+  retryAtMs: number
+}
+
+export class Autoscaler {
+  private readonly options: ControlOptions
+  private readonly resizer: Resizer
+  private readonly coordinates: (topicId: TopicId) => boolean
+  private readonly topics = new Map<TopicId, TrackedTopic>()
+  private dueMs = 0
+
+  constructor(
+    options: ControlOptions,
+    resizer: Resizer,
+    coordinates: (topicId: TopicId) => boolean,
+  ) {
+    this.options = options
+    this.resizer = resizer
+    this.coordinates = coordinates
+    options.ports.metrics.gauge(
+      'eastguard_hot_partitions',
+      'Busy partitions that a split cannot relieve',
+      () => [...this.topics.values()].reduce((sum, one) => sum + one.hotPartitions, 0),
+    )
+  }
+
+  /** Tracks a topic that could merge. Idle ranges send no reports. */
+  observe({ topicId, policy, active }: Topic): void {
+    if (active.length > 1 && scalesByLoad(policy)) this.track(topicId)
+  }
+
+  onReport({ topicId, range }: SegmentKey, written: readonly PartitionBytes[]): void {
+    const tracked = this.track(topicId)
+    const known = tracked.ranges.get(range)
+    // A first report only starts the window, because its bytes were written before then.
+    if (known === undefined) this.rangeOf(tracked, range)
+    else known.window.add(written)
+  }
+
+  tick(): void {
+    if (this.now < this.dueMs) return
+    this.dueMs = this.now + REPORT_INTERVAL_MS
+    for (const [topicId, tracked] of this.topics) {
+      const topic = this.options.metadata.state.topics.get(topicId)
+      if (topic !== undefined && scalesByLoad(topic.policy) && this.coordinates(topicId)) {
+        this.evaluate(topic, tracked)
+      } else this.topics.delete(topicId)
+    }
+  }
+
+  private get now(): number {
+    return this.options.ports.clock.monotonic()
+  }
+
+  private track(topicId: TopicId): TrackedTopic {
+    const tracked = this.topics.get(topicId) ?? {
+      ranges: new Map(),
+      hotPartitions: 0,
+      failures: 0,
+      retryAtMs: 0,
+    }
+    this.topics.set(topicId, tracked)
+    return tracked
+  }
+
+  private rangeOf({ ranges }: TrackedTopic, range: number): TrackedRange {
+    const tracked = ranges.get(range) ?? { window: new RateWindow(this.now), warnAtMs: 0 }
+    ranges.set(range, tracked)
+    return tracked
+  }
+
+  private evaluate(topic: Topic, tracked: TrackedTopic): void {
+    const policy = scalingPolicy(topic.policy)
+    const active = new Set(topic.active.map(({ range }) => range))
+    for (const range of tracked.ranges.keys()) if (!active.has(range)) tracked.ranges.delete(range)
+    const ranges = Array.from(active, (range) => {
+      return { range, ...this.rangeOf(tracked, range).window.advance(this.now, policy) }
+    })
+    if (ranges.length === 1 && ranges.every(({ coldMs }) => coldMs >= policy.splitWindowMs)) {
+      this.topics.delete(topic.topicId)
+    }
+    const decisions = decideScaling(ranges, policy)
+    tracked.hotPartitions = decisions.filter(({ kind }) => kind === 'hot-partition').length
+    for (const decision of decisions) this.act(topic, tracked, decision)
+  }
+
+  private act(topic: Topic, tracked: TrackedTopic, decision: ScalingDecision): void {
+    const { log } = this.options.ports
+    const { kind, ...figures } = decision
+    const fields = { topic: topic.name, ...figures, ...scalingPolicy(topic.policy) }
+    if (decision.kind === 'hot-partition' || decision.kind === 'at-limit') {
+      const range = this.rangeOf(tracked, decision.range)
+      if (this.now < range.warnAtMs) return
+      range.warnAtMs = this.now + WARN_INTERVAL_MS
+      return log.warn(MESSAGES[kind], fields)
+    }
+    if (this.now < tracked.retryAtMs || !this.resizer.canStart(topic.topicId)) return
+    log.info(MESSAGES[kind], fields)
+    this.resizer.run(topic, decision).then(
+      () => {
+        tracked.failures = 0
+      },
+      (error: unknown) => {
+        if (!(error instanceof EastGuardError)) throw error
+        const retryMs = backoffDelayMs(++tracked.failures, RETRY_MIN_MS)
+        tracked.retryAtMs = this.now + retryMs
+        log.info(`postponed a range ${kind}`, { topic: topic.name, why: error.message, retryMs })
+      },
+    )
+  }
+}

@@ -1,0 +1,74 @@
+// Counts the bytes that local leaders append to each partition and reports them to the topics'
+// coordinators. The timer runs only while there are writes.
+
+import type { Topic } from '../../core/metadata/types.ts'
+import { isCold } from '../../core/placement/range-scaling.ts'
+import { scalesByLoad, scalingPolicy } from '../../model/policy.ts'
+import type { PartitionBytes } from '../../model/resize.ts'
+import type { SegmentKey } from '../../model/segment-key.ts'
+import type { Clock, Timer } from '../../ports/clock.ts'
+
+export const REPORT_INTERVAL_MS = 500
+/** A report with more partitions than this sums up neighbours. */
+const REPORT_PARTITIONS_MAX = 1024
+
+interface MeteredRange {
+  readonly topic: Topic
+  readonly key: SegmentKey
+}
+
+type Report = (key: SegmentKey, written: readonly PartitionBytes[]) => void
+
+export class PartitionMeter {
+  private readonly clock: Clock
+  private readonly report: Report
+  private readonly ranges = new Map<MeteredRange, Map<number, number>>()
+  private timer: Timer | undefined
+  private stopped = false
+
+  constructor(clock: Clock, report: Report) {
+    this.clock = clock
+    this.report = report
+  }
+
+  record(range: MeteredRange, partition: number, bytes: number): void {
+    if (this.stopped || !scalesByLoad(range.topic.policy)) return
+    let counts = this.ranges.get(range)
+    if (counts === undefined) {
+      counts = new Map()
+      this.ranges.set(range, counts)
+      this.timer ??= this.clock.after(REPORT_INTERVAL_MS, () => this.flush())
+    }
+    counts.set(partition, (counts.get(partition) ?? 0) + bytes)
+  }
+
+  stop(): void {
+    this.stopped = true
+    this.timer?.cancel()
+  }
+
+  private flush(): void {
+    this.timer = undefined
+    for (const [{ topic, key }, counts] of this.ranges) {
+      let total = 0
+      for (const bytes of counts.values()) total += bytes
+      // A topic with one cold range can neither split nor merge.
+      const cold = isCold((total * 1000) / REPORT_INTERVAL_MS, scalingPolicy(topic.policy))
+      if (!cold || topic.active.length > 1) this.report(key, summarise(counts))
+    }
+    this.ranges.clear()
+  }
+}
+
+/** Each group of neighbours is reported under its busiest partition. */
+function summarise(counts: ReadonlyMap<number, number>): readonly PartitionBytes[] {
+  const sorted = [...counts].sort(([a], [b]) => a - b)
+  const size = Math.ceil(sorted.length / REPORT_PARTITIONS_MAX)
+  const written: PartitionBytes[] = []
+  for (let from = 0; from < sorted.length; from += size) {
+    const group = sorted.slice(from, from + size)
+    const [partition] = group.reduce((a, b) => (b[1] > a[1] ? b : a))
+    written.push({ partition, bytes: group.reduce((sum, [, bytes]) => sum + bytes, 0) })
+  }
+  return written
+}

@@ -1,0 +1,87 @@
+// Plans the children of a split or merge: their numbers, partitions and replicas.
+
+import type { NodeId } from '../../model/ids.ts'
+import type { Candidates, ReplicaPolicy } from './reconciler-types.ts'
+
+/** A range to be sealed, with its open segment. */
+export interface Parent {
+  readonly range: number
+  readonly firstPartition: number
+  readonly endPartition: number
+  readonly segment: number
+  readonly attempt: number
+  readonly leader: NodeId
+  readonly replicas: readonly NodeId[]
+}
+
+export interface Child {
+  readonly range: number
+  readonly segment: number
+  readonly firstPartition: number
+  readonly endPartition: number
+  /** Leader first. */
+  readonly replicas: readonly NodeId[]
+}
+
+/** Parents and children are in partition order. */
+export type ResizePlan =
+  | {
+      readonly kind: 'split'
+      readonly parents: readonly [Parent]
+      readonly children: readonly [Child, Child]
+    }
+  | {
+      readonly kind: 'merge'
+      readonly parents: readonly [Parent, Parent]
+      readonly children: readonly [Child]
+    }
+
+interface PlanContext {
+  readonly nextRange: number
+  readonly policy: ReplicaPolicy
+  readonly candidates: Pick<Candidates, 'pick'>
+}
+
+/** The left child keeps the parent's leader. The right child gets another one if possible. */
+export function planSplit(parent: Parent, at: number, context: PlanContext): ResizePlan {
+  const { firstPartition, endPartition } = parent
+  const { nextRange: range } = context
+  const segment = parent.segment + 1
+  const left = { range, segment, firstPartition, endPartition: at }
+  const right = { range: range + 1, segment, firstPartition: at, endPartition }
+  return {
+    kind: 'split',
+    parents: [parent],
+    children: [
+      { ...left, replicas: placeLike(parent, context) },
+      { ...right, replicas: placeApart(parent, context) },
+    ],
+  }
+}
+
+export function planMerge(left: Parent, right: Parent, context: PlanContext): ResizePlan {
+  const child = {
+    range: context.nextRange,
+    segment: Math.max(left.segment, right.segment) + 1,
+    firstPartition: left.firstPartition,
+    endPartition: right.endPartition,
+    replicas: placeLike(left, context),
+  }
+  return { kind: 'merge', parents: [left, right], children: [child] }
+}
+
+function placeLike({ replicas, leader }: Parent, context: PlanContext): readonly NodeId[] {
+  const count = Math.min(replicas.length, context.policy.replicationFactor)
+  return context.candidates.pick(count, replicas, leader)
+}
+
+function placeApart({ replicas, leader }: Parent, context: PlanContext): readonly NodeId[] {
+  const { candidates, policy } = context
+  // An under-replicated parent may have lost a broker that is not yet declared dead. Its own
+  // replicas are known to work.
+  if (replicas.length < policy.replicationFactor) {
+    return candidates.pick(replicas.length, replicas, replicas[1])
+  }
+  const [other] = candidates.pick(policy.replicationFactor, [], undefined, new Set([leader]))
+  return candidates.pick(policy.replicationFactor, [], other)
+}
