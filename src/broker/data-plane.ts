@@ -1,4 +1,4 @@
-// Dispatches data port messages and link events to replication, staging and repair.
+// Dispatches data port messages and link events to replication, staging, repair and calls.
 
 import type { NodeId } from '../model/ids.ts'
 import type { DataMessage } from '../wire/data/types.ts'
@@ -7,10 +7,12 @@ import type { TopicRuntimes } from './range/topic-runtimes.ts'
 import { RepairClient, RepairServer } from './repair/repair-transfer.ts'
 import type { Channels } from './replication/channels.ts'
 import { ReplicationReceiver } from './replication/replication-receiver.ts'
+import { PeerCalls } from './routing/peer-calls.ts'
 import { SnapshotReceiver, SnapshotSender } from './staging/snapshot-transfer.ts'
 
 export class DataPlane {
   readonly packages: SnapshotSender
+  readonly calls: PeerCalls
   readonly fetches: RepairClient
   private readonly channels: Channels
   private readonly incoming: ReplicationReceiver
@@ -20,6 +22,7 @@ export class DataPlane {
   constructor(context: RangeContext, runtimes: TopicRuntimes, channels: Channels) {
     const { links } = channels
     this.channels = channels
+    this.calls = new PeerCalls(context.nodeId, context.clock, links)
     this.packages = new SnapshotSender(context, links)
     this.fetches = new RepairClient(context, links)
     this.incoming = new ReplicationReceiver(context, runtimes, links)
@@ -63,6 +66,9 @@ export class DataPlane {
         return this.packages.onStored(from, message)
       case 'stage-dropped':
         return this.received.onDropped(from, message)
+      case 'call':
+      case 'reply':
+        return this.calls.receive(from, message)
       case 'fetch':
         return this.served.receive(from, message)
       case 'fetched':
@@ -71,6 +77,7 @@ export class DataPlane {
   }
 
   stop(): void {
+    this.calls.stop()
     this.channels.stop()
   }
 }

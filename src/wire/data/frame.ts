@@ -32,6 +32,8 @@ const KINDS: readonly DataFrame['kind'][] = [
   'mark',
   'receipt',
   'slice',
+  'call',
+  'reply',
 ]
 
 /** 'EGDL', the data port's magic number. */

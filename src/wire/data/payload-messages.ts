@@ -3,14 +3,25 @@
 //   append    u32 channel │ u64 high watermark
 //   stage     u64 order │ key │ text token │ u64 tail from │ u64 end │ u64 bytes of the state │ u64 offset │ blob │ bool last
 //   fetched   u64 id │ optional text failed │ bool last
+//   call      u64 id │ text method │ u32 timeout in ms │ blob
+//   reply     u64 id │ bool failed │ blob
 
 import { unreachable } from '../../base/assert.ts'
 import { type ByteReader, Truncated } from '../../base/cursor.ts'
 import { readControlMessage } from './control-messages.ts'
-import { decodeEntries, type EncodedEntries } from './entries.ts'
+import { decodeEntries, type EncodedEntries, NO_ENTRIES } from './entries.ts'
 import { readKey, readOptionalText, readToken, writeKey, writeOptionalText } from './fields.ts'
 import { frameOf, openFrame } from './frame.ts'
-import type { Append, DataFrame, DataPayloadMessage, Entries, Fetched, Stage } from './types.ts'
+import type {
+  Append,
+  Call,
+  DataFrame,
+  DataPayloadMessage,
+  Entries,
+  Fetched,
+  Reply,
+  Stage,
+} from './types.ts'
 
 type HeadOf<T> = Omit<T, 'kind' | keyof Entries>
 
@@ -49,6 +60,14 @@ export function fetchedFrame(
   )
 }
 
+export function callFrame({ id, method, timeoutMs, body }: HeadOf<Call>): readonly Uint8Array[] {
+  return frameOf('call', (w) => w.i64(id).text(method).u32(timeoutMs).blob(body), NO_ENTRIES)
+}
+
+export function replyFrame({ id, failed, body }: HeadOf<Reply>): readonly Uint8Array[] {
+  return frameOf('reply', (w) => w.i64(id).bool(failed).blob(body), NO_ENTRIES)
+}
+
 /** Wraps a fragment of other frames, which have their own checksums. It has no header. */
 export function sliceFrame(pieces: readonly Uint8Array[]): readonly Uint8Array[] {
   const bytes = pieces.reduce((sum, { length }) => sum + length, 0)
@@ -64,12 +83,19 @@ export function readDataMessage(frame: Uint8Array): DataFrame {
     ? readPayloadMessage(kind, head, found)
     : readControlMessage(kind, head)
   head.done()
-  if (entries > 0 && !hasPayload(kind)) throw new Truncated(`unexpected entries in ${kind} message`)
+  if (entries > 0 && !('entries' in message))
+    throw new Truncated(`unexpected entries in ${kind} message`)
   return message
 }
 
 function hasPayload(kind: DataFrame['kind']): kind is DataPayloadMessage['kind'] {
-  return kind === 'append' || kind === 'stage' || kind === 'fetched'
+  return (
+    kind === 'append' ||
+    kind === 'stage' ||
+    kind === 'fetched' ||
+    kind === 'call' ||
+    kind === 'reply'
+  )
 }
 
 function readPayloadMessage(
@@ -84,6 +110,10 @@ function readPayloadMessage(
       return { ...readStage(r), ...entries }
     case 'fetched':
       return { kind, id: r.u53(), failed: readOptionalText(r), last: r.bool(), ...entries }
+    case 'call':
+      return { kind, id: r.u53(), method: r.text(), timeoutMs: r.u32(), body: r.blob() }
+    case 'reply':
+      return { kind, id: r.u53(), failed: r.bool(), body: r.blob() }
     default:
       return unreachable(kind)
   }

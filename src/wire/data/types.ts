@@ -1,7 +1,7 @@
 // Data port messages for replication, staging and repair. The kind determines the direction:
 //
-//   dialer -> acceptor    open, append, watermarks, stage, stage-dropped, fetch
-//   acceptor -> dialer    opened, acks, refuse, stage-stored, fetched
+//   dialer -> acceptor    open, append, watermarks, stage, stage-dropped, fetch, call
+//   acceptor -> dialer    opened, acks, refuse, stage-stored, fetched, reply
 //   either way            mark, receipt, slice
 //
 // A channel replicates one segment to one follower. The leader assigns its number in `open`, so
@@ -135,6 +135,24 @@ export interface Fetched extends Entries {
   readonly last: boolean
 }
 
+/** Invokes a named method on another broker. */
+export interface Call {
+  readonly kind: 'call'
+  /** Echoed in `reply`. */
+  readonly id: number
+  readonly method: string
+  readonly timeoutMs: number
+  readonly body: Uint8Array
+}
+
+export interface Reply {
+  readonly kind: 'reply'
+  readonly id: number
+  /** Whether `body` is an error instead of the method's response. */
+  readonly failed: boolean
+  readonly body: Uint8Array
+}
+
 /** Requests an immediate receipt, for congestion control. */
 interface Mark {
   readonly kind: 'mark'
@@ -167,7 +185,7 @@ export type DataControlMessage =
   | StageStored
   | StageDropped
   | Fetch
-/** Messages that carry entries or range state. */
-export type DataPayloadMessage = Append | Stage | Fetched
+/** Messages that carry entries, range state or the body of a call. */
+export type DataPayloadMessage = Append | Stage | Fetched | Call | Reply
 export type DataMessage = DataControlMessage | DataPayloadMessage
 export type DataFrame = DataMessage | Pacing | Slice

@@ -8,12 +8,16 @@ import { topicId } from '../../../src/model/ids.ts'
 import { placeOfKey, type SegmentKey } from '../../../src/model/segment-key.ts'
 import { controlFrame } from '../../../src/wire/data/control-messages.ts'
 import { encodeEntries } from '../../../src/wire/data/entries.ts'
-import { appendFrame, fetchedFrame, stageFrame } from '../../../src/wire/data/payload-messages.ts'
-import type {
-  DataControlMessage,
-  DataMessage,
-  DataPayloadMessage,
-} from '../../../src/wire/data/types.ts'
+import {
+  appendFrame,
+  callFrame,
+  fetchedFrame,
+  replyFrame,
+  stageFrame,
+} from '../../../src/wire/data/payload-messages.ts'
+import type { DataControlMessage, DataMessage, Entries } from '../../../src/wire/data/types.ts'
+
+type WithEntries = Extract<DataMessage, Entries>
 
 const u32 = fc.nat(0xffff_ffff)
 const u53 = fc.maxSafeNat()
@@ -117,7 +121,7 @@ const WORDS: {
 }
 
 const LOADS: {
-  readonly [K in DataPayloadMessage['kind']]: fc.Arbitrary<Extract<DataPayloadMessage, { kind: K }>>
+  readonly [K in WithEntries['kind']]: fc.Arbitrary<Extract<WithEntries, { kind: K }>>
 } = {
   append: entries.chain((some) =>
     fc.record({
@@ -159,8 +163,19 @@ const LOADS: {
 }
 
 const word: fc.Arbitrary<DataControlMessage> = fc.oneof(...Object.values(WORDS))
-export const load: fc.Arbitrary<DataPayloadMessage> = fc.oneof(...Object.values(LOADS))
-export const dataMessage: fc.Arbitrary<DataMessage> = fc.oneof(word, load)
+export const load: fc.Arbitrary<WithEntries> = fc.oneof(...Object.values(LOADS))
+export const dataMessage: fc.Arbitrary<DataMessage> = fc.oneof(
+  word,
+  load,
+  fc.record({
+    kind: fc.constant('call'),
+    id: u53,
+    method: text,
+    timeoutMs: u32,
+    body: fc.uint8Array(),
+  }),
+  fc.record({ kind: fc.constant('reply'), id: u53, failed: fc.boolean(), body: fc.uint8Array() }),
+)
 
 const NOWHERE: SegmentPlace = { topicIdBytes: new Uint8Array(16), range: 0, segment: 0 }
 
@@ -173,9 +188,11 @@ function buffersOf(message: DataMessage): readonly Uint8Array[] {
   if (message.kind === 'append') return appendFrame(message, encoded(message))
   if (message.kind === 'stage') return stageFrame(message, encoded(message))
   if (message.kind === 'fetched') return fetchedFrame(message, encoded(message))
+  if (message.kind === 'call') return callFrame(message)
+  if (message.kind === 'reply') return replyFrame(message)
   return [controlFrame(message)]
 }
 
-function encoded({ place, entries: some }: DataPayloadMessage): ReturnType<typeof encodeEntries> {
+function encoded({ place, entries: some }: WithEntries): ReturnType<typeof encodeEntries> {
   return encodeEntries(place ?? NOWHERE, some)
 }

@@ -1,8 +1,8 @@
 // Replication transport between brokers, on the data port. Segments share a connection fairly.
 //
-//   out   open, append, watermarks, stage, stage-dropped, fetch    requests by this broker
-//   in    opened, acks, refuse, stage-stored, fetched              responses to the peer
-//   both  mark, receipt, slice                                     internal to the transport
+//   out   open, append, watermarks, stage, stage-dropped, fetch, call    requests by this broker
+//   in    opened, acks, refuse, stage-stored, fetched, reply             responses to the peer
+//   both  mark, receipt, slice                                           internal to the transport
 //
 // A flow is reliable and ordered within one connection. After a disconnect, data in flight may or
 // may not have arrived, and channels must be reopened.
@@ -61,6 +61,8 @@ const DIRECTIONS: Readonly<Record<DataMessage['kind'], Direction>> = {
   refuse: 'in',
   'stage-stored': 'in',
   fetched: 'in',
+  call: 'out',
+  reply: 'in',
 }
 
 type Received =

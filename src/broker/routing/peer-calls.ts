@@ -1,0 +1,183 @@
+// Request-response calls between brokers, on the data port. Calls to one broker start in the order
+// in which they were made, and run at most once. They carry no principal: the broker that the
+// client is connected to authorises the request before it calls another.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { Clock, Timer } from '../../ports/clock.ts'
+import { callFrame } from '../../wire/data/payload-messages.ts'
+import type { Call, Reply } from '../../wire/data/types.ts'
+import { toEastGuardError } from '../common/errors.ts'
+import type { DataLinks, Flow } from '../transport/data/types.ts'
+import { CALL_BYTES_MAX, CALLS_MAX, CallServer, checkBodySize } from './call-server.ts'
+import { decodeBody, ERROR_CODEC, encodeBody, type PeerHandler, type PeerMethod } from './method.ts'
+
+/** How long calls wait for a connection. */
+const CONNECT_MS = 1000
+const TIMEOUT_MS_MAX = 3_600_000
+
+type Outcome = Pick<Reply, 'failed' | 'body'> | EastGuardError
+
+interface PendingCall {
+  readonly id: number
+  readonly method: string
+  readonly body: Uint8Array
+  readonly deadline: number
+  readonly timer: Timer
+  resolve(outcome: Outcome): void
+}
+
+/** The unfinished calls to one broker. Exists only while there are any. */
+interface Target {
+  readonly calls: Map<number, PendingCall>
+  readonly unsent: Set<PendingCall>
+  bytes: number
+  flow?: Flow
+  connectTimer?: Timer
+}
+
+export class PeerCalls {
+  readonly nodeId: NodeId
+  private readonly clock: Clock
+  private readonly links: DataLinks
+  private readonly server: CallServer
+  private readonly targets = new Map<NodeId, Target>()
+  private readonly connected = new Set<NodeId>()
+  private nextId = 0
+  private stopped = false
+
+  constructor(nodeId: NodeId, clock: Clock, links: DataLinks) {
+    this.nodeId = nodeId
+    this.clock = clock
+    this.links = links
+    this.server = new CallServer(links)
+    links.onLink((node, way, up) => {
+      if (way === 'in') this.server.onLinkChanged(node)
+      else if (up) this.connected.add(node)
+      else this.onDisconnected(node)
+    })
+  }
+
+  register<Q, R>(method: PeerMethod<Q, R>, handler: PeerHandler<Q, R>): void {
+    this.server.register(method.name, async (body, call) =>
+      encodeBody(method.response, await handler(decodeBody(method.request, body), call)),
+    )
+  }
+
+  /**
+   * Calls a broker, which may be this one. Rejects with the handler's error; with CONNECTION_FAILED
+   * or TOO_MANY_REQUESTS if the handler did not run; or with TIMEOUT, CONNECTION_LOST or
+   * BROKER_STOPPED if it may have run.
+   */
+  async call<Q, R>(
+    to: NodeId,
+    method: PeerMethod<Q, R>,
+    request: Q,
+    timeoutMs: number,
+  ): Promise<R> {
+    if (this.stopped) throw stoppedError()
+    const busy = this.targets.get(to)
+    if (busy !== undefined && (busy.calls.size >= CALLS_MAX || busy.bytes >= CALL_BYTES_MAX)) {
+      throw new EastGuardError('TOO_MANY_REQUESTS', `too many calls to broker ${to}`)
+    }
+    const body = encodeBody(method.request, request)
+    checkBodySize(method.name, body)
+    const waitMs = Math.min(Math.max(0, Math.ceil(timeoutMs)), TIMEOUT_MS_MAX)
+    const outcome = await this.send(to, method.name, body, waitMs)
+    if (outcome instanceof EastGuardError) throw outcome
+    if (outcome.failed) throw decodeBody(ERROR_CODEC, outcome.body)
+    return decodeBody(method.response, outcome.body)
+  }
+
+  receive(from: NodeId, message: Call | Reply): void {
+    if (message.kind === 'call') void this.server.receive(from, message)
+    else this.settle(from, message.id, message)
+  }
+
+  stop(): void {
+    this.stopped = true
+    for (const [node, { calls }] of this.targets) {
+      for (const id of calls.keys()) this.settle(node, id, stoppedError())
+    }
+  }
+
+  private send(to: NodeId, method: string, body: Uint8Array, timeoutMs: number): Promise<Outcome> {
+    const target = this.targets.get(to) ?? this.addTarget(to)
+    const id = this.nextId++
+    const deadline = this.clock.monotonic() + timeoutMs
+    const timer = this.clock.after(timeoutMs, () => {
+      const message = `broker ${to} did not respond to ${method} within ${timeoutMs} ms`
+      this.settle(to, id, new EastGuardError('TIMEOUT', message))
+    })
+    return new Promise((resolve) => {
+      const call = { id, method, body, deadline, timer, resolve }
+      target.calls.set(id, call)
+      target.bytes += body.length
+      if (target.flow !== undefined) {
+        target.unsent.add(call)
+        target.flow.ready()
+        return
+      }
+      this.server.run(method, body, { from: to, timeoutMs }).then(
+        (response) => this.settle(to, id, { failed: false, body: response }),
+        (error: unknown) => this.settle(to, id, toEastGuardError(error)),
+      )
+    })
+  }
+
+  private addTarget(node: NodeId): Target {
+    const target: Target = { calls: new Map(), unsent: new Set(), bytes: 0 }
+    this.targets.set(node, target)
+    if (node === this.nodeId) return target
+    const fill = (budgetBytes: number): Uint8Array[] => this.takeUnsent(target, budgetBytes)
+    target.flow = this.links.flow(node, { way: 'out', bulk: false, fill })
+    if (this.connected.has(node)) return target
+    target.connectTimer = this.clock.after(CONNECT_MS, () => {
+      if (!this.connected.has(node)) this.onDisconnected(node)
+    })
+    return target
+  }
+
+  private takeUnsent({ unsent }: Target, budgetBytes: number): Uint8Array[] {
+    const frames: Uint8Array[] = []
+    const now = this.clock.monotonic()
+    let bytes = 0
+    for (const call of unsent) {
+      unsent.delete(call)
+      frames.push(...callFrame({ ...call, timeoutMs: Math.max(0, Math.ceil(call.deadline - now)) }))
+      bytes += call.body.length
+      if (bytes >= budgetBytes) break
+    }
+    return frames
+  }
+
+  private onDisconnected(node: NodeId): void {
+    this.connected.delete(node)
+    const target = this.targets.get(node)
+    if (target === undefined) return
+    const unsent = new EastGuardError('CONNECTION_FAILED', `broker ${node} is unreachable`)
+    const sent = new EastGuardError('CONNECTION_LOST', `lost the connection to broker ${node}`)
+    for (const call of target.calls.values()) {
+      this.settle(node, call.id, target.unsent.has(call) ? unsent : sent)
+    }
+  }
+
+  private settle(node: NodeId, id: number, outcome: Outcome): void {
+    const target = this.targets.get(node)
+    const call = target?.calls.get(id)
+    if (target === undefined || call === undefined) return
+    target.calls.delete(id)
+    target.unsent.delete(call)
+    target.bytes -= call.body.length
+    call.timer.cancel()
+    call.resolve(outcome)
+    if (target.calls.size > 0) return
+    this.targets.delete(node)
+    target.connectTimer?.cancel()
+    target.flow?.close()
+  }
+}
+
+function stoppedError(): EastGuardError {
+  return new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
+}
