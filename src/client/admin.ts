@@ -4,7 +4,8 @@ import { toHex } from '../base/bytes.ts'
 import { EastGuardError } from '../base/errors.ts'
 import { FORCE_END_DRY_RUN } from '../model/cluster-admin.ts'
 import type { NodeId } from '../model/ids.ts'
-import type { NodeRole, TopicView } from '../model/metadata.ts'
+import type { NodeRole, RangeView, TopicView } from '../model/metadata.ts'
+import type { ResizeRequest } from '../model/resize.ts'
 import { checkTopicName } from '../model/topic-name.ts'
 import { addPartitions } from '../wire/native/add-partitions.ts'
 import { alterTopic } from '../wire/native/alter-topic.ts'
@@ -14,6 +15,7 @@ import { describeCluster } from '../wire/native/describe-cluster.ts'
 import { DESCRIBE_TOPICS_MAX, describeTopics } from '../wire/native/describe-topics.ts'
 import { forceEnd } from '../wire/native/force-end.ts'
 import { LIST_TOPICS_MAX, listTopics } from '../wire/native/list-topics.ts'
+import { resizeRanges } from '../wire/native/resize-ranges.ts'
 import { setBrokerRole } from '../wire/native/set-broker-role.ts'
 import {
   checkRole,
@@ -194,6 +196,50 @@ export class ClusterAdmin implements Admin {
     const what = `making broker ${nodeId} ${role}`
     await this.cluster.checkSeeds(what, deadline)
     await this.cluster.call(what, setBrokerRole, request, deadline)
+  }
+
+  async splitRange(
+    topic: string,
+    range: number,
+    options: CallOptions & { readonly at?: number } = {},
+  ): Promise<readonly [RangeView, RangeView]> {
+    const given = optionalObject('the options argument of splitRange', options)
+    checkNames('splitRange', given, [...CALL_OPTIONS, 'at'])
+    const at = given['at'] === undefined ? undefined : wholeArgument('at', given['at'])
+    if (at === 0)
+      throw new EastGuardError('INVALID_ARGUMENT', 'a range cannot be split at partition 0')
+    const change = { kind: 'split', range: wholeArgument('range', range), at } as const
+    const child = await this.resize(topicArgument(topic), change, this.deadlineOf(given))
+    return [child(0), child(1)]
+  }
+
+  async mergeRanges(
+    topic: string,
+    left: number,
+    right: number,
+    options: CallOptions = {},
+  ): Promise<RangeView> {
+    const ranges = { left: wholeArgument('left', left), right: wholeArgument('right', right) }
+    const deadline = this.deadline('mergeRanges', options)
+    const child = await this.resize(topicArgument(topic), { kind: 'merge', ...ranges }, deadline)
+    return child(0)
+  }
+
+  /** Resolves with a lookup of the new ranges by position. */
+  private async resize(
+    topic: string,
+    change: ResizeRequest,
+    deadline: Deadline,
+  ): Promise<(index: number) => RangeView> {
+    const what = `${change.kind === 'split' ? 'splitting a range' : 'merging ranges'} of '${topic}'`
+    await this.cluster.checkSeeds(what, deadline)
+    const { ranges } = await this.cluster.call(what, resizeRanges, { topic, change }, deadline)
+    const view = await this.describe(topic, deadline)
+    return (index) => {
+      const child = view.ranges.find(({ range }) => range === ranges[index])
+      if (child !== undefined) return child
+      throw new EastGuardError('METADATA_CONFLICT', `${what}: the new range has since been removed`)
+    }
   }
 
   async describeForcedEnd(

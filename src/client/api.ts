@@ -4,7 +4,7 @@
 import type { Codec } from '../base/codec.ts'
 import type { EastGuardError } from '../base/errors.ts'
 import type { NodeId } from '../model/ids.ts'
-import type { BrokerView, NodeRole, RangeIssue, TopicView } from '../model/metadata.ts'
+import type { BrokerView, NodeRole, RangeIssue, RangeView, TopicView } from '../model/metadata.ts'
 import type { Acks, TopicPolicy } from '../model/policy.ts'
 import type { ScrubCounts, ScrubStatus } from '../model/scrub.ts'
 import type { Forceable } from '../model/segment-ends.ts'
@@ -336,6 +336,17 @@ export interface Admin {
    * with UNKNOWN_BROKER, or METADATA_CONFLICT if the broker was already removed.
    */
   setBrokerRole(nodeId: NodeId, role: NodeRole, options?: CallOptions): Promise<void>
+  /**
+   * Splits a range and resolves with its two children. `at` is the first partition of the second;
+   * the default is the middle. Rejects with RANGE_FIXED if the range cannot be split.
+   */
+  splitRange(
+    topic: string,
+    range: number,
+    options?: CallOptions & { readonly at?: number },
+  ): Promise<readonly [RangeView, RangeView]>
+  /** Merges two neighbouring ranges and resolves with the new one. Rejects with RANGE_FIXED. */
+  mergeRanges(topic: string, left: number, right: number, options?: CallOptions): Promise<RangeView>
   /**
    * Previews `forceEnd` for a range that is unavailable because no replica is known to have its
    * whole open segment. Rejects with END_NOT_FORCED if the range may still recover automatically.

@@ -179,6 +179,8 @@ export class FakeClient implements Client {
       },
       scrub: () => Promise.reject(new Error('scrub is tested against simulated brokers')),
       describeForcedEnd: async () => this.known(),
+      splitRange: () => Promise.reject(new Error('not faked')),
+      mergeRanges: () => Promise.reject(new Error('not faked')),
       forceEnd: async (name, number, { segment, end }) => {
         const known = this.known()
         this.forced.push(`${name}/${number}/${segment} at ${end}`)

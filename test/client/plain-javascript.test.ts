@@ -40,6 +40,8 @@ test('every asynchronous call rejects a wrong or missing argument and changes no
     [admin, 'describeCluster'],
     [admin, 'setBrokerRole', 'a'.repeat(32), 'member'],
     [admin, 'describeForcedEnd', 'o', 0],
+    [admin, 'splitRange', 'o', 0],
+    [admin, 'mergeRanges', 'o', 1, 2],
     [admin, 'forceEnd', 'o', 0, { segment: 0, end: 0 }],
     [admin, 'listOffsets', 'o', 'latest'],
     [producer, 'send', RECORD],

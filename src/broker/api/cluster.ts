@@ -7,6 +7,7 @@ import type {
 } from '../../model/cluster-admin.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { NodeRole } from '../../model/metadata.ts'
+import type { ResizeRequest } from '../../model/resize.ts'
 import type { ScrubStatus } from '../../model/scrub.ts'
 import type { Address } from '../../ports/streams.ts'
 import type { RequestContext } from './request-context.ts'
@@ -33,6 +34,15 @@ export interface ClusterApi {
    * END_NOT_FORCED, UNKNOWN_TOPIC, METADATA_UNAVAILABLE, or NOT_LEADER naming the coordinator.
    */
   forceEnd(context: RequestContext, request: ForceEndRequest): Promise<ForceEndResponse>
+  /**
+   * Splits or merges ranges and resolves with the children. Rejects with RANGE_FIXED, UNKNOWN_TOPIC,
+   * NOT_LEADER naming the coordinator, or another retriable error.
+   */
+  resizeRanges(
+    context: RequestContext,
+    topic: string,
+    request: ResizeRequest,
+  ): Promise<readonly number[]>
   /** Starts or polls a scrub of this broker's segments. An empty `topic` means all topics. */
   scrub(context: RequestContext, scrubId: string, topic: string): Promise<ScrubStatus>
 }

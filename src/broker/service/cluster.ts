@@ -5,6 +5,7 @@ import type { DiskSpace } from '../../ports/disk.ts'
 import type { LogStore } from '../../storage/types.ts'
 import { describeCluster, localDamageAlerts, reachable } from '../admin/describe-cluster.ts'
 import { forceEnd } from '../admin/force-end.ts'
+import { resizeRanges } from '../admin/resize.ts'
 import type { TopicService } from '../admin/topic-service.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import type { BrokerOptions } from '../common/options.ts'
@@ -57,6 +58,10 @@ export function clusterApi(deps: Dependencies): ClusterApi {
     async forceEnd(_context, request) {
       const topic = await topics.findFresh({ name: request.topic })
       return forceEnd(topic, request, control, (node) => reachable(options, [node]))
+    },
+    async resizeRanges(_context, name, request) {
+      const topic = await topics.findFresh({ name })
+      return await resizeRanges(topic, request, control, (node) => reachable(options, [node]))
     },
     async scrub(_context, scrubId, name) {
       const status = scrubber.poll(scrubId)

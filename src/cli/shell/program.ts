@@ -8,6 +8,7 @@ import { addForceEndCommand } from '../commands/force-end.ts'
 import { addPerfCommand } from '../commands/perf.ts'
 import { addProduceCommand } from '../commands/produce.ts'
 import { addPublishCommand } from '../commands/publish.ts'
+import { addRangeCommands } from '../commands/ranges.ts'
 import { addScrubCommand } from '../commands/scrub.ts'
 import { addTopicCommands } from '../commands/topics.ts'
 import type { CommandContext } from '../context.ts'
@@ -38,6 +39,7 @@ export function buildProgram(
     .showSuggestionAfterError()
   const give = (): CommandContext => context(program.opts<GlobalOptions>())
   addTopicCommands(program, give)
+  addRangeCommands(program, give)
   addClusterCommands(program, give)
   addForceEndCommand(program, give)
   addScrubCommand(program, give)

@@ -31,6 +31,7 @@ export const OPERATION = {
   RESET_OFFSETS: 63,
   DELETE_GROUP: 64,
   LIST_GROUPS: 65,
+  RESIZE_RANGES: 50,
 } as const
 export type OperationName = keyof typeof OPERATION
 

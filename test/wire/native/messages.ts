@@ -32,6 +32,7 @@ import { listTopics } from '../../../src/wire/native/list-topics.ts'
 import type { Message } from '../../../src/wire/native/message.ts'
 import type { OperationName } from '../../../src/wire/native/operations.ts'
 import type { Redirecting } from '../../../src/wire/native/redirect.ts'
+import { resizeRanges } from '../../../src/wire/native/resize-ranges.ts'
 import { resumeSearch } from '../../../src/wire/native/resume-search.ts'
 import { scrub } from '../../../src/wire/native/scrub.ts'
 import { setBrokerRole } from '../../../src/wire/native/set-broker-role.ts'
@@ -357,6 +358,19 @@ export const MESSAGES: readonly MessageCase[] = [
         { maxLength: 4 },
       ),
     }),
+  ),
+  messageCase(
+    'RESIZE_RANGES',
+    resizeRanges,
+    fc.record({
+      topic: text,
+      change: fc.oneof(
+        fc.record({ kind: fc.constant('split'), range: u32 }),
+        fc.record({ kind: fc.constant('split'), range: u32, at: fc.integer({ min: 1 }) }),
+        fc.record({ kind: fc.constant('merge'), left: u32, right: u32 }),
+      ),
+    }),
+    fc.record({ ranges: fc.array(u32, { maxLength: 2 }) }),
   ),
   messageCase(
     'FORCE_END',

@@ -2,6 +2,7 @@
 
 import { describeCluster } from '../../../wire/native/describe-cluster.ts'
 import { forceEnd } from '../../../wire/native/force-end.ts'
+import { resizeRanges } from '../../../wire/native/resize-ranges.ts'
 import { scrub } from '../../../wire/native/scrub.ts'
 import { setBrokerRole } from '../../../wire/native/set-broker-role.ts'
 import { type HandlerEntry, handler } from './handler.ts'
@@ -12,5 +13,8 @@ export const CLUSTER_HANDLERS: readonly HandlerEntry[] = [
     role: await api.cluster.setRole(context, nodeId, role),
   })),
   handler(forceEnd, (api, context, request) => api.cluster.forceEnd(context, request)),
+  handler(resizeRanges, async (api, context, { topic, change }) => ({
+    ranges: await api.cluster.resizeRanges(context, topic, change),
+  })),
   handler(scrub, (api, context, { scrubId, topic }) => api.cluster.scrub(context, scrubId, topic)),
 ]
