@@ -2,6 +2,7 @@
 
 import { toHex } from '../base/bytes.ts'
 import { EastGuardError } from '../base/errors.ts'
+import type { BrokerUsage } from '../model/broker-usage.ts'
 import { FORCE_END_DRY_RUN } from '../model/cluster-admin.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { NodeRole, RangeView, TopicView } from '../model/metadata.ts'
@@ -13,6 +14,7 @@ import { createTopic } from '../wire/native/create-topic.ts'
 import { deleteTopic } from '../wire/native/delete-topic.ts'
 import { describeCluster } from '../wire/native/describe-cluster.ts'
 import { DESCRIBE_TOPICS_MAX, describeTopics } from '../wire/native/describe-topics.ts'
+import { describeUsage } from '../wire/native/describe-usage.ts'
 import { forceEnd } from '../wire/native/force-end.ts'
 import { LIST_TOPICS_MAX, listTopics } from '../wire/native/list-topics.ts'
 import { resizeRanges } from '../wire/native/resize-ranges.ts'
@@ -187,6 +189,11 @@ export class ClusterAdmin implements Admin {
       nodeId: welcome?.nodeId ?? '',
       brokerVersion: welcome?.brokerVersion ?? '',
     }
+  }
+
+  async describeUsage(options: CallOptions = {}): Promise<readonly BrokerUsage[]> {
+    const deadline = this.deadline('describeUsage', options)
+    return (await this.cluster.call('describing broker usage', describeUsage, {}, deadline)).brokers
   }
 
   async setBrokerRole(nodeId: NodeId, role: NodeRole, options: CallOptions = {}): Promise<void> {

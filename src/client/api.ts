@@ -3,6 +3,7 @@
 
 import type { Codec } from '../base/codec.ts'
 import type { EastGuardError } from '../base/errors.ts'
+import type { BrokerUsage } from '../model/broker-usage.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { BrokerView, NodeRole, RangeIssue, RangeView, TopicView } from '../model/metadata.ts'
 import type { Acks, TopicPolicy } from '../model/policy.ts'
@@ -330,6 +331,8 @@ export interface Admin {
   /** Returns all topic names, sorted. */
   listTopics(options?: CallOptions): Promise<readonly string[]>
   describeCluster(options?: CallOptions): Promise<ClusterInfo>
+  /** Ranges led, replicas and bytes per broker. */
+  describeUsage(options?: CallOptions): Promise<readonly BrokerUsage[]>
   /**
    * 'draining' moves a broker's replicas to other brokers, 'member' undoes that, and 'removed'
    * drains it permanently. Resolves when the role is committed, before the data has moved. Rejects

@@ -1,6 +1,9 @@
 // A broker's share of the cluster's data, as `describe-cluster` shows it.
 
+import type { NodeId } from './ids.ts'
+
 export interface BrokerUsage {
+  readonly nodeId: NodeId
   /** Active ranges that the broker leads. */
   readonly rangesLed: number
   /** Open segments that the broker holds, as leader or follower. */

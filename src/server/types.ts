@@ -60,6 +60,8 @@ export interface ServerSettings
   /** Absent: no Kafka listener. */
   readonly kafka?: KafkaSettings
   readonly drainTimeoutMs: number
+  /** Default: true. */
+  readonly autoBalance?: boolean
   /** The size of one metadata journal file. Snapshots allow older files to be deleted. */
   readonly journalFileBytes: number
   /** A power of two. Used only when this broker founds the cluster. */

@@ -174,6 +174,7 @@ export class FakeClient implements Client {
         ...this.health,
         bytes: 0,
       }),
+      describeUsage: async () => [],
       setBrokerRole: async (_node, role) => {
         this.roles.push(role)
       },

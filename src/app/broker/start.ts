@@ -123,6 +123,7 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
     displayName: config.displayName,
     hostLabel: config.hostLabel,
     defaultReplicationFactor: config.defaultReplicationFactor,
+    autoBalance: config.autoBalance === 'on',
     retentionCheckMs: config.retentionCheckMs,
     scrub: { intervalMs: config.scrubIntervalMs, bytesPerSecond: config.scrubBytesPerSecond },
     producerIdExpiryMs: config.producerIdExpiryMs,

@@ -140,11 +140,8 @@ export class TopicService {
    * later. Otherwise new topics could delay a graceful shutdown indefinitely.
    */
   private fitPlaces(leastReplicas: number): readonly Place[] {
-    const places = this.places()
-    const fit = places.filter(
-      ({ node }) => !this.brokers.isStopping(node) && !this.brokers.diskFull(node),
-    )
-    return fit.length >= leastReplicas ? fit : places
+    const fit = usablePlaces(this.options, this.parts.metadata.state.nodes, this.brokers)
+    return fit.length >= leastReplicas ? fit : this.places()
   }
 
   private checkBrokers(asked: number): void {

@@ -1,5 +1,6 @@
 // The cluster administration calls of BrokerApi.
 
+import type { BrokerUsage } from '../../model/broker-usage.ts'
 import type {
   DescribeClusterResponse,
   ForceEndRequest,
@@ -27,6 +28,8 @@ export interface ClusterApi {
   brokers(context: RequestContext): readonly BrokerEndpoint[]
   /** Brokers and health. Visits every range, so it is too slow for routing. */
   describe(context: RequestContext): Promise<DescribeClusterResponse>
+  /** Ranges led, replicas and bytes of each broker that has not been removed. */
+  usage(context: RequestContext): Promise<readonly BrokerUsage[]>
   /** Drains, reinstates or removes a broker. Rejects with UNKNOWN_BROKER or METADATA_CONFLICT. */
   setRole(context: RequestContext, nodeId: NodeId, role: NodeRole): Promise<NodeRole>
   /**

@@ -183,7 +183,13 @@ export class ControlPlane implements CoordinatorClient {
     const { load, placer } = this.coordinator
     const { led, held, heldRate } = load.table.of(node)
     const storedBytes = placer.reports.of(node)?.storedBytes
-    return { rangesLed: led, openReplicas: held, writeBytesPerSecond: heldRate, storedBytes }
+    return {
+      nodeId: node,
+      rangesLed: led,
+      openReplicas: held,
+      writeBytesPerSecond: heldRate,
+      storedBytes,
+    }
   }
 
   loadOf(node: NodeId): NodeLoad {

@@ -7,6 +7,7 @@ import type { WallClocks } from '../common/wall-clocks.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
+import { dropEmptySegments } from './empty-segments.ts'
 import { applyRetention } from './retention.ts'
 
 type SchedulerDeps = Pick<
@@ -96,11 +97,19 @@ export class MaintenanceScheduler {
     return this.options.others().every((peer) => metadata.state.nodes.has(peer.nodeId))
   }
 
+  private allBrokersUp(): boolean {
+    const { metadata, nodeId } = this.context
+    const peers = this.options.others().filter(({ state }) => state === 'alive')
+    const up = new Set([nodeId, ...peers.map((peer) => peer.nodeId)])
+    return [...metadata.state.nodes].every(([node, { role }]) => role === 'removed' || up.has(node))
+  }
+
   private async maintainTopic(runtime: TopicRuntime, now: number): Promise<void> {
     if (runtime.deleted) return
     for (const leader of runtime.allLeaders()) leader.rollWhenOld()
     try {
       await this.pinProducerExpiry(runtime)
+      await dropEmptySegments(this.context, runtime.topic, () => this.allBrokersUp())
       const dropped = await applyRetention(this.context, runtime.topic, this.context.nodeId, now)
       if (dropped > 0) {
         this.context.log.info('segments past their retention were dropped', {

@@ -50,6 +50,10 @@ export function clusterApi(deps: Dependencies): ClusterApi {
         node === options.nodeId ? store.isFull : control.diskFull(node),
       )
     },
+    async usage() {
+      const nodes = [...metadata.state.nodes].filter(([, { role }]) => role !== 'removed')
+      return nodes.map(([node]) => control.usageOf(node))
+    },
     async setRole(_context, nodeId, role) {
       const result = await metadata.propose({ kind: 'SetNodeRole', nodeId, role })
       if (result.ok) return result.answer.role

@@ -4,10 +4,11 @@ import { setTimeout } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
 import type { BrokerInfo, ClusterInfo } from '../../client/api.ts'
+import type { BrokerUsage } from '../../model/broker-usage.ts'
 import type { BrokerView, NodeRole } from '../../model/metadata.ts'
 import type { CommandContext } from '../context.ts'
 import { throwIfInterrupted, UsageError } from '../failure.ts'
-import { plural } from '../output.ts'
+import { plural, showBytesCount } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
 import { leaderless, unsettled } from './settled.ts'
 
@@ -184,7 +185,33 @@ function statusText({ state, role, diskFull }: BrokerInfo): string {
     .join(', ')
 }
 
-async function show({ out }: CommandContext, info: ClusterInfo): Promise<void> {
+/** Empty if the broker's release does not report usage. */
+async function usageByNode({ client, call }: CommandContext): Promise<Map<string, BrokerUsage>> {
+  try {
+    return new Map((await client.admin().describeUsage(call)).map((one) => [one.nodeId, one]))
+  } catch (error) {
+    if (error instanceof EastGuardError && error.code === 'UNKNOWN_OPERATION') return new Map()
+    throw error
+  }
+}
+
+function usageFields(usage: BrokerUsage | undefined): Record<string, number | null> {
+  return {
+    ranges_led: usage?.rangesLed ?? null,
+    open_replicas: usage?.openReplicas ?? null,
+    stored_bytes: usage?.storedBytes ?? null,
+    write_bytes_per_second: usage?.writeBytesPerSecond ?? null,
+  }
+}
+
+function usageCells(usage: BrokerUsage | undefined): readonly (number | string)[] {
+  const stored = usage?.storedBytes === undefined ? '-' : showBytesCount(usage.storedBytes)
+  return [usage?.rangesLed ?? '-', usage?.openReplicas ?? '-', stored]
+}
+
+async function show(context: CommandContext, info: ClusterInfo): Promise<void> {
+  const { out } = context
+  const usage = await usageByNode(context)
   const reasons = unsettled(info)
   if (out.json) {
     await out.document({
@@ -218,6 +245,7 @@ async function show({ out }: CommandContext, info: ClusterInfo): Promise<void> {
         disk_total_bytes: broker.diskTotalBytes === 0 ? null : broker.diskTotalBytes,
         disk_free_bytes: broker.diskTotalBytes === 0 ? null : broker.diskFreeBytes,
         disk_full: broker.diskFull,
+        ...usageFields(usage.get(broker.nodeId)),
       })),
     })
     return
@@ -226,7 +254,18 @@ async function show({ out }: CommandContext, info: ClusterInfo): Promise<void> {
     `cluster ${info.clusterId}: ${plural(info.topics, 'topic')}, ${plural(info.ranges, 'range')}, ${plural(info.segments, 'segment')}`,
   )
   await out.table(
-    ['node', 'name', 'address', 'state', 'shards', 'leads', 'node id'],
+    [
+      'node',
+      'name',
+      'address',
+      'state',
+      'shards',
+      'leads',
+      'ranges led',
+      'replicas',
+      'stored',
+      'node id',
+    ],
     info.brokers.map((broker) => [
       broker.nodeNumber,
       broker.displayName || '-',
@@ -234,6 +273,7 @@ async function show({ out }: CommandContext, info: ClusterInfo): Promise<void> {
       statusText(broker),
       broker.shards,
       broker.leads,
+      ...usageCells(usage.get(broker.nodeId)),
       broker.nodeId,
     ]),
   )

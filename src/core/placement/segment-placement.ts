@@ -2,7 +2,7 @@
 //
 //   1. healthy replicas of the previous segment
 //   2. a different host from those already chosen, then a different rack
-//   3. fewer segments held, then fewer segments led
+//   3. less load as a replica, then as a leader
 //   4. a hash of the range and broker, which spreads ties deterministically
 //
 // The leader is the requested broker, or else the one that leads the fewest segments, preferring
@@ -17,7 +17,7 @@ export interface PlacedBroker {
   /** Failure domain label. An empty label is shared with no other broker. */
   readonly host: string
   readonly rack: string
-  /** Number of segment replicas on the broker. `led` counts the open segments that it leads. */
+  /** Load as a replica and, in `led`, as a leader: segment counts, or costs from striping.ts. */
   readonly held: number
   readonly led: number
 }

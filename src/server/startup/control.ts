@@ -40,7 +40,7 @@ export function openControl(
     oldestSyncMs: () => store.oldestSyncAgeMs(),
     diskFull: () => store.isFull,
     diskUsage: diskUsageOf(store, ports.clock),
-    autoBalance: true,
+    autoBalance: settings.autoBalance ?? true,
     send: (to, messages) => part.send(to, messages),
     replicas,
   })

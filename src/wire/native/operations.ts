@@ -32,6 +32,7 @@ export const OPERATION = {
   DELETE_GROUP: 64,
   LIST_GROUPS: 65,
   RESIZE_RANGES: 50,
+  DESCRIBE_USAGE: 45,
 } as const
 export type OperationName = keyof typeof OPERATION
 

@@ -24,6 +24,7 @@ import { createTopic } from '../../../src/wire/native/create-topic.ts'
 import { deleteTopic } from '../../../src/wire/native/delete-topic.ts'
 import { describeCluster } from '../../../src/wire/native/describe-cluster.ts'
 import { describeTopics } from '../../../src/wire/native/describe-topics.ts'
+import { describeUsage } from '../../../src/wire/native/describe-usage.ts'
 import { fetch } from '../../../src/wire/native/fetch.ts'
 import { forceEnd } from '../../../src/wire/native/force-end.ts'
 import { hello } from '../../../src/wire/native/hello.ts'
@@ -200,6 +201,22 @@ export const MESSAGES: readonly MessageCase[] = [
       topics: fc.array(
         fc.record({ name: text, topicId, partitions: u32, ranges: u32, replicationFactor: u8 }),
         { maxLength: 4 },
+      ),
+    }),
+  ),
+  messageCase(
+    'DESCRIBE_USAGE',
+    describeUsage,
+    empty,
+    fc.record({
+      brokers: fc.array(
+        fc.record({
+          nodeId,
+          rangesLed: u32,
+          openReplicas: u32,
+          writeBytesPerSecond: u32,
+          storedBytes: fc.option(u32, { nil: undefined }),
+        }),
       ),
     }),
   ),

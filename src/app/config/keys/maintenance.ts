@@ -41,6 +41,14 @@ export const MAINTENANCE_KEYS = {
     raising: 'finishes a scrub sooner; leaves less disk bandwidth for clients',
     lowering: 'leaves more disk bandwidth for clients; a scrub takes longer',
   },
+  auto_balance: {
+    kind: 'choice',
+    default: 'on',
+    choices: ['on', 'off'],
+    aliases: { true: 'on', false: 'off' },
+    section: 'Maintenance',
+    what: 'Whether segments roll early to even out leaders and write load. Use the same value on every broker.',
+  },
   drain_timeout_ms: {
     kind: 'duration',
     default: '10s',

@@ -1,6 +1,7 @@
 // Handlers for cluster administration requests.
 
 import { describeCluster } from '../../../wire/native/describe-cluster.ts'
+import { describeUsage } from '../../../wire/native/describe-usage.ts'
 import { forceEnd } from '../../../wire/native/force-end.ts'
 import { resizeRanges } from '../../../wire/native/resize-ranges.ts'
 import { scrub } from '../../../wire/native/scrub.ts'
@@ -9,6 +10,7 @@ import { type HandlerEntry, handler } from './handler.ts'
 
 export const CLUSTER_HANDLERS: readonly HandlerEntry[] = [
   handler(describeCluster, (api, context) => api.cluster.describe(context)),
+  handler(describeUsage, async (api, context) => ({ brokers: await api.cluster.usage(context) })),
   handler(setBrokerRole, async (api, context, { nodeId, role }) => ({
     role: await api.cluster.setRole(context, nodeId, role),
   })),
