@@ -6,7 +6,11 @@ import { type ClusterPlan, clusterPlan } from '../../src/sim/cluster/plan.ts'
 import { runCluster } from '../../src/sim/cluster/scenario.ts'
 import { type MembershipPlan, membershipPlan } from '../../src/sim/membership/plan.ts'
 import { runMembership } from '../../src/sim/membership/scenario.ts'
-import { type ReplicationPlan, replicationPlan } from '../../src/sim/replication/plan.ts'
+import {
+  elasticPlan,
+  type ReplicationPlan,
+  replicationPlan,
+} from '../../src/sim/replication/plan.ts'
 import { runReplication } from '../../src/sim/replication/scenario.ts'
 import { type StoragePlan, storagePlan } from '../../src/sim/storage/plan.ts'
 import { runStorage } from '../../src/sim/storage/scenario.ts'
@@ -81,6 +85,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   cluster,
   membership,
   replication,
+  elastic: { ...replication, planOf: elasticPlan },
 }
 
 /** Of the whole story, to the letter. */

@@ -99,7 +99,12 @@ export async function applyRetention(
   return dropped
 }
 
-/** For a sealed range, the last leader counts. */
+/**
+ * A sealed range has no leader and blocks the retention of its descendants, so any of the topic's
+ * leaders may drop it. Duplicate drops have no effect.
+ */
 function leadsRange(topic: Topic, number: number, nodeId: NodeId): boolean {
-  return rangeByNumber(topic, number)?.segments.at(-1)?.replicas[0] === nodeId
+  const range = rangeByNumber(topic, number)
+  const ranges = range?.state === 'active' ? [range] : topic.active
+  return ranges.some(({ segments }) => segments.at(-1)?.replicas[0] === nodeId)
 }

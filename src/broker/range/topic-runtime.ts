@@ -143,7 +143,8 @@ export class TopicRuntime {
     if (role instanceof RangeLeader) {
       role.onSealed(end)
       for (const queued of role.takeQueued()) {
-        const child = this.leaderOf(queued.partition)
+        // A system topic's writer reads its result from the state of the range it wrote to.
+        const child = this.system ? undefined : this.leaderOf(queued.partition)
         if (child === undefined) redirect(queued.sink, queued.slot, queued.partition)
         else child.enqueue(queued)
       }

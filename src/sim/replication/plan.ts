@@ -56,6 +56,8 @@ export interface ReplicationPlan {
   readonly writers: readonly WriterPlan[]
   readonly readers: readonly ReaderPlan[]
   readonly steps: readonly TimedStep[]
+  /** Whether ranges split and merge during the run. */
+  readonly elastic?: boolean
 }
 
 /** Duration of the workload. */
@@ -130,6 +132,19 @@ export function replicationPlan(seed: number): ReplicationPlan {
     writers,
     readers,
     steps: steps(rng, hosts, mode === 'safety' ? RUN_MS : FAULTS_END_MS, loss),
+  }
+}
+
+/** A replication plan with splits and merges. Its writers are faster, to have appends in flight. */
+export function elasticPlan(seed: number): ReplicationPlan {
+  const plan = replicationPlan(seed)
+  return {
+    ...plan,
+    elastic: true,
+    topics: plan.topics.map((topic) => ({ ...topic, ranges: undefined })),
+    writers: plan.writers.map((writer, i) => (i === 0 ? { ...writer, thinkMsMax: 300 } : writer)),
+    // A segment opened under a wrong wall clock may outlast the run, which hides retention faults.
+    steps: plan.steps.filter(({ kind }) => kind !== 'wall'),
   }
 }
 

@@ -21,6 +21,7 @@ import { DiskChecker, type RequiredCopies } from './disk-checker.ts'
 import type { SegmentFiles } from './files.ts'
 import { FAULTS_END_MS, type ReplicationPlan, RUN_MS, type TopicPlan } from './plan.ts'
 import { Reader } from './reader.ts'
+import { leftoverOf, Resizes } from './resizes.ts'
 import { missingOf, SegmentChecker } from './segment-checker.ts'
 import type { AimedStep, DataStep, ReplicationStep } from './step.ts'
 import { TopicChurn } from './topic-churn.ts'
@@ -45,6 +46,8 @@ const CONVERGE_MS = 90_000
 /** Poll often: if a replica is dropped too early, its replacement may catch up moments later. */
 const LOOK_MS = 20
 const STOP_MS = 15_000
+/** Low enough that automatic splits and merges compete with the requested ones. */
+const AUTO_RANGES = { splitBytesPerSecond: 3000, splitWindowMs: 1000, mergeWindowMs: 2000 }
 const DATA_STEPS: ReadonlySet<string> = new Set<DataStep['kind']>([
   'full',
   'flip',
@@ -74,6 +77,7 @@ class Run extends Simulation {
   private readonly writers: readonly Writer[]
   private readonly readers: readonly Reader[]
   private readonly passing: TopicChurn
+  private readonly resizes: Resizes | undefined
   private readonly flipped = new Set<number>()
   /** Topic ids by name. */
   private readonly ids = new Map<string, TopicId>()
@@ -119,6 +123,8 @@ class Run extends Simulation {
     this.passing = new TopicChurn({ ...this.common(passer, 2000), host: passer, number })
     this.writers = plan.writers.map((writer, number) => this.writer(writer, number))
     this.readers = plan.readers.map((reader, number) => this.reader(reader, number))
+    if (plan.elastic === true)
+      this.resizes = new Resizes({ ...this.common('e1', 3000), host: 'e1' })
   }
 
   private common(host: string, salt: number) {
@@ -198,6 +204,7 @@ class Run extends Simulation {
     const following = this.readers.map((reader) => reader.work(begin + RUN_MS))
     const writing = this.writers.map((writer) => writer.work(begin + RUN_MS))
     writing.push(this.passing.work(begin + (live ? FAULTS_END_MS : RUN_MS) - CLIENT_TIMEOUT_MS))
+    if (this.resizes !== undefined) writing.push(this.resizes.work(begin + RUN_MS))
     await this.untilAll('all writers have ended', writing, RUN_MS + START_MS_MAX)
     if (live) await this.proveAll()
     for (const reader of this.readers) reader.end()
@@ -221,7 +228,7 @@ class Run extends Simulation {
     for (const topic of this.plan.topics) {
       const policy = {
         partitions: topic.partitions,
-        rangeMode: 'fixed' as const,
+        ...(this.plan.elastic === true ? AUTO_RANGES : { rangeMode: 'fixed' as const }),
         ranges: topic.ranges ?? 1,
         replicationFactor: topic.replicas,
         minInsyncReplicas: topic.minInsync,
@@ -305,7 +312,7 @@ class Run extends Simulation {
     const down = brokers.all.find(({ ready }) => !ready)
     if (down !== undefined) return `${down.host} is not up`
     if (operator.pending > 0) return 'operator requests are still pending'
-    const left = this.passing.left(brokers.all)
+    const left = this.passing.left(brokers.all) ?? leftoverOf(this.known(), brokers.all)
     if (left !== undefined) return left
     for (const { host, shards } of brokers.all) {
       if (shards === undefined) return `${host} does not know the metadata`
@@ -394,6 +401,7 @@ class Run extends Simulation {
         ...Object.fromEntries(this.faults.hits),
         ...this.world.network.counts,
         'topics deleted': this.passing.deleted,
+        ...this.resizes?.counts,
       },
     }
   }

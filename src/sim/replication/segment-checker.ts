@@ -6,15 +6,13 @@
 //   [I4]   first offsets never decrease from one segment to the next
 //   [I14]  eventually all segments are fully replicated; sealed ones have a digest and no tail
 
-import { segmentAt } from '../../core/metadata/lookup.ts'
+import { rangeByNumber, segmentAt } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { shardOfTopic } from '../../model/shards.ts'
 import type { Machine, Watcher } from '../machine.ts'
 import type { TopicPlan } from './plan.ts'
-
-/** Holds for every range, because this scenario never splits one. */
-const FIRST_SEGMENT = 1
+import { EXPIRING_TOPIC } from './resizes.ts'
 
 interface Known {
   readonly endEntry: number
@@ -55,7 +53,7 @@ export class SegmentChecker {
         const isNewest = copy.appliedIndex >= (this.newest.get(shard) ?? 0)
         if (isNewest) this.newest.set(shard, copy.appliedIndex)
         for (const topic of copy.state.topics.values()) {
-          if (!this.isNew(topic)) continue
+          if (!this.isNew(topic) || topic.name === EXPIRING_TOPIC) continue
           for (const range of topic.ranges) this.checkRange(topic, range, host, isNewest)
         }
       }
@@ -71,7 +69,10 @@ export class SegmentChecker {
   private checkRange(topic: Topic, range: Range, host: string, isNewest: boolean): void {
     if (!this.isNew(range)) return
     const first = range.segments[0]?.segment
-    if (first !== FIRST_SEGMENT) {
+    const inherited = range.parents.map(
+      (one) => rangeByNumber(topic, one)?.segments.at(-1)?.segment ?? Number.NaN,
+    )
+    if (first !== 1 + Math.max(0, ...inherited)) {
       const where = `${host}: ${topic.name} range ${range.range}`
       this.watcher.violation(`${where} begins with segment ${first}: others were removed`)
     }
