@@ -22,9 +22,12 @@ import { StaleReplicaMonitor } from './read/staleness.ts'
 import { Scrubber } from './repair/scrubber.ts'
 import { SegmentRepairer } from './repair/segment-repairer.ts'
 import { Channels } from './replication/channels.ts'
+import { Router } from './routing/router.ts'
 import { clusterApi } from './service/cluster.ts'
+import { recordDeleter } from './service/delete-records.ts'
 import { LocalPartitions } from './service/local-partitions.ts'
 import { recordsApi } from './service/records.ts'
+import { routedRecords } from './service/routed-records.ts'
 import { topicsApi } from './service/topics.ts'
 import { Stager } from './staging/stager.ts'
 import { SystemTopics } from './system/system-topics.ts'
@@ -130,14 +133,18 @@ export class Broker {
     const { options, parts, partitions, topics, control, scrubber, reads } = this
     const { nodeId, clusterId, version } = options
     const { store } = parts
+    const router = new Router(this.data.calls, parts.ports.clock)
+    const local = recordsApi({ partitions, topics, store, reads })
+    const records = routedRecords(local, partitions, router)
     const replicaIndex = this.context.replicaIndex
     return {
       identity: { nodeId, clusterId, version },
-      records: recordsApi({ partitions, topics, store, reads }),
+      records,
       topics: topicsApi({
         topics,
         store,
         scrubber,
+        deleteRecords: recordDeleter(topics, records, parts.metadata),
         pendingDrop: (topicId) => this.lifecycle.dropping.get(topicId),
       }),
       cluster: clusterApi({ ...parts, options, topics, control, scrubber, replicaIndex }),

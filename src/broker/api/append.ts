@@ -33,10 +33,23 @@ export function append(
   { acks, timeoutMs, batches }: AppendRequest,
 ): Promise<AppendResult[]> {
   if (batches.length === 0) return Promise.resolve([])
+  const { sink, done } = collectResults(batches.length)
+  for (const [slot, { topicId, partition, batch }] of batches.entries()) {
+    const id = fromHex(topicId)
+    records.produce(context, id, 0, partition, 0, KEY_HASH_MAX, batch, acks, timeoutMs, sink, slot)
+  }
+  records.commit()
+  return done
+}
+
+/** A sink for the slots from 0 to `count` - 1, and the promise of their results. */
+export function collectResults(count: number): {
+  sink: ProduceSink
+  done: Promise<AppendResult[]>
+} {
   const results: AppendResult[] = []
-  let pending = batches.length
+  let pending = count
   let resolve: (all: AppendResult[]) => void
-  // The calls stay outside the executor, which would turn a failed assertion into a rejection.
   const done = new Promise<AppendResult[]>((settled) => {
     resolve = settled
   })
@@ -54,10 +67,5 @@ export function append(
       )
     },
   }
-  for (const [slot, { topicId, partition, batch }] of batches.entries()) {
-    const id = fromHex(topicId)
-    records.produce(context, id, 0, partition, 0, KEY_HASH_MAX, batch, acks, timeoutMs, sink, slot)
-  }
-  records.commit()
-  return done
+  return { sink, done }
 }

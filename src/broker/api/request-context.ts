@@ -8,6 +8,12 @@ export interface RequestContext {
   readonly remote: Address | undefined
   /** The caller's share of the file read budget. Opaque to listeners. */
   readonly reads: ReadAccount
+  /**
+   * How to serve partitions that are stored elsewhere. By default the caller gets a redirect.
+   * `remote-reads` reads and looks up offsets through other brokers. `forward` also sends batches
+   * to the leader and retries until their timeout, in order and without duplicates.
+   */
+  readonly routing?: 'remote-reads' | 'forward'
 }
 
 export function requestContext(remote?: Address): RequestContext {

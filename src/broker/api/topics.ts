@@ -26,6 +26,15 @@ export interface TopicsApi {
   alter(context: RequestContext, ref: TopicRef, changes: Partial<TopicPolicy>): Promise<TopicView>
   /** Raises the partition count to `total`. */
   addPartitions(context: RequestContext, ref: TopicRef, total: number): Promise<TopicView>
+  /**
+   * Raises the log start offsets of all the given partitions, or of none, and returns them. Rejects
+   * with OFFSET_OUT_OF_RANGE, UNKNOWN_PARTITION or TOPIC_PROTECTED.
+   */
+  deleteRecords(
+    context: RequestContext,
+    ref: TopicRef,
+    before: readonly { readonly partition: number; readonly offset: number | 'latest' }[],
+  ): Promise<readonly { readonly partition: number; readonly offset: number }[]>
   /** A linearizable read, including the sizes of the segments stored on this broker. */
   describe(context: RequestContext, ref: TopicRef): Promise<TopicView>
   /** For routing: falls back to local metadata if the shard leader does not respond promptly. */

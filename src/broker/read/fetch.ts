@@ -87,7 +87,7 @@ export class Fetch implements Watcher {
       const read = await this.readAll()
       if (this.completed) return
       const last = this.limits.maxWaitMs === 0 || this.clock.monotonic() >= this.deadline
-      if (last || read.bytes >= this.limits.minBytes || read.failed) {
+      if (last || read.bytes >= this.limits.minBytes || read.blocked) {
         this.completed = true
         this.done(read.partitions)
         return
@@ -125,19 +125,56 @@ export class Fetch implements Watcher {
   private async readAll(): Promise<{
     partitions: FetchedPartition[]
     bytes: number
-    failed: boolean
+    blocked: boolean
   }> {
     const partitions: FetchedPartition[] = []
     let bytes = 0
-    let failed = false
+    let blocked = false
     for (const { cursor, maxBytes } of this.parts) {
       const most = Math.min(maxBytes, this.limits.maxBytes - bytes)
-      const one = await this.readOne(cursor, most)
-      for (const entry of one.entries) bytes += entry.batch.length
-      if (one.error !== undefined) failed = true
+      let one = await this.readOne(cursor, most)
+      if (!(cursor instanceof EastGuardError) && this.wantsMore(one, bytes)) {
+        const more = await this.readOn(cursor, one, bytes, most)
+        one = more.partition
+        blocked ||= more.blocked
+      }
+      bytes += bytesOf(one.entries)
+      if (one.error !== undefined) blocked = true
       partitions.push(one)
     }
-    return { partitions, bytes, failed }
+    return { partitions, bytes, blocked }
+  }
+
+  private wantsMore({ entries, highWatermark }: FetchedPartition, otherBytes: number): boolean {
+    if (this.completed || entries.length === 0 || endOf(entries) >= highWatermark) return false
+    return otherBytes + bytesOf(entries) < this.limits.minBytes
+  }
+
+  /**
+   * Continues a read that stopped short of `minBytes`, typically at the end of a segment. `blocked`
+   * means that waiting is useless: the response is full, or the next fetch will get an error.
+   */
+  private async readOn(
+    cursor: PartitionReader,
+    first: FetchedPartition,
+    otherBytes: number,
+    maxBytes: number,
+  ): Promise<{ partition: FetchedPartition; blocked: boolean }> {
+    const { offset } = cursor
+    let partition = first
+    let blocked = false
+    while (this.wantsMore(partition, otherBytes)) {
+      const held = bytesOf(partition.entries)
+      cursor.advance(partition.entries)
+      const { entries, error } = await this.readOne(cursor, maxBytes - held)
+      const total = held + bytesOf(entries)
+      blocked = error !== undefined || otherBytes + total > this.limits.maxBytes
+      if (entries.length === 0 || total > maxBytes) break
+      partition = withEntries(cursor, partition.highWatermark, partition.entries.concat(entries))
+    }
+    // A waiting fetch holds no records; it reads them again when it wakes.
+    cursor.offset = offset
+    return { partition, blocked }
   }
 
   private async readOne(
@@ -151,13 +188,33 @@ export class Fetch implements Watcher {
         return { error: undefined, highWatermark, logStart: cursor.logStart, entries: NOTHING }
       }
       const entries = await cursor.next(maxBytes)
-      return { error: undefined, highWatermark, logStart: cursor.logStart, entries }
+      return withEntries(cursor, highWatermark, entries)
     } catch (error) {
       const known = toEastGuardError(error)
       const end = known.detail['end']
       return failure(known, typeof end === 'number' ? end : -1, cursor.logStart)
     }
   }
+}
+
+/** Records may have been committed since `knownEnd` was read. */
+function withEntries(
+  { logStart }: PartitionReader,
+  knownEnd: number,
+  entries: readonly Entry[],
+): FetchedPartition {
+  return { error: undefined, highWatermark: Math.max(knownEnd, endOf(entries)), logStart, entries }
+}
+
+function endOf(entries: readonly Entry[]): number {
+  const last = entries.at(-1)
+  return last === undefined ? 0 : last.baseOffset + last.recordCount
+}
+
+function bytesOf(entries: readonly Entry[]): number {
+  let bytes = 0
+  for (const { batch } of entries) bytes += batch.length
+  return bytes
 }
 
 function failure(error: EastGuardError, highWatermark: number, logStart: number): FetchedPartition {

@@ -6,7 +6,7 @@ import type { Watcher } from '../common/sinks.ts'
 
 export interface PartitionReader {
   /** The next offset to read. */
-  readonly offset: number
+  offset: number
   readonly logStart: number
   /** The topic's batch size limit, by which `next` may exceed `maxBytes`. */
   readonly batchBytesMax: number

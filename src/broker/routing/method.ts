@@ -6,8 +6,8 @@ import { EastGuardError, ERRORS, errorCodeOf } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
 
 export interface BodyCodec<T> {
-  write(w: ByteWriter, value: T): void
-  read(r: ByteReader): T
+  readonly write: (w: ByteWriter, value: T) => void
+  readonly read: (r: ByteReader) => T
 }
 
 export interface PeerMethod<Request, Response> {

@@ -75,7 +75,7 @@ export class PeerCalls {
     request: Q,
     timeoutMs: number,
   ): Promise<R> {
-    if (this.stopped) throw stoppedError()
+    this.throwIfStopped()
     const busy = this.targets.get(to)
     if (busy !== undefined && (busy.calls.size >= CALLS_MAX || busy.bytes >= CALL_BYTES_MAX)) {
       throw new EastGuardError('TOO_MANY_REQUESTS', `too many calls to broker ${to}`)
@@ -92,6 +92,10 @@ export class PeerCalls {
   receive(from: NodeId, message: Call | Reply): void {
     if (message.kind === 'call') void this.server.receive(from, message)
     else this.settle(from, message.id, message)
+  }
+
+  throwIfStopped(): void {
+    if (this.stopped) throw stoppedError()
   }
 
   stop(): void {

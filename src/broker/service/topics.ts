@@ -11,12 +11,19 @@ import type { Scrubber } from '../repair/scrubber.ts'
 interface Dependencies {
   readonly topics: TopicService
   readonly store: LogStore
+  readonly deleteRecords: TopicsApi['deleteRecords']
   readonly scrubber: Scrubber
   /** The removal of a deleted topic's local files, if it has not completed. */
   readonly pendingDrop: (topicId: TopicId) => Promise<void> | undefined
 }
 
-export function topicsApi({ topics, store, scrubber, pendingDrop }: Dependencies): TopicsApi {
+export function topicsApi({
+  topics,
+  store,
+  deleteRecords,
+  scrubber,
+  pendingDrop,
+}: Dependencies): TopicsApi {
   return {
     create: (_context, request) => topics.create(request),
     async delete(_context, ref) {
@@ -34,6 +41,7 @@ export function topicsApi({ topics, store, scrubber, pendingDrop }: Dependencies
       return await topics.alter(ref, changes)
     },
     addPartitions: (_context, ref, total) => topics.addPartitions(ref, total),
+    deleteRecords,
     async describe(_context, ref) {
       const topic = await topics.findFresh(ref)
       await scrubber.files.check(topic)

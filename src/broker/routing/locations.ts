@@ -1,0 +1,22 @@
+// Where a partition is stored, according to this broker's metadata.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { TopicRuntime } from '../range/topic-runtime.ts'
+
+export interface PartitionRef {
+  readonly runtime: TopicRuntime
+  readonly partition: number
+}
+
+/** The replicas of the open segment, leader first. Throws UNKNOWN_TOPIC after a deletion. */
+export function openReplicas({ runtime, partition }: PartitionRef): readonly NodeId[] {
+  if (runtime.deleted) {
+    throw new EastGuardError('UNKNOWN_TOPIC', `the topic ${runtime.topic.name} was deleted`)
+  }
+  return runtime.openSegment(partition)?.replicas ?? []
+}
+
+export function partitionName({ runtime, partition }: PartitionRef): string {
+  return `partition ${partition} of topic ${runtime.topic.name}`
+}

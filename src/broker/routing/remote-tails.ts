@@ -1,0 +1,66 @@
+// Long polls for new records in partitions without a usable local replica. Readers at the same
+// offset share one poll, so abandoned fetches do not accumulate calls on the other broker.
+
+import { toEastGuardError } from '../common/errors.ts'
+import { openReplicas, type PartitionRef } from './locations.ts'
+import { WAIT } from './record-methods.ts'
+import type { Router } from './router.ts'
+
+const POLL_TIMEOUT_MS = 4000
+/** The shortest duration of a poll that brings no records. */
+const RETRY_MS = 50
+
+type TailListener = (end: number) => void
+
+export class RemoteTails {
+  private readonly router: Router
+  private readonly polls = new Map<string, Set<TailListener>>()
+
+  constructor(router: Router) {
+    this.router = router
+  }
+
+  /** Whether a poll is still waiting for a record at `offset`. */
+  isWaiting(ref: PartitionRef, offset: number): boolean {
+    return this.polls.has(keyOf(ref, offset))
+  }
+
+  /** Calls `listener` once, when the poll ends for any reason. Returns a function that cancels. */
+  watch(ref: PartitionRef, offset: number, listener: TailListener): () => void {
+    const key = keyOf(ref, offset)
+    const listeners = this.polls.get(key) ?? new Set()
+    if (!this.polls.has(key)) {
+      this.polls.set(key, listeners)
+      void this.poll(ref, offset).then((end) => {
+        this.polls.delete(key)
+        for (const notify of listeners) notify(end)
+      })
+    }
+    listeners.add(listener)
+    return () => void listeners.delete(listener)
+  }
+
+  /** Errors are left for the next read to report. */
+  private async poll(ref: PartitionRef, offset: number): Promise<number> {
+    const { router } = this
+    const earliest = router.clock.monotonic() + RETRY_MS
+    const position = { topicId: ref.runtime.topic.topicId, partition: ref.partition, offset }
+    const node = ref.runtime.deleted
+      ? undefined
+      : openReplicas(ref).find((one) => !router.isSkipped(one))
+    if (node !== undefined) {
+      try {
+        const end = await router.calls.call(node, WAIT, position, POLL_TIMEOUT_MS)
+        if (end > offset) return end
+      } catch (error) {
+        router.onFailure(node, toEastGuardError(error))
+      }
+    }
+    await router.sleep(Math.max(0, earliest - router.clock.monotonic()))
+    return offset
+  }
+}
+
+function keyOf({ runtime, partition }: PartitionRef, offset: number): string {
+  return `${runtime.topic.topicId}/${partition}/${offset}`
+}
