@@ -7,6 +7,7 @@
 
 import type { NodeId } from '../model/ids.ts'
 import type { ClusterApi } from './api/cluster.ts'
+import type { OffsetsApi } from './api/offsets.ts'
 import type { RecordsApi } from './api/records.ts'
 import type { TopicsApi } from './api/topics.ts'
 
@@ -18,12 +19,14 @@ export interface BrokerApi {
   }
   readonly records: RecordsApi
   readonly topics: TopicsApi
+  readonly offsets: OffsetsApi
   readonly cluster: ClusterApi
 }
 
 export * from './api/append.ts'
 export type * from './api/cluster.ts'
 export * from './api/fetch.ts'
+export type * from './api/offsets.ts'
 export type * from './api/records.ts'
 export * from './api/request-context.ts'
 export type * from './api/topics.ts'

@@ -12,6 +12,7 @@ import { DataPlane } from './data-plane.ts'
 import { registerGauges } from './gauges.ts'
 import { MaintenanceScheduler } from './maintenance/maintenance-scheduler.ts'
 import { StorageGarbageCollector } from './maintenance/storage-garbage-collector.ts'
+import { OffsetCoordinator } from './offsets/offset-coordinator.ts'
 import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
 import { TopicRuntime } from './range/topic-runtime.ts'
@@ -26,6 +27,7 @@ import { Router } from './routing/router.ts'
 import { clusterApi } from './service/cluster.ts'
 import { recordDeleter } from './service/delete-records.ts'
 import { LocalPartitions } from './service/local-partitions.ts'
+import { offsetsApi } from './service/offsets.ts'
 import { recordsApi } from './service/records.ts'
 import { routedRecords } from './service/routed-records.ts'
 import { topicsApi } from './service/topics.ts'
@@ -47,6 +49,7 @@ export class Broker {
   readonly reads: FileReads = new FileReads(FILE_READS_BYTES_MAX)
   private readonly control: CoordinatorClient
   private readonly context: RangeContext
+  private readonly offsets: OffsetCoordinator
   private readonly stager: Stager
   private readonly collector: StorageGarbageCollector
   private readonly staleWatch: StaleReplicaMonitor
@@ -97,6 +100,11 @@ export class Broker {
     this.control = parts.control(this.replicas)
     this.topics = new TopicService(options, parts, this.control)
     this.systemTopics = new SystemTopics(context, runtimes, this.topics)
+    this.offsets = new OffsetCoordinator({
+      ...parts,
+      systemTopics: this.systemTopics,
+      nativeMembers: () => Promise.resolve([]),
+    })
     for (const topic of parts.metadata.state.topics.values()) {
       this.runtimes.add(new TopicRuntime(this.context, topic, true))
       this.repairs.onTopicChanged(topic, undefined)
@@ -147,6 +155,10 @@ export class Broker {
         deleteRecords: recordDeleter(topics, records, parts.metadata),
         pendingDrop: (topicId) => this.lifecycle.dropping.get(topicId),
       }),
+      offsets: offsetsApi(
+        { systemTopics: this.systemTopics, calls: this.data.calls },
+        this.offsets,
+      ),
       cluster: clusterApi({ ...parts, options, topics, control, scrubber, replicaIndex }),
     }
   }

@@ -3,11 +3,13 @@
 
 import { CLUSTER_HANDLERS } from './handlers/cluster.ts'
 import type { Handler } from './handlers/handler.ts'
+import { OFFSET_HANDLERS } from './handlers/offsets.ts'
 import { RECORD_HANDLERS } from './handlers/records.ts'
 import { TOPIC_HANDLERS } from './handlers/topics.ts'
 
 const HANDLERS: ReadonlyMap<number, Handler> = new Map([
   ...CLUSTER_HANDLERS,
+  ...OFFSET_HANDLERS,
   ...RECORD_HANDLERS,
   ...TOPIC_HANDLERS,
 ])

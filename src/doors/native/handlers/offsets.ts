@@ -1,0 +1,35 @@
+// Handlers for committed offsets and group administration.
+
+import { EastGuardError } from '../../../base/errors.ts'
+import {
+  claimOffsets,
+  commitOffsets,
+  deleteGroup,
+  fetchOffsets,
+  listGroups,
+  resetOffsets,
+} from '../../../wire/native/group-offsets.ts'
+import { type HandlerEntry, handler } from './handler.ts'
+
+export const OFFSET_HANDLERS: readonly HandlerEntry[] = [
+  handler(claimOffsets, (api, context, request) => api.offsets.claim(context, request)),
+  handler(commitOffsets, async (api, context, request) => {
+    await api.offsets.commit(context, request)
+    return {}
+  }),
+  handler(fetchOffsets, async (api, context, { group, liveMembers }) => {
+    if (liveMembers) return api.offsets.describe(context, group)
+    const found = await api.offsets.fetch(context, group)
+    if (found !== undefined) return found
+    throw new EastGuardError('UNKNOWN_GROUP', `there is no group named '${group}'`)
+  }),
+  handler(resetOffsets, async (api, context, request) => {
+    await api.offsets.reset(context, request)
+    return {}
+  }),
+  handler(deleteGroup, async (api, context, { group }) => {
+    await api.offsets.delete(context, group)
+    return {}
+  }),
+  handler(listGroups, async (api, context) => ({ groups: await api.offsets.list(context) })),
+]
