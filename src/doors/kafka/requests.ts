@@ -4,9 +4,42 @@ import { EastGuardError } from '../../base/errors.ts'
 import { decodeHeader } from '../../wire/kafka/frame.ts'
 import { API_VERSIONS } from '../../wire/kafka/messages/api-versions.ts'
 import type { Handler, Session } from './handler.ts'
+import { alterConfigs } from './handlers/alter-configs.ts'
 import { apiVersions, unsupportedApiVersions } from './handlers/api-versions.ts'
+import { createPartitions } from './handlers/create-partitions.ts'
+import { createTopics } from './handlers/create-topics.ts'
+import { deleteTopics } from './handlers/delete-topics.ts'
+import { describeCluster } from './handlers/describe-cluster.ts'
+import { describeConfigs } from './handlers/describe-configs.ts'
+import { describeLogDirs } from './handlers/describe-log-dirs.ts'
+import { fetchRecords } from './handlers/fetch.ts'
+import { incrementalAlterConfigs } from './handlers/incremental-alter-configs.ts'
+import { initProducerId } from './handlers/init-producer-id.ts'
+import { listOffsets } from './handlers/list-offsets.ts'
+import { listPartitionReassignments } from './handlers/list-partition-reassignments.ts'
+import { metadata } from './handlers/metadata.ts'
+import { offsetForLeaderEpoch } from './handlers/offset-for-leader-epoch.ts'
+import { produce } from './handlers/produce.ts'
+import { SECURITY_DISABLED_HANDLERS } from './handlers/security-disabled.ts'
 
-const SERVED: readonly Handler[] = []
+const SERVED: readonly Handler[] = [
+  produce,
+  fetchRecords,
+  listOffsets,
+  offsetForLeaderEpoch,
+  initProducerId,
+  metadata,
+  describeCluster,
+  describeLogDirs,
+  listPartitionReassignments,
+  createTopics,
+  deleteTopics,
+  createPartitions,
+  describeConfigs,
+  alterConfigs,
+  incrementalAlterConfigs,
+  ...SECURITY_DISABLED_HANDLERS,
+]
 
 export const HANDLERS: ReadonlyMap<number, Handler> = new Map(
   [apiVersions(SERVED), ...SERVED].map((served) => [served.api.key, served]),

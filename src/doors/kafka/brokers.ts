@@ -1,0 +1,69 @@
+// The brokers and partition leaders as Kafka clients see them.
+
+import type { BrokerEndpoint } from '../../broker/api.ts'
+import type { NodeId } from '../../model/ids.ts'
+import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
+import type { Session } from './handler.ts'
+import { localTopic, openSegment, type TopicRef } from './topics.ts'
+
+export interface KafkaNode {
+  readonly nodeId: number
+  readonly host: string
+  readonly port: number
+  readonly rack: string | null
+}
+
+export interface CurrentLeader {
+  readonly leaderId: number
+  readonly leaderEpoch: number
+}
+
+/** A snapshot for one request, taken on first use. */
+export class Brokers {
+  private readonly session: Session
+  private snapshot: ReadonlyMap<NodeId, BrokerEndpoint> | undefined
+
+  constructor(session: Session) {
+    this.session = session
+  }
+
+  private get all(): ReadonlyMap<NodeId, BrokerEndpoint> {
+    const { broker, context } = this.session
+    return (this.snapshot ??= new Map(
+      broker.cluster.brokers(context).map((each) => [each.nodeId, each]),
+    ))
+  }
+
+  /** Every broker serves admin requests, so each names itself as the controller. */
+  get controllerId(): number {
+    return this.node(this.session.broker.identity.nodeId)?.nodeId ?? -1
+  }
+
+  /** Undefined unless the broker is alive and has a Kafka listener. */
+  node(id: NodeId | undefined): KafkaNode | undefined {
+    const known = id === undefined ? undefined : this.all.get(id)
+    if (known?.kafka === undefined || !known.isAlive) return undefined
+    return { nodeId: known.nodeNumber, ...known.kafka, rack: known.rackLabel || null }
+  }
+
+  nodes(): KafkaNode[] {
+    return [...this.all.keys()].flatMap((id) => this.node(id) ?? [])
+  }
+
+  /** Kafka broker ids, including those of brokers that are down. */
+  ids(nodes: readonly NodeId[]): number[] {
+    return nodes.flatMap((id) => this.all.get(id)?.nodeNumber ?? [])
+  }
+
+  /** The hint that lets a client change leader without a Metadata request. */
+  currentLeader(topic: TopicRef, partition: number, errorCode: number): CurrentLeader | undefined {
+    const hasMoved =
+      errorCode === KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER ||
+      errorCode === KAFKA_ERROR.FENCED_LEADER_EPOCH
+    const view = hasMoved ? localTopic(this.session, topic) : undefined
+    if (view === undefined || 'errorCode' in view) return undefined
+    const open = openSegment(view, partition)
+    const leader = this.node(open?.replicas[0])
+    return open && leader && { leaderId: leader.nodeId, leaderEpoch: open.segment }
+  }
+}
