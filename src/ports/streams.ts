@@ -58,13 +58,46 @@ export interface Listener {
   close(): Promise<void>
 }
 
+export interface PreSharedKey {
+  /** Names the key. Sent unencrypted. */
+  readonly identity: string
+  readonly key: Uint8Array
+}
+
+/** `plaintext`: the peer does not use TLS. `rejected`: the two sides share no key or cipher. */
+export type TlsFault = 'plaintext' | 'rejected' | 'other'
+
+export class TlsHandshakeError extends Error {
+  readonly fault: TlsFault
+
+  constructor(fault: TlsFault, message: string, options?: ErrorOptions) {
+    super(message, options)
+    this.fault = fault
+  }
+}
+
+/** Makes a listener accept only TLS 1.3 connections that prove one of `keys`. */
+export interface PskListenOptions {
+  readonly keys: readonly PreSharedKey[]
+  /** Sent to a peer that does not use TLS, before closing. */
+  readonly plaintextReply: Uint8Array
+  onRefused(from: Address, fault: TlsFault, why: string): void
+}
+
 export interface ConnectOptions {
+  /** Connects with TLS 1.3. A failed handshake rejects with TlsHandshakeError. */
+  readonly psk?: PreSharedKey
+  /** Includes the TLS handshake. */
   readonly timeoutMs: number
   readonly signal?: AbortSignal
 }
 
 export interface Streams {
-  listen(address: Address, onConnection: (connection: Connection) => void): Promise<Listener>
+  listen(
+    address: Address,
+    onConnection: (connection: Connection) => void,
+    psk?: PskListenOptions,
+  ): Promise<Listener>
   /** Rejects with an Error whose message names the address and the cause. */
   connect(address: Address, options: ConnectOptions): Promise<Connection>
 }

@@ -136,29 +136,28 @@ export class ClusterPort {
     if (oldest !== undefined) this.detecting.delete(oldest)
   }
 
-  private route(connection: Connection, kind: number): void {
-    const mine = kind === FRAME.SYNC || kind === FRAME.KEY_HELLO
-    if (mine && this.syncs.size < SYNCS_MAX) this.serve(connection, kind)
+  private route(connection: Connection, kind: number | 'tls'): void {
+    const mine = kind === FRAME.SYNC || kind === 'tls'
+    if (mine && this.syncs.size < SYNCS_MAX) this.serve(connection, kind === 'tls')
     else if (mine || this.onLink === undefined) connection.destroy()
     else this.onLink(connection)
   }
 
-  /** Reads one request frame and writes one response frame. */
-  private serve(connection: Connection, kind: number): void {
+  /** Answers one sync request, or refuses a TLS handshake. */
+  private serve(connection: Connection, isTls: boolean): void {
     const { ports, syncTimeoutMs } = this.options
-    const reader = new SyncReader(kind)
+    const reader = new SyncReader(FRAME.SYNC)
     const timer = ports.clock.after(syncTimeoutMs, () => connection.destroy())
-    let answered = false
+    let answered = isTls
     this.syncs.add(connection)
     connection.handle({
       onData: (chunk) => {
         const found = answered ? undefined : reader.read(chunk)
         if (found === undefined) return
         answered = true
-        const answer =
-          'fault' in found ? undefined : this.answer(kind, found.bytes, connection.remote)
+        const answer = 'fault' in found ? undefined : this.options.onSync(found.bytes)
         if (answer === undefined) return connection.destroy()
-        connection.write([answer])
+        connection.write([syncFrame(FRAME.SYNC_ANSWER, answer)])
         connection.end()
       },
       onClose: () => {
@@ -166,16 +165,10 @@ export class ClusterPort {
         this.syncs.delete(connection)
       },
     })
-  }
-
-  private answer(kind: number, asked: Uint8Array, from: Address): Uint8Array | undefined {
-    const { options } = this
-    if (kind === FRAME.KEY_HELLO) {
-      options.keyRefusals.report(from, NO_KEY)
-      return refusalFrame(NO_KEY)
-    }
-    const answer = options.onSync(asked)
-    return answer && syncFrame(FRAME.SYNC_ANSWER, answer)
+    if (!isTls) return
+    this.options.keyRefusals.report(connection.remote, NO_KEY)
+    connection.write([refusalFrame(NO_KEY)])
+    connection.end()
   }
 
   /** Closes the port. Connections already handed over stay open. */

@@ -5,12 +5,13 @@
 //       └─ timed out or closed ──> discarded
 
 import { concatBytes, EMPTY } from '../../base/bytes.ts'
+import { TLS_HANDSHAKE_RECORD } from '../../base/tls-records.ts'
 import type { Address, Connection, ConnectionHandlers } from '../../ports/streams.ts'
 import { peekKind } from '../../wire/peer/frame.ts'
 
 export interface DetectorOwner {
   /** Must synchronously attach handlers to the connection or destroy it. */
-  onDetected(arrival: ProtocolDetector, kind: number): void
+  onDetected(arrival: ProtocolDetector, kind: number | 'tls'): void
   /** Detection ended: the kind is known or the connection closed. */
   onFinished(arrival: ProtocolDetector): void
 }
@@ -42,7 +43,7 @@ export class ProtocolDetector implements Connection {
   private onBegin(chunk: Uint8Array): void {
     // The first chunk is nearly always enough and needs no copy.
     const begin = this.begin.length === 0 ? chunk : concatBytes([this.begin, chunk])
-    const kind = peekKind(begin)
+    const kind = begin[0] === TLS_HANDSHAKE_RECORD ? 'tls' : peekKind(begin)
     if (kind === undefined) {
       this.begin = begin.slice()
       return

@@ -1,4 +1,4 @@
-// One TCP connection.
+// One TCP connection, with or without TLS.
 //
 //   open ──end()──> ending ──sent, or no progress for a while──> closed ──> onClose()
 //     └──destroy(), error, other side gone──────────────────────────┘
@@ -8,7 +8,7 @@
 
 import type net from 'node:net'
 import { assert } from '../../base/assert.ts'
-import type { Address, Connection, ConnectionHandlers } from '../../ports/streams.ts'
+import type { Address, Connection, ConnectionHandlers, TlsSession } from '../../ports/streams.ts'
 import { gather } from '../gather.ts'
 import { networkError, showAddress } from './errors.ts'
 import type { ReadSink } from './receive-buffer.ts'
@@ -20,6 +20,7 @@ const END_STALL_MS = 5000
 
 export class TcpConnection implements Connection {
   readonly remote: Address
+  readonly tls: TlsSession | undefined
   highWaterBytes: number = HIGH_WATER_BYTES
   private readonly socket: net.Socket
   private readonly lender: ReadSink
@@ -41,7 +42,9 @@ export class TcpConnection implements Connection {
     lender: ReadSink,
     remote: Address,
     flushLater: (connection: TcpConnection) => void,
+    tls?: TlsSession,
   ) {
+    this.tls = tls
     this.socket = socket
     this.lender = lender
     this.remote = remote

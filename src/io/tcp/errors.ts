@@ -15,6 +15,7 @@ const MEANINGS: Readonly<Record<string, string>> = {
   ENETUNREACH: 'the network cannot be reached',
   ETIMEDOUT: 'timed out',
   EMFILE: 'this process has too many open files',
+  ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED: 'the broker requires a client certificate',
 }
 
 export function networkError(doing: string, cause: Error): Error {

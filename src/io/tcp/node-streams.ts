@@ -1,4 +1,4 @@
-// The streams port over TCP.
+// The streams port over TCP, with or without TLS.
 //
 // One event loop turn often answers hundreds of requests on a connection, and a system call for
 // each would cut throughput to a quarter. So `write` only queues. At the end of the turn
@@ -6,8 +6,21 @@
 
 import net from 'node:net'
 import { setImmediate } from 'node:timers'
+import tls from 'node:tls'
 import { assert } from '../../base/assert.ts'
-import type { Address, Connection, ConnectOptions, Listener, Streams } from '../../ports/streams.ts'
+import { TLS_REQUIRED_ALERT } from '../../base/tls-records.ts'
+import type {
+  Address,
+  Connection,
+  ConnectOptions,
+  Listener,
+  PskListenOptions,
+  Streams,
+  TlsSession,
+} from '../../ports/streams.ts'
+import { type ServerTls, TlsAcceptor } from '../tls/acceptor.ts'
+import { handshakeError } from '../tls/errors.ts'
+import { pskClient, pskServer } from '../tls/psk.ts'
 import { TcpConnection } from './connection.ts'
 import { networkError, showAddress } from './errors.ts'
 import { acceptWithSharedBuffer, type ReadSink, sharedBufferReads } from './receive-buffer.ts'
@@ -26,6 +39,19 @@ export const nodeStreams: Streams = { listen, connect }
 /** Like `nodeStreams`, but outgoing connections resolve host names with `lookup`. */
 export function nodeStreamsWith(lookup: net.LookupFunction): Streams {
   return { listen, connect: (address, options) => connect(address, options, lookup) }
+}
+
+/** Like `nodeStreams`, but listeners accept only TLS. */
+export function tlsServerStreams(server: ServerTls): Streams {
+  return {
+    connect,
+    listen: (address, onConnection, psk) => listen(address, onConnection, psk, server),
+  }
+}
+
+/** Like `nodeStreams`, but outgoing connections use TLS. */
+export function tlsClientStreams(client: tls.ConnectionOptions): Streams {
+  return { listen, connect: (address, options) => connect(address, options, undefined, client) }
 }
 
 /** The connections that were written to in this turn. */
@@ -49,13 +75,32 @@ function newReadSink(): ReadSink {
   }
 }
 
+/** Does not use the shared buffer: TLS keeps decrypting after `pause`, so Node has to buffer. */
+function tlsConnection(socket: net.Socket, remote: Address, session: TlsSession): Connection {
+  const sink = newReadSink()
+  socket.pause().on('data', (chunk: Buffer) => {
+    // Receivers copy with `slice`, which on a Buffer returns a view.
+    sink.onChunk(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length))
+  })
+  return new TcpConnection(socket, sink, remote, flushLater, session)
+}
+
 function listen(
   address: Address,
   onConnection: (connection: Connection) => void,
+  psk?: PskListenOptions,
+  certificate?: ServerTls,
 ): Promise<Listener> {
+  const serverTls = psk === undefined ? certificate : pskServer(psk)
+  const acceptor =
+    serverTls &&
+    new TlsAcceptor(serverTls, psk?.plaintextReply ?? TLS_REQUIRED_ALERT, (socket, from, session) =>
+      onConnection(tlsConnection(socket, from, session)),
+    )
   return new Promise((resolve, reject) => {
     const options = { allowHalfOpen: true, noDelay: true, pauseOnConnect: true, ...KEEP_ALIVE }
     const server = net.createServer(options, (accepted) => {
+      if (acceptor !== undefined) return acceptor.accept(accepted)
       const lender = newReadSink()
       const socket = acceptWithSharedBuffer(accepted, lender)
       const remote = { host: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 }
@@ -75,6 +120,7 @@ function listen(
         // The port is free at once; waiting for the callback would wait for every open connection.
         close: async () => {
           server.close()
+          acceptor?.close()
         },
       })
     })
@@ -85,7 +131,9 @@ function connect(
   address: Address,
   options: ConnectOptions,
   lookup?: net.LookupFunction,
+  certificates?: tls.ConnectionOptions,
 ): Promise<Connection> {
+  const clientTls = options.psk === undefined ? certificates : pskClient(options.psk)
   return new Promise((resolve, reject) => {
     const doing = `cannot connect to ${showAddress(address)}`
     const { signal, timeoutMs } = options
@@ -94,14 +142,14 @@ function connect(
       return
     }
     const lender = newReadSink()
-    const socket = net.connect({
+    let socket = net.connect({
       ...KEEP_ALIVE,
       host: address.host,
       port: address.port,
       allowHalfOpen: true,
       noDelay: true,
       lookup,
-      onread: sharedBufferReads(lender),
+      ...(clientTls === undefined && { onread: sharedBufferReads(lender) }),
     })
     socket.pause()
     const settle = (): void => {
@@ -115,7 +163,8 @@ function connect(
       socket.destroy()
       reject(error)
     }
-    const fail = (error: Error): void => giveUp(networkError(doing, error))
+    const fail = (error: Error): void =>
+      giveUp((socket instanceof tls.TLSSocket ? handshakeError : networkError)(doing, error))
     const abort = (): void => giveUp(new Error(`${doing}: aborted`, { cause: signal?.reason }))
     const timer = setTimeout(() => {
       giveUp(new Error(`${doing}: timed out after ${timeoutMs} ms`))
@@ -123,8 +172,24 @@ function connect(
     socket.once('error', fail)
     signal?.addEventListener('abort', abort, { once: true })
     socket.once('connect', () => {
-      settle()
-      resolve(new TcpConnection(socket, lender, address, flushLater))
+      if (clientTls === undefined) {
+        settle()
+        return resolve(new TcpConnection(socket, lender, address, flushLater))
+      }
+      socket = startTls(socket.off('error', fail), address.host, clientTls).once('error', fail)
+      socket.once('secureConnect', () => {
+        settle()
+        resolve(tlsConnection(socket, address, {}))
+      })
     })
   })
+}
+
+function startTls(socket: net.Socket, host: string, options: tls.ConnectionOptions): net.Socket {
+  // The certificate is checked against `name`. Server name indication allows no IP addresses.
+  const name = options.host ?? host
+  const servername = net.isIP(name) === 0 ? name : undefined
+  const secure = tls.connect({ ...options, socket, host: name, servername })
+  // Node reports a corrupt record or a fatal alert, but leaves the socket open.
+  return secure.on('error', () => secure.destroy())
 }

@@ -17,7 +17,8 @@ import { Gate } from './gate.ts'
 import { type LinkConditions, Links } from './links.ts'
 import { type ConnectionCounts, SimConnection } from './sim-connection.ts'
 import { type PacketCounts, simDatagrams } from './sim-datagrams.ts'
-import { type Acceptor, type Caller, type DialCounts, dial } from './sim-dial.ts'
+import type { Acceptor, Caller, DialCounts } from './sim-dial.ts'
+import { dialWithTls } from './sim-tls.ts'
 
 export interface NetworkOptions {
   readonly clock: SimClock
@@ -138,9 +139,9 @@ class Network implements SimNetwork {
       connect: (to, far) => this.connect(host, to, gate, far.gate),
     }
     return {
-      listen: async (address, onConnection) =>
-        this.bind(this.acceptors, address, { gate, accept: onConnection }),
-      connect: (address, options) => dial(caller, address, options),
+      listen: async (address, onConnection, psk) =>
+        this.bind(this.acceptors, address, { gate, psk, accept: onConnection }),
+      connect: (address, options) => dialWithTls(caller, address, options),
     }
   }
 

@@ -1,7 +1,7 @@
 // Simulated TCP handshake. A lost SYN is retried with exponential back-off, so an unreachable host
 // causes a timeout, never a refusal.
 
-import type { Address, Connection, ConnectOptions } from '../../ports/streams.ts'
+import type { Address, Connection, ConnectOptions, PskListenOptions } from '../../ports/streams.ts'
 import type { SimClock } from './clock.ts'
 import type { Gate } from './gate.ts'
 import type { Link } from './links.ts'
@@ -10,6 +10,7 @@ import type { SimConnection } from './sim-connection.ts'
 /** A listener and the gate of its process. */
 export interface Acceptor {
   readonly gate: Gate
+  readonly psk?: PskListenOptions | undefined
   readonly accept: (connection: Connection) => void
 }
 

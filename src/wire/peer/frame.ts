@@ -10,7 +10,6 @@
 //   6 messages   message.ts, one after another to the end of the frame
 //   7 sync       wire/swim/sync.ts   dialer -> acceptor, the only frame; needs no hello
 //   8 answer     wire/swim/sync.ts   acceptor -> dialer, then it closes
-//   9 key hello, 10 key welcome      key-hello.ts; sent first if a cluster key is set
 //
 // `length` counts the bytes after it. The CRC is needed because TCP's checksum has only 16 bits and
 // is recomputed by middleboxes; nothing else would detect a flipped bit in a term or vote. A
@@ -32,8 +31,6 @@ export const FRAME = {
   MESSAGES: 6,
   SYNC: 7,
   SYNC_ANSWER: 8,
-  KEY_HELLO: 9,
-  KEY_WELCOME: 10,
 } as const
 
 /** Largest accepted frame, excluding the length field. */

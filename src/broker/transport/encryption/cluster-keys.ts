@@ -5,21 +5,21 @@
 //   encrypts with       old          old           new           new
 //   decrypts with       old          both          both          new
 //
-// A key is never used directly. Subkeys are derived per packet and per connection direction, and so
-// is the key id sent on the wire.
+// A key is never used directly. Subkeys are derived for each packet and for TLS, and so is the key
+// id sent on the wire.
 
-import { EMPTY, equalBytes } from '../../../base/bytes.ts'
+import { EMPTY, toHex } from '../../../base/bytes.ts'
 import type { Random } from '../../../ports/random.ts'
 import type { Secrets } from '../../../ports/secrets.ts'
-import { KEY_NAME_BYTES } from '../../../wire/peer/key-hello.ts'
+import type { PreSharedKey } from '../../../ports/streams.ts'
 
-/** Derivation label for key ids; separates them from other uses of the same secret. */
-const NAME = 'eastguard cluster key name 1'
+/** Derivation labels, which separate the uses of the same secret. */
+const IDENTITY_LABEL = 'eastguard tls identity 1'
+const PSK_LABEL = 'eastguard tls key 1'
 
 export interface ClusterKey {
   readonly secret: Uint8Array
-  /** Public key id. It reveals nothing about the secret. */
-  readonly name: Uint8Array
+  readonly psk: PreSharedKey
 }
 
 export class ClusterKeys {
@@ -37,16 +37,15 @@ export class ClusterKeys {
     const { secrets, random } = ports
     const keyOf = (secret: Uint8Array): ClusterKey => ({
       secret,
-      name: secrets.derive(secret, EMPTY, NAME).subarray(0, KEY_NAME_BYTES),
+      psk: {
+        identity: toHex(secrets.derive(secret, EMPTY, IDENTITY_LABEL)),
+        key: secrets.derive(secret, EMPTY, PSK_LABEL),
+      },
     })
     const [first, ...others] = keys
     this.secrets = secrets
     this.random = random
     this.first = keyOf(first)
     this.all = [this.first, ...others.map(keyOf)]
-  }
-
-  named(name: Uint8Array): ClusterKey | undefined {
-    return this.all.find((key) => equalBytes(key.name, name))
   }
 }

@@ -1,0 +1,136 @@
+// The certificate of the client listeners, reloaded when its files change.
+//
+// The files are polled, because file watchers miss the symbolic link swap by which Kubernetes and
+// certbot renew them. Files that are invalid, or only half replaced, leave the old certificate in
+// use. Open connections are unaffected.
+
+import { readFileSync } from 'node:fs'
+import { readFile } from 'node:fs/promises'
+import type { TlsOptions } from 'node:tls'
+import { messageOf } from '../../base/errors.ts'
+import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
+import type { Clock, Timer } from '../../ports/clock.ts'
+import type { Log } from '../../ports/log.ts'
+import type { Address, TlsFault } from '../../ports/streams.ts'
+import type { ServerTls } from './acceptor.ts'
+import { type Credentials, checkCredentials } from './credentials.ts'
+
+const POLL_MS = 2000
+const DAY_MS = 24 * 60 * 60 * 1000
+const EXPIRY_WARNING_MS = 14 * DAY_MS
+
+export interface TlsFiles {
+  readonly cert: string
+  readonly key: string
+  /** If set, clients are asked for a certificate signed by one of these authorities. */
+  readonly ca: string | undefined
+  readonly requireClientCertificate: boolean
+}
+
+interface Loaded {
+  readonly options: TlsOptions
+  readonly expires: Date
+}
+
+/** Throws an Error that names the configuration key and the file. */
+export function loadTlsFiles(files: TlsFiles): Loaded {
+  const read = (part: keyof Credentials): string | undefined => {
+    const path = files[part]
+    try {
+      return path === undefined ? undefined : readFileSync(path, 'utf8')
+    } catch (cause) {
+      throw new Error(`tls_${part}_file cannot be read: ${messageOf(cause)}`, { cause })
+    }
+  }
+  return parse(files, { cert: read('cert'), key: read('key'), ca: read('ca') })
+}
+
+function parse(files: TlsFiles, pem: Credentials): Loaded {
+  const leaf = checkCredentials(pem, {
+    cert: `tls_cert_file (${files.cert})`,
+    key: `tls_key_file (${files.key})`,
+    ca: `tls_ca_file (${files.ca})`,
+  })
+  return {
+    expires: new Date(leaf?.validTo ?? 0),
+    options: {
+      ...pem,
+      minVersion: 'TLSv1.2',
+      requestCert: pem.ca !== undefined,
+      rejectUnauthorized: files.requireClientCertificate,
+    },
+  }
+}
+
+export class ServerCertificate implements ServerTls {
+  private readonly files: TlsFiles
+  private readonly clock: Clock
+  private readonly log: Log
+  private readonly refusalLog = new LogRateLimiter(60_000, 64)
+  private readonly expiryLog = new LogRateLimiter(DAY_MS, 4)
+  private loaded: Loaded
+  private lastFailure = ''
+  private timer: Timer | undefined
+
+  /** Throws as `loadTlsFiles` does. */
+  constructor(files: TlsFiles, clock: Clock, log: Log) {
+    this.files = files
+    this.clock = clock
+    this.log = log
+    this.loaded = loadTlsFiles(files)
+    this.poll()
+  }
+
+  get options(): TlsOptions {
+    return this.loaded.options
+  }
+
+  onRefused(address: Address, _fault: TlsFault, why: string): void {
+    const suppressed = this.refusalLog.next(`${address.host} ${why}`, this.clock.monotonic())
+    if (suppressed === undefined) return
+    this.log.warn('a TLS handshake with a client failed', { address, why, suppressed })
+  }
+
+  /** Never rejects. */
+  async reload(): Promise<void> {
+    const { files, options } = this
+    try {
+      const cert = await readFile(files.cert, 'utf8')
+      const key = await readFile(files.key, 'utf8')
+      const ca = files.ca === undefined ? undefined : await readFile(files.ca, 'utf8')
+      if (cert !== options.cert || key !== options.key || ca !== options.ca) {
+        this.loaded = parse(files, { cert, key, ca })
+        this.log.info('reloaded the TLS files', { expires: this.loaded.expires.toISOString() })
+      }
+      this.lastFailure = ''
+    } catch (error) {
+      const why = messageOf(error)
+      if (why === this.lastFailure) return
+      this.lastFailure = why
+      this.log.warn('cannot reload the TLS files; the previous ones stay in use', { why })
+    }
+  }
+
+  close(): void {
+    this.timer?.cancel()
+    this.timer = undefined
+  }
+
+  private poll(): void {
+    this.warnOfExpiry()
+    this.timer = this.clock.after(POLL_MS, () => {
+      void this.reload().then(() => {
+        if (this.timer !== undefined) this.poll()
+      })
+    })
+  }
+
+  private warnOfExpiry(): void {
+    const { expires } = this.loaded
+    const leftMs = expires.getTime() - Date.now()
+    if (leftMs > EXPIRY_WARNING_MS) return
+    const message = `the TLS certificate ${leftMs < 0 ? 'has expired' : 'expires soon'}: renew it`
+    if (this.expiryLog.next(message, this.clock.monotonic()) === undefined) return
+    this.log.warn(message, { file: this.files.cert, expires: expires.toISOString() })
+  }
+}
