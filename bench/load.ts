@@ -3,6 +3,7 @@
 // After a refusal it waits for what is still on its way, asks who leads now, and goes on there.
 
 import { connect, type Socket } from 'node:net'
+import { connect as connectTls } from 'node:tls'
 import { build, type Histogram } from 'hdr-histogram-js'
 import { pause } from '../test/support/time.ts'
 
@@ -17,6 +18,8 @@ export interface Load {
   readonly port: number
   /** Who leads after a refusal; by default nobody else does. */
   readonly leader?: () => Promise<number>
+  /** If set, connects with TLS and trusts this certificate authority. */
+  readonly ca?: string | undefined
   readonly hello: Uint8Array
   /** One encoded PRODUCE request with one batch. */
   readonly frame: Uint8Array
@@ -110,7 +113,10 @@ class Client {
   }
 
   private connect(): Socket {
-    const socket = connect({ port: this.port, host: '127.0.0.1', noDelay: true })
+    const { ca } = this.load
+    const address = { port: this.port, host: '127.0.0.1' }
+    const socket: Socket = ca === undefined ? connect(address) : connectTls({ ...address, ca })
+    socket.setNoDelay()
     socket.on('connect', () => socket.write(this.load.hello))
     socket.on('data', (chunk) => this.receive(chunk))
     return socket

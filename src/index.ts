@@ -38,6 +38,7 @@ export type {
   UnreadableRecords,
 } from './client/api.ts'
 export { keyHash as xxh32 } from './client/key-hash.ts'
+export type { TlsOptions } from './client/tls-options.ts'
 export type { BrokerUsage } from './model/broker-usage.ts'
 export type { BrokerView, NodeRole, RangeView, SegmentView, TopicView } from './model/metadata.ts'
 export type { Acks, Tier, TopicPolicy } from './model/policy.ts'

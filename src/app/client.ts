@@ -9,16 +9,17 @@ import { nodeCompute } from '../io/compute/node-compute.ts'
 import { pinoLog } from '../io/log/pino-log.ts'
 import { streamWriter } from '../io/log/stream-writer.ts'
 import { systemRandom } from '../io/random/system-random.ts'
-import { nodeStreams } from '../io/tcp/node-streams.ts'
 import type { Log } from '../ports/log.ts'
+import { clientStreams } from './client-tls.ts'
 
 /** A client of one cluster. Connects on first use. Release it with `close()` or `await using`. */
 export class EastGuard extends EastGuardClient {
   constructor(options: ClientOptions = {}) {
+    const given = optionalObject('the options argument of a client', options)
     super(
-      { hostLabel: hostname(), ...optionalObject('the options argument of a client', options) },
+      { hostLabel: hostname(), ...given },
       {
-        streams: nodeStreams,
+        streams: clientStreams(given['tls']),
         clock: systemClock({ keepAlive: true }),
         random: systemRandom(),
         compute: nodeCompute,

@@ -11,6 +11,7 @@ import { ask } from './shell/ask.ts'
 import { runRepl } from './shell/repl.ts'
 import { Clients, runCommand, type Session } from './shell/run.ts'
 import { runScript } from './shell/script.ts'
+import { takeTlsFlags, tlsFromFlags } from './tls-flags.ts'
 
 interface Leading {
   readonly seeds: string | undefined
@@ -47,7 +48,8 @@ async function askOnce(question: string, interrupt: AbortController): Promise<bo
 }
 
 async function main(): Promise<number> {
-  const { seeds, json, words } = leadingOptions(process.argv.slice(2))
+  const tls = takeTlsFlags(process.argv.slice(2))
+  const { seeds, json, words } = leadingOptions(tls.rest)
   const interactive = process.stdin.isTTY === true && process.stdout.isTTY === true
   const out = terminalOutput(json)
   const interrupt = new AbortController()
@@ -61,6 +63,7 @@ async function main(): Promise<number> {
       new EastGuard({
         seeds: list,
         clientName: 'eg-cli',
+        tls: tlsFromFlags(tls.flags, process.env),
         ...localityFromEnv(process.env),
         log,
       }),

@@ -10,6 +10,7 @@ import type { Acks, TopicPolicy } from '../model/policy.ts'
 import type { ScrubCounts, ScrubStatus } from '../model/scrub.ts'
 import type { Forceable } from '../model/segment-ends.ts'
 import type { Log } from '../ports/log.ts'
+import type { TlsOptions } from './tls-options.ts'
 
 /** Options common to all admin calls. */
 export interface CallOptions {
@@ -28,6 +29,8 @@ export type ClientLog = Omit<Log, 'child'>
 export interface ClientOptions {
   /** Bootstrap brokers as `host:port`; the rest are discovered. Default `['127.0.0.1:2921']`. */
   readonly seeds?: readonly string[]
+  /** Connects with TLS and verifies the brokers' certificates. Default false. */
+  readonly tls?: boolean | TlsOptions | undefined
   /** Identifies the client in broker logs. Default 'eastguard-sdk'. */
   readonly clientName?: string
   /** Timeout of one connection attempt, including the handshake. Default 5,000 ms. */

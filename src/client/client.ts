@@ -41,6 +41,8 @@ const OPTIONS = z.object({
   requestTimeoutMs: milliseconds(1).default(30_000),
   backoffMs: milliseconds(1).default(50),
   backoffMaxMs: milliseconds(1).default(1000),
+  // Validated and applied by app/client-tls.ts.
+  tls: z.unknown().optional(),
   hostLabel: text().default(''),
   rackLabel: text().default(''),
   log: z
@@ -57,6 +59,7 @@ export class EastGuardClient implements Client {
   constructor(options: ClientOptions, ports: ClientPorts) {
     const {
       log = ports.log,
+      tls: _tls,
       hostLabel,
       rackLabel,
       ...settings

@@ -26,6 +26,7 @@ import { type Call, HELLO_REQUEST_ID, PendingCalls, type Reply } from './calls.t
 import { KeepAlive } from './keep-alive.ts'
 import type { ClientPorts } from './ports.ts'
 import { aborted } from './timing.ts'
+import { closedBeforeHandshake, tlsRequired } from './tls-errors.ts'
 
 /** Receives the pushed frames of an open stream, then at most one connection error. */
 export interface StreamHandler {
@@ -381,7 +382,7 @@ export class BrokerConnection {
         this.dispatch(frame)
       })
     } catch (cause) {
-      this.drop(stream, this.protocolError(cause, answered))
+      this.drop(stream, tlsRequired(this.name, chunk) ?? this.protocolError(cause, answered))
     }
     this.writeWaiting()
   }
@@ -428,7 +429,7 @@ export class BrokerConnection {
     const greeted = this.state === 'ready'
     const message = greeted
       ? `the connection to ${this.name} was lost: ${why}`
-      : `no connection to ${this.name}: ${why} before the handshake; it may be starting or stopping, or the port is not its client_port`
+      : closedBeforeHandshake(this.name, why, this.stream?.tls !== undefined)
     const code = greeted ? 'CONNECTION_LOST' : 'CONNECTION_FAILED'
     this.resetAfterFailure(new EastGuardError(code, message, { cause }))
   }

@@ -27,6 +27,8 @@ export interface ServerPorts {
   /** The data directory. */
   readonly disk: Disk
   readonly streams: Streams
+  /** Replaces `streams` for the client listeners, to give them TLS. */
+  readonly clientStreams?: Streams
   readonly datagrams: Datagrams
   readonly http: Http
   readonly log: Log

@@ -13,12 +13,12 @@ import { nodeStreamsWith } from '../../io/tcp/node-streams.ts'
 import { nodeDatagrams } from '../../io/udp/node-datagrams.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { Log } from '../../ports/log.ts'
-import { startServer } from '../../server/server.ts'
 import { replicationOptions } from '../../server/startup/replication.ts'
 import type { BrokerHooks, RunningBroker, ServerSettings } from '../../server/types.ts'
 import type { ResolvedConfig } from '../config/key.ts'
 import { CLUSTER_PORT_DEFAULT, defaultPolicy } from '../config/load.ts'
 import { clientsMax, delayedOpenLogger, openFilesMax, segmentFilesWithin } from './open-files.ts'
+import { startServerWithTls } from './tls.ts'
 
 export interface LocalServerOptions {
   readonly config: ResolvedConfig
@@ -52,7 +52,7 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
   const disk = fileDisk(config.dataDir, delayedOpenLogger(clock, log))
   const hosts = new HostCache(clock, log)
   const fileLimit = openFilesMax()
-  return startServer({
+  return startServerWithTls(config, {
     ports: {
       clock,
       random: systemRandom(),

@@ -9,8 +9,14 @@ export type Environment = Readonly<Record<string, string | undefined>>
 const PREFIX = 'EASTGUARD_'
 /** Variables with our prefix that belong to eg-cli. */
 const CLIENT_VARIABLES: ReadonlySet<string> = new Set(['EASTGUARD_SEEDS', 'EASTGUARD_HISTORY'])
-/** Variables that are read only with the prefix, because shells often set the bare name. */
-const NEVER_BARE: ReadonlySet<string> = new Set(['HOST'])
+/** Variables that are read only with the prefix, because other programs use the bare name. */
+const NEVER_BARE: ReadonlySet<string> = new Set([
+  'HOST',
+  'TLS_CERT_FILE',
+  'TLS_KEY_FILE',
+  'TLS_CA_FILE',
+  'TLS_CLIENT_AUTH',
+])
 
 /** Kubernetes sets these in every pod, prefixed with the name of each Service in the namespace. */
 const SERVICE_LINK = /_(SERVICE_(HOST|PORT(_\w+)?)|PORT_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)$/
@@ -38,6 +44,7 @@ export function unknownVariableWarnings(env: Environment): string[] {
   const known = new Set([...CONFIG_KEYS.map(variableOf), ...CLIENT_VARIABLES])
   return Object.keys(env)
     .filter((name) => name.startsWith(PREFIX) && !known.has(name))
+    .filter((name) => !name.startsWith('EASTGUARD_CLIENT_TLS'))
     .filter((name) => isSet(env, name) && !SERVICE_LINK.test(name))
     .map((name) => {
       const near = nearestName(name.slice(PREFIX.length).toLowerCase(), CONFIG_KEYS)

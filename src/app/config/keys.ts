@@ -13,12 +13,14 @@ import { MAINTENANCE_KEYS } from './keys/maintenance.ts'
 import { MEMORY_KEYS } from './keys/memory.ts'
 import { PORT_KEYS } from './keys/ports.ts'
 import { REPLICATION_KEYS } from './keys/replication.ts'
+import { TLS_KEYS } from './keys/tls.ts'
 import { TOPIC_DEFAULT_KEYS } from './keys/topic-defaults.ts'
 import { WAL_KEYS } from './keys/wal.ts'
 
 type Keys = typeof IDENTITY_KEYS &
   typeof PORT_KEYS &
   typeof CLUSTER_KEYS &
+  typeof TLS_KEYS &
   typeof TOPIC_DEFAULT_KEYS &
   typeof REPLICATION_KEYS &
   typeof WAL_KEYS &
@@ -31,6 +33,7 @@ export const KEYS: Keys = {
   ...IDENTITY_KEYS,
   ...PORT_KEYS,
   ...CLUSTER_KEYS,
+  ...TLS_KEYS,
   ...TOPIC_DEFAULT_KEYS,
   ...REPLICATION_KEYS,
   ...WAL_KEYS,

@@ -26,6 +26,7 @@ import {
   type ResolvedConfig,
 } from './key.ts'
 import { KEYS } from './keys.ts'
+import { tlsFaults } from './tls.ts'
 import { parseValue } from './values.ts'
 
 export interface ConfigSource {
@@ -86,7 +87,7 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
   }
   if (faults.length > 0) throw invalidConfig(faults)
   const config = derive(values, inputs.machineName ?? hostname())
-  faults.push(...relationFaults(config))
+  faults.push(...relationFaults(config), ...tlsFaults(config))
   const clusterKeys = readClusterKeys(config, inputs.readFile, faults)
   if (faults.length > 0) throw invalidConfig(faults)
   return {
@@ -189,6 +190,9 @@ function derive(values: Record<string, ConfigValue>, machineName: string): Resol
     advertiseKafkaHost: socketHost((values['advertiseKafkaHost'] as string | undefined) ?? ''),
     rackLabel: values['rackLabel'] ?? '',
     clusterKey: values['clusterKey'] ?? '',
+    tlsCertFile: values['tlsCertFile'] ?? '',
+    tlsKeyFile: values['tlsKeyFile'] ?? '',
+    tlsCaFile: values['tlsCaFile'] ?? '',
     clusterKeyFile: values['clusterKeyFile'] ?? '',
   } as unknown as ResolvedConfig
 }

@@ -13,6 +13,7 @@ import { addScrubCommand } from '../commands/scrub.ts'
 import { addTopicCommands } from '../commands/topics.ts'
 import type { CommandContext } from '../context.ts'
 import { rootCommand, throwErrors } from '../grammar.ts'
+import { addTlsFlags } from '../tls-flags.ts'
 
 export interface GlobalOptions {
   readonly seeds?: string
@@ -37,6 +38,7 @@ export function buildProgram(
     .option('--json', 'results as JSON, for programs')
     .helpCommand('help [command]', 'explain a command')
     .showSuggestionAfterError()
+  addTlsFlags(program)
   const give = (): CommandContext => context(program.opts<GlobalOptions>())
   addTopicCommands(program, give)
   addRangeCommands(program, give)

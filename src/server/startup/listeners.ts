@@ -23,9 +23,11 @@ export interface Listeners extends Omit<ProtocolListener, 'listen'> {
 }
 
 export async function bindListeners(
-  { ports, settings }: ServerOptions,
+  { ports: serverPorts, settings }: ServerOptions,
   shutdown: ShutdownStack,
 ): Promise<Listeners> {
+  // With TLS configured, every listener gets it through these ports.
+  const ports = { ...serverPorts, streams: serverPorts.clientStreams ?? serverPorts.streams }
   const listeners: ProtocolListener[] = []
   const bind = (listener: ProtocolListener, port: number): Promise<Address> => {
     listeners.push(listener)

@@ -1,0 +1,103 @@
+// The TLS flags of eg-cli. They apply to the whole session, so they are taken out of the command
+// line before it is parsed.
+
+import type { Command } from 'commander'
+import { checkClientCredentials } from '../app/client-tls.ts'
+import { readTextFile } from '../app/config/file.ts'
+import { messageOf } from '../base/errors.ts'
+import type { TlsOptions } from '../client/tls-options.ts'
+import { UsageError } from './failure.ts'
+
+const FLAGS = [
+  ['--tls', '', 'connect with TLS; implied by the other --tls flags'],
+  ['--tls-ca-file', ' <path>', 'certificate authorities to trust, in PEM'],
+  ['--tls-cert-file', ' <path>', 'client certificate, in PEM'],
+  ['--tls-key-file', ' <path>', 'private key of the client certificate'],
+  ['--tls-server-name', ' <name>', "name to expect in the brokers' certificates"],
+  ['--tls-insecure', '', "do not verify the brokers' certificates"],
+] as const
+
+type Flag = (typeof FLAGS)[number][0]
+type TlsFlags = Partial<Record<Flag, string>>
+
+/** Not EASTGUARD_TLS_*: a broker in the same environment reads its own files from those. */
+function variableOf(flag: Flag): string {
+  return `EASTGUARD_CLIENT_${flag.slice(2).replaceAll('-', '_').toUpperCase()}`
+}
+
+/** Lists the flags in the help, and rejects them inside the REPL and scripts. */
+export function addTlsFlags(program: Command): void {
+  for (const [flag, value, help] of FLAGS) {
+    program.option(`${flag}${value}`, `${help} (${variableOf(flag)})`)
+    program.on(`option:${flag.slice(2)}`, () => {
+      throw new UsageError(`${flag} applies to the whole session: give it when starting eg-cli`)
+    })
+  }
+}
+
+export function takeTlsFlags(words: readonly string[]): { flags: TlsFlags; rest: string[] } {
+  const flags: TlsFlags = {}
+  const rest: string[] = []
+  const left = [...words]
+  for (let word = left.shift(); word !== undefined; word = left.shift()) {
+    if (word === '--') return { flags, rest: [...rest, word, ...left] }
+    const [name, inline] = word.split(/=(.*)/s)
+    const [flag, argument] = FLAGS.find(([known]) => known === name) ?? []
+    const value = flag && (inline ?? (argument === '' ? 'true' : left.shift()))
+    if (flag === undefined || value === undefined) rest.push(word)
+    else flags[flag] = value
+  }
+  return { flags, rest }
+}
+
+/** Reads the files. Returns false if TLS is off. */
+export function tlsFromFlags(
+  flags: TlsFlags,
+  env: Readonly<Record<string, string | undefined>>,
+): TlsOptions | false {
+  const get = (flag: Flag): string | undefined => {
+    const variable = env[variableOf(flag)]
+    return flags[flag] ?? (variable === '' ? undefined : variable)
+  }
+  const nameOf = (flag: Flag): string =>
+    flag in flags || get(flag) === undefined ? flag : variableOf(flag)
+  const isOn = (flag: Flag): boolean => parseSwitch(nameOf(flag), get(flag) ?? 'false')
+  const read = (flag: Flag): string | undefined => readPem(nameOf(flag), get(flag))
+  if (!FLAGS.some(([flag, value]) => (value === '' ? isOn(flag) : get(flag) !== undefined))) {
+    return false
+  }
+  const pem = {
+    ca: read('--tls-ca-file'),
+    cert: read('--tls-cert-file'),
+    key: read('--tls-key-file'),
+  }
+  checkClientCredentials(pem, {
+    ca: nameOf('--tls-ca-file'),
+    cert: nameOf('--tls-cert-file'),
+    key: nameOf('--tls-key-file'),
+  })
+  return {
+    ...pem,
+    servername: get('--tls-server-name'),
+    rejectUnauthorized: !isOn('--tls-insecure'),
+  }
+}
+
+function parseSwitch(name: string, value: string): boolean {
+  if (/^(true|yes|on|1)$/i.test(value)) return true
+  if (/^(false|no|off|0)$/i.test(value)) return false
+  throw new UsageError(`${name} must be true or false`)
+}
+
+function readPem(name: string, path: string | undefined): string | undefined {
+  if (path === undefined) return undefined
+  if (path.includes('-----BEGIN')) throw new UsageError(`${name} takes a file name, not PEM text`)
+  let text: string | undefined
+  try {
+    text = readTextFile(path)
+  } catch (error) {
+    throw new UsageError(`${name}: cannot read '${path}': ${messageOf(error)}`)
+  }
+  if (text === undefined) throw new UsageError(`${name}: the file '${path}' does not exist`)
+  return text
+}
