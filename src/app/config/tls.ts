@@ -6,8 +6,10 @@ import type { ResolvedConfig } from './key.ts'
 
 /** Undefined if TLS is off. */
 export function tlsFilesOf(config: ResolvedConfig): TlsFiles | undefined {
-  const { tlsCertFile: cert, tlsKeyFile: key, tlsCaFile: ca, tlsClientAuth } = config
-  const requireClientCertificate = tlsClientAuth === 'required'
+  const cert = config.tlsCertFile
+  const key = config.tlsKeyFile
+  const ca = config.tlsCaFile
+  const requireClientCertificate = config.tlsClientAuth === 'required'
   if (cert === '' && key === '' && ca === '' && !requireClientCertificate) return undefined
   return { cert, key, ca: ca === '' ? undefined : ca, requireClientCertificate }
 }
