@@ -11,3 +11,8 @@ export const ASSIGNMENTS_TOPIC = '__eastguard_assignments'
 export function groupPartition(group: string): number {
   return partitionOf(utf8(group), SYSTEM_PARTITIONS)
 }
+
+/** The number of topics, not counting the system topics. */
+export function userTopicCount(byName: ReadonlyMap<string, unknown>): number {
+  return byName.size - Number(byName.has(OFFSETS_TOPIC)) - Number(byName.has(ASSIGNMENTS_TOPIC))
+}

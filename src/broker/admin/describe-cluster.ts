@@ -4,6 +4,8 @@ import type { MetadataView } from '../../core/metadata/types.ts'
 import type { DescribeClusterResponse } from '../../model/cluster-admin.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { RedirectBroker } from '../../model/redirect.ts'
+import { userTopicCount } from '../../model/system-topics.ts'
+import { isSystemTopic } from '../../model/topic-name.ts'
 import type { DiskSpace } from '../../ports/disk.ts'
 import type { BrokerOptions, PeerInfo } from '../common/options.ts'
 import type { RangeAlert } from '../coordinator/types.ts'
@@ -37,13 +39,14 @@ export function describeCluster(
   let ranges = 0
   let segments = 0
   for (const topic of state.topics.values()) {
+    if (isSystemTopic(topic.name)) continue
     ranges += topic.active.length
     for (const range of topic.ranges) segments += range.segments.length
   }
   const shards = leaderships(options)
   return {
     clusterId: options.clusterId,
-    topics: state.topics.size,
+    topics: userTopicCount(state.topicsByName),
     ranges,
     segments,
     shards: shards.length,

@@ -9,7 +9,7 @@ import type { NodeId, TopicId } from '../../model/ids.ts'
 import { minInsyncDefault, type TopicPolicy } from '../../model/policy.ts'
 import { checkPolicy } from '../../model/policy-check.ts'
 import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../model/shards.ts'
-import { checkTopicName } from '../../model/topic-name.ts'
+import { checkTopicName, isSystemTopic } from '../../model/topic-name.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { CreateTopicRequest } from '../api/topics.ts'
@@ -235,11 +235,11 @@ export class TopicService {
     throw new EastGuardError('UNKNOWN_TOPIC', `there is no topic ${what}`)
   }
 
-  /** All topics, sorted by name. */
+  /** All topics except the system topics, sorted by name. */
   list(): readonly Topic[] {
-    this.sorted ??= [...this.parts.metadata.state.topics.values()].sort((a, b) =>
-      a.name < b.name ? -1 : 1,
-    )
+    this.sorted ??= [...this.parts.metadata.state.topics.values()]
+      .filter(({ name }) => !isSystemTopic(name))
+      .sort((a, b) => (a.name < b.name ? -1 : 1))
     return this.sorted
   }
 
