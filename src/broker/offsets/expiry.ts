@@ -1,0 +1,37 @@
+// Removes the offsets of long-empty groups and of deleted topics. A group that has members but
+// does not commit is marked as active periodically, so a brief restart does not make it expire.
+
+import type { GroupState } from '../../core/offsets/rules.ts'
+import type { OffsetCoordinator } from './offset-coordinator.ts'
+
+/** A group is checked for members after it has been idle for this share of the retention. */
+export const IDLE_SHARE: number = 1 / 16
+
+/** Returns true if the group expired. `nowMs` must come from WallClocks. */
+export async function expireOffsets(
+  coordinator: OffsetCoordinator,
+  { header, activeAtMs, positions }: GroupState,
+  nowMs: number,
+  retentionMs: number,
+): Promise<boolean> {
+  const { group, version, kind } = header
+  const idleMs = nowMs - activeAtMs
+  // A cursor lasts as long as its topic.
+  const mayExpire = kind !== 'cursor' || positions.size === 0
+  if (mayExpire && idleMs >= retentionMs * IDLE_SHARE) {
+    // Members may have stayed for one idle period and one check interval after the last mark.
+    const limitMs = retentionMs * (1 + 2 * IDLE_SHARE)
+    if ((await coordinator.membersOf(header)).length > 0) {
+      await coordinator.append({ type: 'touch', group })
+    } else if (idleMs >= limitMs) {
+      await coordinator.append({ type: 'expire', group, activeAtMs })
+      return true
+    }
+  }
+  const all = [...positions.values()]
+  const topics = await coordinator.topicsOf(all)
+  const partitions = all.filter(({ topicId }) => !topics.has(topicId))
+  if (partitions.length > 0)
+    await coordinator.append({ type: 'remove', group, version, partitions })
+  return false
+}
