@@ -1,6 +1,7 @@
 // All mutations, each with its judge, by the names that `npm run mutations -- --judge` takes.
 
 import { CLUSTER_MUTATIONS, SHARDS_MUTATIONS } from './cluster.ts'
+import { ELASTIC_MUTATIONS } from './elastic.ts'
 import { CLUSTER, type Judge, MEMBERSHIP, RAFT, SEGMENT, SHARDS, STORAGE, SWIM } from './judges.ts'
 import { MEMBERSHIP_MUTATIONS } from './membership.ts'
 import { RAFT_MUTATIONS } from './raft.ts'
@@ -18,6 +19,7 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   cluster: judgedBy(CLUSTER, CLUSTER_MUTATIONS),
   membership: judgedBy(MEMBERSHIP, MEMBERSHIP_MUTATIONS),
   replication: REPLICATION_MUTATIONS,
+  elastic: ELASTIC_MUTATIONS,
   'broker/metadata/shards': judgedBy(SHARDS, SHARDS_MUTATIONS),
   'core/raft': judgedBy(RAFT, RAFT_MUTATIONS),
   'core/segment': judgedBy(SEGMENT, SEGMENT_MUTATIONS),

@@ -34,6 +34,8 @@ export class Writer {
   private readonly client: EastGuardClient
   private readonly producer: Producer
   private readonly sending = new Set<Promise<void>>()
+  /** Partitions with a failed send, which may leave a gap in the producer's sequence. */
+  private readonly failed = new Set<number>()
 
   constructor(options: WriterOptions) {
     const { plan, seed } = options
@@ -90,6 +92,10 @@ export class Writer {
         const { code, maybeStored } = rejectionOf(error)
         watcher.say(`${plan.host}: ${name} is rejected: ${code}, maybe stored: ${maybeStored}`)
         if (strict) judge.reject(name, maybeStored)
+        if (strict && code === 'OUT_OF_ORDER_SEQUENCE' && !this.failed.has(partition)) {
+          watcher.violation(`${topic.name} ${partition} forgot the sequence of ${plan.host}`)
+        }
+        this.failed.add(partition)
         return code
       },
     )

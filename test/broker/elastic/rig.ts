@@ -41,7 +41,8 @@ export async function withTopic(
     const client = new EastGuardClient({ seeds }, world.process('client').ports)
     const admin = client.admin()
     const sleep = (ms: number): Promise<void> => pause(world.clock, ms)
-    await sleep(3000)
+    while (brokers.some(({ shards }) => shards.view(0)?.members.voters.length !== 3))
+      await sleep(500)
     await admin.createTopic('t', { policy: { partitions: 8, replicationFactor: 3, ...policy } })
     const active = async (): Promise<readonly RangeView[]> =>
       (await admin.describeTopic('t')).ranges.filter(({ state }) => state === 'active')

@@ -1,0 +1,67 @@
+// Bugs in splits and merges (docs/internals/protocols.md §6).
+
+import { ELASTIC, type Judge } from './judges.ts'
+import type { JudgedMutation } from './storage.ts'
+
+function onThreeBrokers(test: string): Judge {
+  return { file: 'test/broker/elastic/resize.test.js', test }
+}
+
+export const ELASTIC_MUTATIONS: readonly JudgedMutation[] = [
+  {
+    name: 'a child with a wrong offset',
+    judge: ELASTIC,
+    file: 'src/core/metadata/ranges.js',
+    find: 'nextOffsets.slice(cut)',
+    replace: 'nextOffsets.slice(cut).map((offset) => Math.max(0, offset - 1))',
+  },
+  {
+    name: 'a child without a producer table',
+    judge: ELASTIC,
+    file: 'src/core/producers/range-state.js',
+    find: 'if (at >= 0 && at < offsets.length)',
+    replace: 'if (false)',
+  },
+  {
+    name: 'a parent that acknowledges after its end',
+    judge: ELASTIC,
+    file: 'src/core/segment/leader.js',
+    find: 'this.isEndPending = true;',
+    replace: "if (why === 'policy') this.mode = 'open'; else this.isEndPending = true;",
+  },
+  {
+    name: 'a merge that proceeds when one parent failed',
+    judge: ELASTIC,
+    file: 'src/core/segment/resize.js',
+    find: 'if (given.failed.length > 0 || given.highWatermark < given.end)',
+    replace: "if (given.failed.length > 0 && this.plan.kind === 'split')",
+  },
+  {
+    name: 'a merge that commits after one parent resumed',
+    judge: { file: 'test/core/metadata/machine.test.js', test: '[Mm]erge' },
+    file: 'src/core/metadata/ranges.js',
+    find: 'rangeToSeal(topic, command.right)',
+    replace: 'rangeByNumber(topic, command.right.range)',
+  },
+  {
+    name: 'keep the staged state of a parent',
+    judge: ELASTIC,
+    file: 'src/broker/maintenance/storage-garbage-collector.js',
+    find: '?? NO_STATE',
+    replace: '',
+  },
+  {
+    name: 'compare the log clocks of merged ranges',
+    judge: { file: 'test/core/producers/join.test.js', test: 'idle time' },
+    file: 'src/core/producers/range-state.js',
+    find: 'time - side.committedTime',
+    replace: '0',
+  },
+  {
+    name: 'leave the retention of a parent to its last leader',
+    judge: onThreeBrokers('retention drops a parent'),
+    file: 'src/broker/maintenance/retention.js',
+    find: "range?.state === 'active' ? [range] : topic.active",
+    replace: '[range]',
+  },
+]
