@@ -2,10 +2,10 @@
 
 import { reachable } from './admin/describe-cluster.ts'
 import type { BrokerOptions } from './common/options.ts'
-import { PartitionMeter } from './elastic/partition-meter.ts'
 import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
 import { LeaderTicker } from './range/leader-ticker.ts'
+import { PartitionMeter } from './range/partition-meter.ts'
 import { BlockedLeaders, ProduceQueueBudget } from './range/produce-queue.ts'
 import { ReplicaIndex } from './range/replica-index.ts'
 import type { ReplicatorFactory } from './range/replicator.ts'

@@ -4,7 +4,7 @@ import type { Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { RedirectBroker } from '../../model/redirect.ts'
 import type { ResizeRequest } from '../../model/resize.ts'
-import { resultOf, validateResize } from '../elastic/resize-request.ts'
+import { resultOf, validateResize } from '../coordinator/resize/resize-request.ts'
 import type { CoordinatorClient } from '../range/types.ts'
 import { notCoordinator } from './not-coordinator.ts'
 

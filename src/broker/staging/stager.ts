@@ -21,11 +21,11 @@ import { keyText, type SegmentKey } from '../../model/segment-key.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
 import type { StageOrder as StageOrderMessage } from '../../wire/peer/segments.ts'
-import { childState } from '../elastic/child-state.ts'
 import type { RangeContext } from '../range/context.ts'
 import { RangeLeader } from '../range/leader.ts'
 import { stagedState } from '../range/load.ts'
 import type { RangeReplica } from '../range/range-replica.ts'
+import { childState } from './child-state.ts'
 import { SnapshotMemoryBudget } from './snapshot-memory-budget.ts'
 
 export type SnapshotStoreDeps = Pick<RangeContext, 'store' | 'staged' | 'stored'>

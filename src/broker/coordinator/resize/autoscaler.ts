@@ -2,17 +2,17 @@
 // have several ranges or were recently reported as busy. A new coordinator starts with empty
 // windows, which only delays its decisions.
 
-import { EastGuardError } from '../../base/errors.ts'
-import type { Topic } from '../../core/metadata/types.ts'
-import { decideScaling, type ScalingDecision } from '../../core/placement/range-scaling.ts'
-import { RateWindow } from '../../core/placement/rate-window.ts'
-import { backoffDelayMs } from '../../core/segment/broker-backoff.ts'
-import type { TopicId } from '../../model/ids.ts'
-import { scalesByLoad, scalingPolicy } from '../../model/policy.ts'
-import type { PartitionBytes } from '../../model/resize.ts'
-import type { SegmentKey } from '../../model/segment-key.ts'
-import type { ControlOptions } from '../coordinator/types.ts'
-import { REPORT_INTERVAL_MS } from './partition-meter.ts'
+import { EastGuardError } from '../../../base/errors.ts'
+import type { Topic } from '../../../core/metadata/types.ts'
+import { decideScaling, type ScalingDecision } from '../../../core/placement/range-scaling.ts'
+import { RateWindow } from '../../../core/placement/rate-window.ts'
+import { backoffDelayMs } from '../../../core/segment/broker-backoff.ts'
+import type { TopicId } from '../../../model/ids.ts'
+import { scalesByLoad, scalingPolicy } from '../../../model/policy.ts'
+import type { PartitionBytes } from '../../../model/resize.ts'
+import type { SegmentKey } from '../../../model/segment-key.ts'
+import { REPORT_INTERVAL_MS } from '../../range/partition-meter.ts'
+import type { ControlOptions } from '../types.ts'
 import type { Resizer } from './resizer.ts'
 
 const RETRY_MIN_MS = 2000

@@ -1,23 +1,23 @@
 // Translates between a topic's metadata and the Resize state machine.
 
-import { assert } from '../../base/assert.ts'
+import { assert } from '../../../base/assert.ts'
 import type {
   ChildPlacement,
   GivenEnd,
   MergeRange,
   SplitRange,
-} from '../../core/metadata/commands.ts'
-import { lastSegment } from '../../core/metadata/topic.ts'
-import type { Range, Topic } from '../../core/metadata/types.ts'
-import type { Candidates } from '../../core/segment/reconciler-types.ts'
-import type { ResizeCommit } from '../../core/segment/resize.ts'
+} from '../../../core/metadata/commands.ts'
+import { lastSegment } from '../../../core/metadata/topic.ts'
+import type { Range, Topic } from '../../../core/metadata/types.ts'
+import type { Candidates } from '../../../core/segment/reconciler-types.ts'
+import type { ResizeCommit } from '../../../core/segment/resize.ts'
 import {
   type Parent,
   planMerge,
   planSplit,
   type ResizePlan,
-} from '../../core/segment/resize-plan.ts'
-import type { TopicId } from '../../model/ids.ts'
+} from '../../../core/segment/resize-plan.ts'
+import type { TopicId } from '../../../model/ids.ts'
 import type { ValidResize } from './resize-request.ts'
 
 export function planResize(topic: Topic, valid: ValidResize, candidates: Candidates): ResizePlan {

@@ -1,10 +1,10 @@
 // Validates split and merge requests against a topic's metadata.
 
-import { EastGuardError } from '../../base/errors.ts'
-import { rangeByNumber } from '../../core/metadata/lookup.ts'
-import type { Range, Topic } from '../../core/metadata/types.ts'
-import { scalingPolicy } from '../../model/policy.ts'
-import type { ResizeRequest } from '../../model/resize.ts'
+import { EastGuardError } from '../../../base/errors.ts'
+import { rangeByNumber } from '../../../core/metadata/lookup.ts'
+import type { Range, Topic } from '../../../core/metadata/types.ts'
+import { scalingPolicy } from '../../../model/policy.ts'
+import type { ResizeRequest } from '../../../model/resize.ts'
 
 export type ValidResize =
   | { readonly kind: 'split'; readonly parents: readonly [Range]; readonly at: number }
