@@ -11,6 +11,7 @@
 #
 # Broker N uses broker 1's ports plus 10 * (N - 1). Set broker 1's with EASTGUARD_CLIENT_PORT,
 # EASTGUARD_CLUSTER_PORT, EASTGUARD_DATA_PORT and EASTGUARD_HTTP_PORT when creating the cluster.
+# Kafka ports are 9092, 9192, 9292 and so on; EASTGUARD_KAFKA_PORT sets the first, or 'off'.
 # Needs bash and Node.js 20.19 or later with npm.
 
 set -euo pipefail
@@ -21,9 +22,11 @@ client_port="${EASTGUARD_CLIENT_PORT:-2921}"
 cluster_port="${EASTGUARD_CLUSTER_PORT:-2922}"
 data_port="${EASTGUARD_DATA_PORT:-2923}"
 http_port="${EASTGUARD_HTTP_PORT:-2924}"
+kafka_port="${EASTGUARD_KAFKA_PORT:-9092}"
 # An existing cluster keeps its ports, regardless of the environment.
 ports_file="$dir/ports"
-if (($# > 0)) && [[ -f "$ports_file" ]]; then read -r client_port cluster_port data_port http_port <"$ports_file"; fi
+if (($# > 0)) && [[ -f "$ports_file" ]]; then read -r client_port cluster_port data_port http_port saved_kafka_port <"$ports_file"; fi
+kafka_port="${saved_kafka_port:-$kafka_port}"
 # Older ports files have no data port.
 if [[ -z "$http_port" ]]; then http_port="$data_port" data_port=$((client_port + 2)); fi
 # Brokers reject unknown EASTGUARD_ variables, and only this script uses this one.
@@ -136,6 +139,26 @@ check_ports() {
   EASTGUARD_CLIENT_PORT=3921 EASTGUARD_CLUSTER_PORT=3922 EASTGUARD_DATA_PORT=3923 EASTGUARD_HTTP_PORT=3924 bash run_cluster.sh"
 }
 
+# Prints broker $1's Kafka port. A port in use is skipped, since every broker needs a listener.
+choose_kafka_port() {
+  local usual port
+  if [[ ! "$kafka_port" =~ ^[1-9][0-9]*$ ]]; then printf '%s' "$kafka_port" && return; fi
+  usual=$((kafka_port + 100 * ($1 - 1)))
+  port="$usual"
+  while ((port < usual + 99)) && [[ -n "$(ports_in_use "$port" 0 0 0)" ]]; do port=$((port + 1)); done
+  if ((port != usual)); then say "notice: port $usual is in use, so broker $1 serves Kafka clients on $port" >&2; fi
+  printf '%s' "$port"
+}
+
+kafka_hint() {
+  local n port list=""
+  for n in $(running); do
+    port="$(cat "$dir/broker-$n.kafka" 2>/dev/null || true)"
+    if [[ "$port" =~ ^[1-9] ]]; then list+=",127.0.0.1:$port"; fi
+  done
+  if [[ -n "$list" ]]; then printf '\n\nWith any Kafka client:\n\n  kcat -b %s -t my_topic -C -e' "${list#,}"; fi
+}
+
 # Prints the other members' cluster addresses. With none, broker $1 bootstraps a new cluster.
 seeds_for() {
   local n list=""
@@ -148,14 +171,16 @@ seeds_for() {
 launch() {
   local n="$1" seeds prefix=()
   mkdir -p "$dir/broker-$n"
-  printf '%s %s %s %s\n' "$client_port" "$cluster_port" "$data_port" "$http_port" >"$ports_file"
+  printf '%s %s %s %s %s\n' "$client_port" "$cluster_port" "$data_port" "$http_port" "$kafka_port" >"$ports_file"
   seeds="$(seeds_for "$n")"
+  choose_kafka_port "$n" >"$dir/broker-$n.kafka"
   # Use a new session so that Ctrl-C in this terminal does not reach the broker.
   if command -v setsid >/dev/null 2>&1; then prefix=(setsid); fi
   (
     cd "$dir"
     exec ${prefix[@]+"${prefix[@]}"} node "$server" server --data-dir "$dir/broker-$n" \
       --client-port "$(client_of "$n")" --cluster-port "$(cluster_of "$n")" --data-port "$(data_of "$n")" --http-port "$(http_of "$n")" \
+      --kafka-port "$(<"$dir/broker-$n.kafka")" \
       --display-name "broker-$n" --host-label "broker-$n" --join-seed-nodes "$seeds" \
       </dev/null >>"$(log_of "$n")" 2>&1
   ) &
@@ -295,7 +320,7 @@ What to type next. List every broker as a seed so that clients can connect if on
 In a program:
 
   import { EastGuard } from 'eastguard'
-  const client = new EastGuard({ seeds: [$quoted] })
+  const client = new EastGuard({ seeds: [$quoted] })$(kafka_hint)
 
 Lose a broker, get it back, add one:
 
@@ -347,7 +372,7 @@ kill_one() {
 
 clean_one() {
   stop_these "$1"
-  rm -rf "$dir/broker-$1" "$(log_of "$1")" "$(pid_file_of "$1")"
+  rm -rf "$dir/broker-$1" "$dir/broker-$1.kafka" "$(log_of "$1")" "$(pid_file_of "$1")"
   say "removed $dir/broker-$1"
 }
 

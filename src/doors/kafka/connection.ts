@@ -58,7 +58,7 @@ export class KafkaConnection {
     this.reader = new FrameReader(services.settings.requestBytesMax)
     this.session = {
       ...services,
-      context: requestContext(socket.remote),
+      context: { ...requestContext(socket.remote), routing: 'remote-reads' },
       delay: (request) => {
         this.delayed = request
         if (this.phase === 'closed') request.cancel()

@@ -8,6 +8,7 @@ import { alterConfigs } from './handlers/alter-configs.ts'
 import { apiVersions, unsupportedApiVersions } from './handlers/api-versions.ts'
 import { createPartitions } from './handlers/create-partitions.ts'
 import { createTopics } from './handlers/create-topics.ts'
+import { deleteRecords } from './handlers/delete-records.ts'
 import { deleteTopics } from './handlers/delete-topics.ts'
 import { describeCluster } from './handlers/describe-cluster.ts'
 import { describeConfigs } from './handlers/describe-configs.ts'
@@ -34,6 +35,7 @@ const SERVED: readonly Handler[] = [
   listPartitionReassignments,
   createTopics,
   deleteTopics,
+  deleteRecords,
   createPartitions,
   describeConfigs,
   alterConfigs,

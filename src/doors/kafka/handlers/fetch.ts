@@ -149,15 +149,7 @@ function withRecords(
   if (version < ZSTD_VERSION && records.some((batch) => batchCodec(batch) === 'zstd')) {
     return { errorCode: KAFKA_ERROR.UNSUPPORTED_COMPRESSION_TYPE }
   }
-  // Records may have been committed between reading the high watermark and reading the log.
-  const last = entries.at(-1)
-  const end = last === undefined ? 0 : last.baseOffset + last.recordCount
-  return {
-    highWatermark: Math.max(highWatermark, end),
-    logStartOffset: logStart,
-    preferredReadReplica,
-    records,
-  }
+  return { highWatermark, logStartOffset: logStart, preferredReadReplica, records }
 }
 
 async function withError(

@@ -17,21 +17,17 @@ const EARLIEST = -2
 const MAX_TIMESTAMP = -3
 
 export const listOffsets: Handler = handler(LIST_OFFSETS, async (request, session) => ({
-  topics: await mapInChunks(
-    session,
-    distinct(request.topics, ({ name }) => name),
-    async ({ name, partitions }) => {
-      const topic = await findTopic(session, { name })
-      const unique = distinct(partitions, ({ partitionIndex }) => String(partitionIndex))
-      return {
-        name,
-        partitions: await mapInChunks(session, unique, async (asked) => ({
-          partitionIndex: asked.partitionIndex,
-          ...('errorCode' in topic ? topic : await lookUp(session, topic, asked)),
-        })),
-      }
-    },
-  ),
+  topics: await mapInChunks(session, request.topics, async ({ name, partitions }) => {
+    const topic = await findTopic(session, { name })
+    const unique = distinct(partitions, ({ partitionIndex }) => String(partitionIndex))
+    return {
+      name,
+      partitions: await mapInChunks(session, unique, async (asked) => ({
+        partitionIndex: asked.partitionIndex,
+        ...('errorCode' in topic ? topic : await lookUp(session, topic, asked)),
+      })),
+    }
+  }),
 }))
 
 async function lookUp(
