@@ -37,6 +37,7 @@ export type {
   SendResult,
   UnreadableRecords,
 } from './client/api.ts'
+export type * from './client/group/api.ts'
 export { keyHash as xxh32 } from './client/key-hash.ts'
 export type { TlsOptions } from './client/tls-options.ts'
 export type { BrokerUsage } from './model/broker-usage.ts'

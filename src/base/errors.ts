@@ -325,6 +325,25 @@ export const ERRORS = {
     meaning: "too many records are waiting for space in the producer's buffer",
     hint: 'await send() more often, or raise bufferBytes',
   },
+  // Consumer group membership.
+  UNKNOWN_MEMBER: {
+    number: 87,
+    retriable: false,
+    meaning: 'the member has left its group or was evicted',
+    hint: 'join the group again; the SDK does so automatically',
+  },
+  GROUP_FULL: {
+    number: 88,
+    retriable: false,
+    meaning: 'the group has reached its limit of members, topics or partitions',
+    hint: 'use fewer consumers, or divide the topics among several groups',
+  },
+  INSTANCE_FENCED: {
+    number: 89,
+    retriable: false,
+    meaning: 'a newer consumer joined the group with the same instance id',
+    hint: 'give each running consumer its own instanceId',
+  },
   // Broker start-up and configuration.
   INVALID_CONFIG: {
     number: 120,

@@ -7,6 +7,7 @@
 
 import type { NodeId } from '../model/ids.ts'
 import type { ClusterApi } from './api/cluster.ts'
+import type { GroupsApi } from './api/groups.ts'
 import type { OffsetsApi } from './api/offsets.ts'
 import type { RecordsApi } from './api/records.ts'
 import type { TopicsApi } from './api/topics.ts'
@@ -20,6 +21,7 @@ export interface BrokerApi {
   readonly records: RecordsApi
   readonly topics: TopicsApi
   readonly offsets: OffsetsApi
+  readonly groups: GroupsApi
   readonly cluster: ClusterApi
 }
 

@@ -26,6 +26,7 @@ import { Channels } from './replication/channels.ts'
 import { Router } from './routing/router.ts'
 import { clusterApi } from './service/cluster.ts'
 import { recordDeleter } from './service/delete-records.ts'
+import { GroupService } from './service/groups.ts'
 import { LocalPartitions } from './service/local-partitions.ts'
 import { offsetsApi } from './service/offsets.ts'
 import { recordsApi } from './service/records.ts'
@@ -43,6 +44,7 @@ export class Broker {
   readonly parts: BrokerParts
   readonly topics: TopicService
   readonly systemTopics: SystemTopics
+  readonly groups: GroupService
   readonly runtimes: TopicRuntimes = new TopicRuntimes()
   readonly replicas: Replicas
   /** Limits file reads across all clients. */
@@ -100,6 +102,7 @@ export class Broker {
     this.control = parts.control(this.replicas)
     this.topics = new TopicService(options, parts, this.control)
     this.systemTopics = new SystemTopics(context, runtimes, this.topics)
+    this.groups = new GroupService(this.systemTopics, clock)
     this.offsets = new OffsetCoordinator({
       ...parts,
       systemTopics: this.systemTopics,
@@ -159,6 +162,7 @@ export class Broker {
         { systemTopics: this.systemTopics, calls: this.data.calls },
         this.offsets,
       ),
+      groups: this.groups.api,
       cluster: clusterApi({ ...parts, options, topics, control, scrubber, replicaIndex }),
     }
   }

@@ -10,6 +10,7 @@ import type { Acks, TopicPolicy } from '../model/policy.ts'
 import type { ScrubCounts, ScrubStatus } from '../model/scrub.ts'
 import type { Forceable } from '../model/segment-ends.ts'
 import type { Log } from '../ports/log.ts'
+import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
 import type { TlsOptions } from './tls-options.ts'
 
 /** Options common to all admin calls. */
@@ -253,6 +254,7 @@ export interface ClusterInfo {
 
 export interface Client extends AsyncDisposable {
   producer(options?: ProducerOptions): Producer
+  consumer(options: GroupConsumerOptions): GroupConsumer
   consumer(options: ConsumerOptions): Consumer
   admin(): Admin
   /** Flushes and closes the client's producers, and closes its consumers and connections. */

@@ -15,10 +15,13 @@ import type {
   Producer,
   ProducerOptions,
 } from './api.ts'
-import { TEXT_LENGTH_MAX } from './arguments.ts'
+import { hasFields, TEXT_LENGTH_MAX } from './arguments.ts'
 import { Cluster } from './cluster.ts'
 import { LogConsumer } from './consumer/consumer.ts'
 import { consumerSettings } from './consumer/settings.ts'
+import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
+import { GroupLogConsumer } from './group/group-consumer.ts'
+import { groupSettings } from './group/settings.ts'
 import { checkOptions, milliseconds, text } from './options.ts'
 import type { ClientPorts } from './ports.ts'
 import { BatchingProducer } from './producer/producer.ts'
@@ -52,7 +55,7 @@ const OPTIONS = z.object({
 
 export class EastGuardClient implements Client {
   private readonly cluster: Cluster
-  private readonly open = new Set<Producer | Consumer>()
+  private readonly open = new Set<Producer | Consumer | GroupConsumer>()
   private closing: Promise<void> | undefined
 
   /** Throws INVALID_ARGUMENT. */
@@ -79,10 +82,14 @@ export class EastGuardClient implements Client {
     return producer
   }
 
-  consumer(options: ConsumerOptions): Consumer {
+  consumer(options: GroupConsumerOptions): GroupConsumer
+  consumer(options: ConsumerOptions): Consumer
+  consumer(options: ConsumerOptions | GroupConsumerOptions): Consumer | GroupConsumer {
     this.checkOpen()
-    const settings = consumerSettings(options)
-    const consumer = new LogConsumer(this.cluster, settings, () => this.open.delete(consumer))
+    const onClosed = (): void => void this.open.delete(consumer)
+    const consumer = namesGroup(options)
+      ? new GroupLogConsumer(this.cluster, groupSettings(options), onClosed)
+      : new LogConsumer(this.cluster, consumerSettings(options), onClosed)
     this.open.add(consumer)
     return consumer
   }
@@ -106,6 +113,10 @@ export class EastGuardClient implements Client {
   private checkOpen(): void {
     if (this.closing !== undefined) throw new EastGuardError('CLOSED', 'the client is closed')
   }
+}
+
+function namesGroup(options: unknown): options is GroupConsumerOptions {
+  return hasFields(options) && options['group'] !== undefined
 }
 
 function seedAddress(seed: string): Address {

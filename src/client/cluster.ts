@@ -93,6 +93,19 @@ export class Cluster {
     return this.settings.near ?? UNKNOWN_LOCALITY
   }
 
+  /** The seeds and the brokers discovered so far. */
+  get addresses(): readonly Address[] {
+    return [...this.settings.seeds, ...this.discovered]
+  }
+
+  /** Discovers the other brokers, unless a topic lookup already has. */
+  async discover(what: string, deadline: Deadline): Promise<void> {
+    this.membership ??= await this.call(what, describeCluster, {}, deadline).then((cluster) => {
+      this.remember(cluster.brokers)
+      return cluster
+    })
+  }
+
   /** The connection to `address`, or without one to the broker currently used for metadata. */
   at(address: Address | undefined): BrokerConnection {
     const known = address ?? this.seedAddress()

@@ -19,6 +19,7 @@ import type {
   ProducerRecord,
   RecordPlace,
 } from '../../src/client/api.ts'
+import type { GroupConsumerOptions } from '../../src/client/group/api.ts'
 import { type NodeId, topicId } from '../../src/model/ids.ts'
 import type { TopicView } from '../../src/model/metadata.ts'
 import { POLICY_DEFAULTS, type TopicPolicy } from '../../src/model/policy.ts'
@@ -84,7 +85,11 @@ export class FakeClient implements Client {
     }
   }
 
-  consumer(options: ConsumerOptions): Consumer {
+  consumer(options: GroupConsumerOptions): never
+  consumer(options: ConsumerOptions): Consumer
+  consumer(given: ConsumerOptions | GroupConsumerOptions): Consumer {
+    if ('group' in given) throw new Error('the fake client has no groups')
+    const options = given
     this.consumed.push(options)
     const records = this.records
     let close = (): void => {}

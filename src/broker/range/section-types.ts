@@ -1,11 +1,15 @@
 // The range state sections of each topic.
 
+import { GROUPS_SECTION } from '../../core/group/group-table.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { OFFSETS_SECTION } from '../../core/offsets/offset-store.ts'
 import type { SectionType } from '../../model/state-section.ts'
-import { OFFSETS_TOPIC } from '../../model/system-topics.ts'
+import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/system-topics.ts'
 
-const BY_TOPIC = new Map<string, readonly SectionType[]>([[OFFSETS_TOPIC, [OFFSETS_SECTION]]])
+const BY_TOPIC = new Map<string, readonly SectionType[]>([
+  [OFFSETS_TOPIC, [OFFSETS_SECTION]],
+  [ASSIGNMENTS_TOPIC, [GROUPS_SECTION]],
+])
 
 export function sectionTypesOf(topic: Topic): readonly SectionType[] {
   return BY_TOPIC.get(topic.name) ?? []

@@ -1,6 +1,7 @@
 // The consumer: an async iterable of records or batches over a Feed. `position` advances when a
 // record is delivered to the application, not when it is fetched.
 
+import type { EastGuardError } from '../../base/errors.ts'
 import type { Consumer, ConsumerBatch, ConsumerRecord } from '../api.ts'
 import { partitionsArgument, wholeArgument } from '../arguments.ts'
 import type { Cluster } from '../cluster.ts'
@@ -83,6 +84,11 @@ export class LogConsumer implements Consumer {
 
   partitions(): readonly number[] {
     return [...this.feed.partitions.keys()]
+  }
+
+  /** An error for the first partition not read to its end; undefined if there is none. */
+  unread(): EastGuardError | undefined {
+    return this.feed.unread()
   }
 
   close(): Promise<void> {

@@ -23,7 +23,7 @@ import { aborted, deadlineIn } from '../timing.ts'
 import { type ReadPartition } from './fetch-state.ts'
 import { asError, Fetcher } from './readers.ts'
 import type { ConsumerSettings } from './settings.ts'
-import { startOffsets } from './start.ts'
+import { pinnedRoute, startOffsets } from './start.ts'
 
 export interface FeedPartition extends ReadPartition {
   position: number
@@ -124,6 +124,10 @@ export class Feed implements Abortable {
     else this.fail(unread)
   }
 
+  unread(): EastGuardError | undefined {
+    return this.readers.unread()
+  }
+
   seek(partition: number, offset: number): void {
     const state = this.partitions.get(partition)
     if (state === undefined) {
@@ -202,7 +206,10 @@ export class Feed implements Abortable {
     const { cluster, settings } = this
     const ms = Math.min(cluster.settings.requestTimeoutMs, settings.idleTimeoutMs)
     const deadline = deadlineIn(cluster.ports.clock, ms, this.closeController.signal)
-    const route = await cluster.freshRoute(settings.topic, deadline)
+    const { topic, topicId, partitions = [] } = settings
+    const route = await (topicId === undefined
+      ? cluster.freshRoute(topic, deadline)
+      : pinnedRoute(cluster, topic, topicId, partitions, deadline))
     const starts = await startOffsets(cluster, route, settings, deadline, this.seeks)
     for (const { partition, offset, end } of starts) {
       // Check again: `seek` may have been called during the lookup.

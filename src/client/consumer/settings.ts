@@ -1,12 +1,15 @@
 // A consumer's options with their defaults filled in and their bounds checked.
 
 import * as z from 'zod'
+import type { TopicId } from '../../model/ids.ts'
 import { MIB } from '../../model/policy.ts'
 import type { ConsumeFrom, ConsumerOptions, KeySpan } from '../api.ts'
 import { checkOptions, flag, milliseconds, oneOf, whole } from '../options.ts'
 
 export interface ConsumerSettings {
   readonly topic: string
+  /** Set by a group consumer, whose offsets must not be applied to a recreated topic. */
+  readonly topicId?: TopicId
   readonly partitions?: readonly number[] | undefined
   readonly from: ConsumeFrom
   readonly stopAtEnd: boolean

@@ -1,6 +1,7 @@
 // Resolves a consumer's start offsets and, with `stopAtEnd`, its end offsets.
 
 import { EastGuardError } from '../../base/errors.ts'
+import type { TopicId } from '../../model/ids.ts'
 import type { OffsetAt, PartitionOffset } from '../api.ts'
 import type { Cluster } from '../cluster.ts'
 import { logRange, offsetsAt, outOfRange } from '../offsets.ts'
@@ -13,6 +14,22 @@ export interface Start {
   readonly offset: number
   /** The offset to stop at; Infinity without `stopAtEnd`. */
   readonly end: number
+}
+
+/** A route that has this topic id and these partitions. Rejects with UNKNOWN_TOPIC if recreated. */
+export async function pinnedRoute(
+  cluster: Cluster,
+  topic: string,
+  topicId: TopicId,
+  partitions: readonly number[],
+  deadline: Deadline,
+): Promise<TopicRoute> {
+  const known = cluster.routeIfKnown(topic)
+  if (known?.view.topicId === topicId && partitions.every((each) => each < known.partitions.length))
+    return known
+  const route = await cluster.freshRoute(topic, deadline)
+  if (route.view.topicId === topicId) return route
+  throw new EastGuardError('UNKNOWN_TOPIC', `the topic '${topic}' was deleted and recreated`)
 }
 
 export async function startOffsets(

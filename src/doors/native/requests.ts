@@ -2,6 +2,7 @@
 // connection and are dispatched in connection.ts.
 
 import { CLUSTER_HANDLERS } from './handlers/cluster.ts'
+import { GROUP_LOG_HANDLERS } from './handlers/group-log.ts'
 import type { Handler } from './handlers/handler.ts'
 import { OFFSET_HANDLERS } from './handlers/offsets.ts'
 import { RECORD_HANDLERS } from './handlers/records.ts'
@@ -10,6 +11,7 @@ import { TOPIC_HANDLERS } from './handlers/topics.ts'
 const HANDLERS: ReadonlyMap<number, Handler> = new Map([
   ...CLUSTER_HANDLERS,
   ...OFFSET_HANDLERS,
+  ...GROUP_LOG_HANDLERS,
   ...RECORD_HANDLERS,
   ...TOPIC_HANDLERS,
 ])

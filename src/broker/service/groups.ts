@@ -1,0 +1,124 @@
+// Appends group messages to the assignments topic and serves each group its own changes.
+
+import { utf8 } from '../../base/bytes.ts'
+import { ByteWriter } from '../../base/cursor.ts'
+import { GROUPS_SECTION, type GroupTable } from '../../core/group/group-table.ts'
+import {
+  type GroupUpdate,
+  type PublishRequest,
+  type PublishResult,
+  WATCH_MS,
+  type WatchRequest,
+} from '../../model/group-membership.ts'
+import { writeGroupMessage } from '../../model/group-membership-codec.ts'
+import { checkGroupName } from '../../model/group-name.ts'
+import type { GroupMember } from '../../model/offsets.ts'
+import { ASSIGNMENTS_TOPIC, groupPartition } from '../../model/system-topics.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { GroupsApi } from '../api/groups.ts'
+import type { SystemTopics } from '../system/system-topics.ts'
+
+type View<T> = (table: GroupTable, nextOffset: number) => T
+
+export class GroupService {
+  readonly api: GroupsApi = {
+    publish: (_context, request) => this.publish(request),
+    watch: (_context, request) => this.watch(request),
+  }
+  private readonly topics: SystemTopics
+  private readonly clock: Clock
+  /** Bounded by the listeners' limits on requests in flight. */
+  private readonly watchers = new Map<string, Set<View<void>>>()
+
+  constructor(topics: SystemTopics, clock: Clock) {
+    this.topics = topics
+    this.clock = clock
+  }
+
+  /** The members whose session has not timed out. Rejects with NOT_LEADER on other brokers. */
+  liveMembers(group: string): Promise<GroupMember[]> {
+    return this.read(group, (table) => {
+      const state = table.get(group)
+      if (state === undefined) return []
+      const owned = new Map<string, number[]>()
+      for (const { memberId, topicId, partition } of state.owners.values()) {
+        const key = `${memberId}:${topicId}`
+        const partitions = owned.get(key) ?? []
+        partitions.push(partition)
+        owned.set(key, partitions)
+      }
+      const nowMs = this.clock.wall()
+      return [...state.members.values()]
+        .filter(
+          ({ heartbeatTimeMs, profile }) => nowMs - heartbeatTimeMs < profile.sessionTimeoutMs,
+        )
+        .sort((a, b) => a.memberId - b.memberId)
+        .map(({ memberId, profile, topics }) => ({
+          memberId: String(memberId),
+          clientId: profile.instanceId || profile.clientName,
+          assignment: topics.map(({ name, topicId }) => ({
+            topic: name,
+            partitions: (owned.get(`${memberId}:${topicId}`) ?? []).sort((a, b) => a - b),
+          })),
+        }))
+    })
+  }
+
+  private async publish({
+    group,
+    version,
+    previousHeartbeat,
+    message,
+  }: PublishRequest): Promise<PublishResult> {
+    checkGroupName(group)
+    const w = new ByteWriter()
+    writeGroupMessage(w, message)
+    const offset = await this.topics.append(
+      ASSIGNMENTS_TOPIC,
+      groupPartition(group),
+      utf8(group),
+      w.finish(),
+    )
+    return this.read(group, (table, nextOffset) => {
+      const state = table.get(group)
+      if (state === undefined || state.version === offset)
+        for (const notify of this.watchers.get(group) ?? []) notify(table, nextOffset)
+      return {
+        offset,
+        memberId: state?.senderOf(message)?.memberId ?? -1,
+        update: table.updateSince(group, version, nextOffset),
+        silent: state?.silentSince(previousHeartbeat) ?? [],
+      }
+    })
+  }
+
+  private async watch({ group, version }: WatchRequest): Promise<GroupUpdate> {
+    checkGroupName(group)
+    return await this.read(group, (table, nextOffset) => {
+      const update = table.updateSince(group, version, nextOffset)
+      return 'changes' in update && update.changes.length === 0
+        ? this.nextChange(group, version)
+        : update
+    })
+  }
+
+  private nextChange(group: string, version: number): Promise<GroupUpdate> {
+    return new Promise((resolve) => {
+      const watchers = this.watchers.get(group) ?? new Set()
+      const finish = (update: GroupUpdate): void => {
+        timer.cancel()
+        watchers.delete(notify)
+        if (watchers.size === 0) this.watchers.delete(group)
+        resolve(update)
+      }
+      const notify: View<void> = (table, nextOffset) =>
+        finish(table.updateSince(group, version, nextOffset))
+      const timer = this.clock.after(WATCH_MS, () => finish({ changes: [] }))
+      this.watchers.set(group, watchers.add(notify))
+    })
+  }
+
+  private read<T>(group: string, view: View<T>): Promise<T> {
+    return this.topics.read(ASSIGNMENTS_TOPIC, groupPartition(group), GROUPS_SECTION, view)
+  }
+}

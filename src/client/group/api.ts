@@ -1,0 +1,104 @@
+// The public types of group consumers, documented in docs/consumer-groups.md.
+
+import type { ConsumerBatch, ConsumerOptions, ConsumerRecord, OffsetAt } from '../api.ts'
+
+export interface TopicPartition {
+  readonly topic: string
+  readonly partition: number
+}
+
+export interface TopicPartitionOffset extends TopicPartition {
+  /** The offset of the next record to process. */
+  readonly offset: number
+}
+
+export interface AssignedPartition extends TopicPartitionOffset {
+  /** Changes when the topic is deleted and created again. */
+  readonly topicId: string
+  /** Increases whenever the partition gets an owner, so it can serve as a fencing token. */
+  readonly epoch: number
+}
+
+/** After 'lost', another member may already own the partitions, and they cannot be committed. */
+export type RevokeReason = 'rebalance' | 'close' | 'lost'
+
+type SharedOptions = Pick<
+  ConsumerOptions,
+  'prefetchBytes' | 'onOffsetOutOfRange' | 'onUnreadable' | 'signal'
+>
+
+/** Give exactly one of `topic`, `topics` and `pattern`. */
+export interface GroupConsumerOptions extends SharedOptions {
+  readonly group: string
+  readonly topic?: string
+  readonly topics?: readonly string[]
+  /** Subscribes to all topics with a matching name, including those created later. */
+  readonly pattern?: RegExp
+  /** Where to start in a partition that has no committed offset. Default 'earliest'. */
+  readonly from?: OffsetAt
+  /** Commit finished records periodically, on revocation and on close. Default true. */
+  readonly autoCommit?: boolean
+  /** Default 1,000 ms. */
+  readonly autoCommitIntervalMs?: number
+  /** The member is evicted after this long without a heartbeat. Default 3,000 ms. */
+  readonly sessionTimeoutMs?: number
+  /** How long a revocation waits for unfinished records and `onRevoked`. Default 60,000 ms. */
+  readonly releaseTimeoutMs?: number
+  /** Interval between checks for new partitions and topics. Default 5,000 ms. */
+  readonly metadataRefreshMs?: number
+  /** Makes the member static: after a restart it gets the same partitions. Unique in the group. */
+  readonly instanceId?: string
+  /** Stop when all assigned partitions have been read to their end. Default false. */
+  readonly stopAtEnd?: boolean
+  /** Ends the iteration after this long without a record. Default: no timeout. */
+  readonly idleTimeoutMs?: number
+  /** How long to retry an unavailable partition or group. Default: without limit. */
+  readonly unavailableTimeoutMs?: number
+  /** Awaited before the first record of these partitions. May call `seek` and `pause`. */
+  readonly onAssigned?: (partitions: readonly AssignedPartition[]) => unknown
+  /** Awaited before the partitions are released. May call `commit`, unless they are lost. */
+  readonly onRevoked?: (partitions: readonly TopicPartition[], reason: RevokeReason) => unknown
+}
+
+/** A record or batch that is processed in the background. End it with `finish` or `abandon`. */
+export interface DeferredRecords {
+  /** Fires when the partition is being revoked, is lost, or is moved by `seek`. */
+  readonly signal: AbortSignal
+  /** Whether more of these records may be started: no signal yet, and the session is valid. */
+  readonly active: boolean
+  /** Marks the records of a batch before `offset` as finished. */
+  advance(offset: number): void
+  finish(): void
+  /** Lets a revocation proceed. Commits stay before the unfinished records, so they repeat. */
+  abandon(): void
+}
+
+/** Joins at the first `next()`. A record or batch is finished when the next one is requested. */
+export interface GroupConsumer extends AsyncIterable<ConsumerRecord>, AsyncDisposable {
+  /** Iterates by batch, which is cheaper per record. */
+  batches(): AsyncIterable<ConsumerBatch>
+  /**
+   * Keeps the record or batch just delivered unfinished while the iteration continues. Deferred
+   * records may finish in any order; commits stop at the first unfinished one of each partition.
+   */
+  defer(): DeferredRecords
+  /**
+   * Commits the given offsets, or by default all finished records and the one just delivered.
+   * Rejects with PARTITION_NOT_OWNED or STALE_EPOCH if this member does not own a partition.
+   */
+  commit(offsets?: readonly TopicPartitionOffset[]): Promise<void>
+  /** Stops delivering these partitions. Default: all, including those assigned later. */
+  pause(partitions?: readonly TopicPartition[]): void
+  resume(partitions?: readonly TopicPartition[]): void
+  /** Moves the position; commits follow it, even backwards. Throws PARTITION_NOT_OWNED. */
+  seek(to: TopicPartitionOffset): void
+  /** The offset of the next record to deliver; undefined if the partition is not assigned. */
+  position(partition: TopicPartition): number | undefined
+  assignment(): readonly TopicPartition[]
+  /**
+   * Commits finished records and hands the partitions over. Leaving a `for await` loop does the
+   * same. With `leaveGroup: false`, a static member's partitions wait for its restart until the
+   * session times out.
+   */
+  close(options?: { readonly leaveGroup?: boolean }): Promise<void>
+}

@@ -1,0 +1,75 @@
+// Sends requests to the leader of a group's log. Unlike Cluster.call it remembers the leader and
+// uses short attempts, because a member must find a new leader within its session timeout.
+
+import { Backoff } from '../../base/backoff.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import { redirectIn } from '../../model/redirect.ts'
+import type { Address } from '../../ports/streams.ts'
+import type { Message } from '../../wire/native/message.ts'
+import type { Cluster } from '../cluster.ts'
+import { mostInformative, retriesTimedOut } from '../failures.ts'
+import { addressName } from '../route.ts'
+import { type Deadline, pause } from '../timing.ts'
+import type { GroupSettings } from './settings.ts'
+
+const ATTEMPT_MS_MIN = 1500
+const ATTEMPT_MS_MAX = 10_000
+const BACKOFF_MS = 20
+const BACKOFF_MS_MAX = 250
+
+export class GroupChannel {
+  private readonly cluster: Cluster
+  private readonly group: string
+  private readonly attemptMs: number
+  /** Undefined at first, which selects the broker that the client uses for metadata. */
+  private target: Address | undefined
+  private rotation = 0
+
+  constructor(cluster: Cluster, { group, sessionTimeoutMs }: GroupSettings) {
+    this.cluster = cluster
+    this.group = group
+    this.attemptMs = Math.min(ATTEMPT_MS_MAX, Math.max(ATTEMPT_MS_MIN, sessionTimeoutMs / 2))
+  }
+
+  /** `waitMs` is how long the broker may hold the request. `sentMs` is of the last attempt. */
+  async call<Request, Response>(
+    message: Message<Request, Response>,
+    request: Request,
+    deadline: Deadline,
+    waitMs: number = 0,
+  ): Promise<{ readonly response: Response; readonly sentMs: number }> {
+    const { clock, random } = this.cluster.ports
+    const backoff = new Backoff(random, BACKOFF_MS, BACKOFF_MS_MAX)
+    let last: EastGuardError | undefined
+    for (;;) {
+      const { target } = this
+      const connection = this.cluster.at(target)
+      const sentMs = clock.monotonic()
+      try {
+        const response = await connection.request(
+          message,
+          request,
+          this.attemptMs + waitMs,
+          deadline.signal,
+        )
+        return { response, sentMs }
+      } catch (error) {
+        if (!(error instanceof EastGuardError)) throw error
+        if (!error.retriable && error.code !== 'CLUSTER_MISMATCH') throw error
+        if (this.target === target) this.target = this.nextTarget(connection.name, error)
+        const isFirst = last === undefined
+        last = mostInformative(last, error)
+        if (clock.monotonic() >= deadline.atMs)
+          throw retriesTimedOut(`reaching group '${this.group}'`, last)
+        if (!isFirst) await pause(clock, backoff.next(), deadline.signal)
+      }
+    }
+  }
+
+  private nextTarget(failed: string, error: EastGuardError): Address | undefined {
+    const leader = redirectIn(error).brokers[0]?.address
+    if (leader !== undefined && addressName(leader) !== failed) return leader
+    const others = this.cluster.addresses.filter((address) => addressName(address) !== failed)
+    return others[this.rotation++ % others.length]
+  }
+}

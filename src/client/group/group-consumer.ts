@@ -1,0 +1,336 @@
+// The group consumer: delivers the records of the member's partitions while its lease is valid,
+// and tracks which of them the application has finished.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { TopicId } from '../../model/ids.ts'
+import type { Clock } from '../../ports/clock.ts'
+import { type Abortable, unwatchAbort, watchAbort } from '../aborts.ts'
+import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
+import { objectArgument, optionalList, topicArgument, wholeArgument } from '../arguments.ts'
+import type { Cluster } from '../cluster.ts'
+import { aborted, deadlineIn } from '../timing.ts'
+import type { DeferredRecords, GroupConsumer, TopicPartition, TopicPartitionOffset } from './api.ts'
+import { Member } from './member.ts'
+import type { Commit } from './member-offsets.ts'
+import type { OwnedPartition } from './owned-partition.ts'
+import type { GroupSettings } from './settings.ts'
+import {
+  type ReaderHost,
+  type ReadyBatch,
+  TopicReader,
+  takeBatch,
+  takeRecord,
+} from './topic-reader.ts'
+
+type Result<T> = IteratorResult<T, undefined>
+const END: Result<never> = { done: true, value: undefined }
+/** Prefetched records need no IO, so the loop yields this often to let heartbeats run. */
+const YIELD_MS = 20
+
+export class GroupLogConsumer implements GroupConsumer, Abortable {
+  private readonly cluster: Cluster
+  private readonly clock: Clock
+  private readonly settings: GroupSettings
+  private readonly onClosed: () => void
+  private readonly member: Member
+  /** By `nameOf`. */
+  private readonly assigned = new Map<string, OwnedPartition>()
+  private readonly readers = new Map<TopicId, TopicReader>()
+  /** The readers to poll, in turn. */
+  private readonly pollable = new Set<TopicReader>()
+  private reader: TopicReader | undefined
+  /** The partition of the record or batch that the loop is processing. */
+  private delivered: OwnedPartition | undefined
+  private pausedAll = false
+  /** Exceptions to `pausedAll`, by `nameOf`. They outlast rebalances. */
+  private readonly paused = new Map<string, boolean>()
+  private started = false
+  private waiting = false
+  private yieldAtMs = 0
+  private wake: (() => void) | undefined
+  private failure: { readonly error: unknown } | undefined
+  private closing: Promise<void> | undefined
+  private readonly host: ReaderHost = {
+    isPaused: (owned) => this.paused.get(nameOf(owned)) ?? this.pausedAll,
+    prefetchBytes: () => Math.ceil(this.settings.reading.prefetchBytes / this.member.topicCount),
+    onReady: (reader) => {
+      this.pollable.add(reader)
+      this.wake?.()
+    },
+    onError: (error) => this.fail(error),
+  }
+
+  constructor(cluster: Cluster, settings: GroupSettings, onClosed: () => void) {
+    this.cluster = cluster
+    this.clock = cluster.ports.clock
+    this.settings = settings
+    this.onClosed = onClosed
+    this.member = new Member(cluster, settings, {
+      onPartitions: (partitions) => this.onPartitions(partitions),
+      onProgress: () => this.wake?.(),
+      onError: (error) => this.fail(error),
+    })
+    const { signal } = settings.reading
+    if (signal?.aborted === true) this.onAbort(signal)
+    else if (signal !== undefined) watchAbort(signal, this)
+  }
+
+  [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord, undefined> {
+    return this.iterator(takeRecord)
+  }
+
+  batches(): AsyncIterable<ConsumerBatch> {
+    return { [Symbol.asyncIterator]: () => this.iterator(takeBatch) }
+  }
+
+  defer(): DeferredRecords {
+    const { delivered } = this
+    if (delivered === undefined)
+      throw new EastGuardError(
+        'INVALID_ARGUMENT',
+        'call defer() once per delivery, before requesting the next one',
+      )
+    this.delivered = undefined
+    return delivered.defer(() => this.member.hasLease(this.clock.monotonic()))
+  }
+
+  async commit(offsets?: readonly TopicPartitionOffset[]): Promise<void> {
+    const commits =
+      optionalList(offsets, (given) => this.offsetArgument(given)) ?? this.finishedOffsets()
+    await this.member.offsets.commit(
+      commits,
+      deadlineIn(this.clock, this.cluster.settings.requestTimeoutMs),
+    )
+  }
+
+  pause(partitions?: readonly TopicPartition[]): void {
+    this.setPaused(partitions, true)
+  }
+
+  resume(partitions?: readonly TopicPartition[]): void {
+    this.setPaused(partitions, false)
+  }
+
+  seek(to: TopicPartitionOffset): void {
+    const { owned, offset } = this.offsetArgument(to)
+    owned.seek(offset)
+    this.readers.get(owned.topicId)?.reset()
+  }
+
+  position(partition: TopicPartition): number | undefined {
+    return this.assigned.get(nameOf(partitionArgument(partition)))?.position
+  }
+
+  assignment(): readonly TopicPartition[] {
+    return [...this.assigned.values()].map(({ topic, partition }) => ({ topic, partition }))
+  }
+
+  close(options?: { readonly leaveGroup?: boolean }): Promise<void> {
+    // The loop itself may be the caller, so its record cannot be waited for.
+    this.delivered?.endDelivery()
+    return this.shutDown(options?.leaveGroup === false && this.settings.instanceId !== '')
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  onAbort(signal: AbortSignal): void {
+    this.fail(aborted(signal, `consuming in group '${this.settings.group}'`))
+  }
+
+  private fail(error: unknown): void {
+    if (this.closing === undefined) this.failure = { error }
+    else
+      this.cluster.ports.log.warn('a group consumer failed while closing', {
+        group: this.settings.group,
+        err: error,
+      })
+    void this.shutDown(false)
+  }
+
+  private shutDown(stay: boolean): Promise<void> {
+    const { signal } = this.settings.reading
+    if (signal !== undefined) unwatchAbort(signal, this)
+    this.closing ??= this.member.close(stay).then(this.onClosed)
+    this.wake?.()
+    return this.closing
+  }
+
+  private iterator<T>(take: (ready: ReadyBatch) => T): AsyncIterator<T, undefined> {
+    // `return` cannot tell a break from an exception, so it leaves the last record unfinished.
+    return { next: () => this.next(take), return: () => this.close().then(() => END) }
+  }
+
+  private next<T>(take: (ready: ReadyBatch) => T): Promise<Result<T>> {
+    if (this.waiting)
+      return Promise.reject(
+        new EastGuardError(
+          'INVALID_ARGUMENT',
+          'calls to next() must not overlap; use defer() for concurrency',
+        ),
+      )
+    this.delivered?.acknowledge()
+    this.delivered?.endDelivery()
+    this.delivered = undefined
+    const ready = this.reader?.current
+    const nowMs = this.clock.monotonic()
+    if (ready === undefined || nowMs >= this.yieldAtMs || !this.member.hasLease(nowMs))
+      return this.waitForNext(take, nowMs)
+    this.delivered = ready.owned
+    return Promise.resolve({ done: false, value: take(ready) })
+  }
+
+  private async waitForNext<T>(
+    take: (ready: ReadyBatch) => T,
+    startMs: number,
+  ): Promise<Result<T>> {
+    const { clock } = this
+    const idleAtMs = startMs + this.settings.reading.idleTimeoutMs
+    if (!this.started && this.closing === undefined) this.member.start()
+    this.started = true
+    this.waiting = true
+    if (startMs >= this.yieldAtMs) {
+      await new Promise<void>((resolve) => clock.nextTurn(resolve))
+      this.yieldAtMs = clock.monotonic() + YIELD_MS
+    }
+    while (this.closing === undefined) {
+      const nowMs = clock.monotonic()
+      const ready = this.member.hasLease(nowMs) ? this.poll() : undefined
+      if (ready !== undefined) {
+        this.waiting = false
+        this.delivered = ready.owned
+        return { done: false, value: take(ready) }
+      }
+      if (this.atEnd()) void this.shutDown(false)
+      else if (nowMs >= idleAtMs) this.onIdle(nowMs)
+      else await this.waitForChange(idleAtMs - nowMs)
+    }
+    this.waiting = false
+    await this.closing
+    if (this.failure !== undefined) throw this.failure.error
+    return END
+  }
+
+  private poll(): ReadyBatch | undefined {
+    for (const reader of this.pollable) {
+      this.reader = reader
+      const ready = reader.poll()
+      if (ready !== undefined) return ready
+      this.pollable.delete(reader)
+    }
+    return undefined
+  }
+
+  private waitForChange(timeoutMs: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = timeoutMs === Infinity ? undefined : this.clock.after(timeoutMs, resolve)
+      this.wake = () => {
+        this.wake = undefined
+        timer?.cancel()
+        resolve()
+      }
+    })
+  }
+
+  /** Waits for unconfirmed peers, because a crashed one's partitions would be left unread. */
+  private atEnd(): boolean {
+    const { session, rebalancer } = this.member
+    if (!this.settings.reading.stopAtEnd || session?.peersConfirmed !== true) return false
+    return [...this.readers.values()].every(({ atEnd }) => atEnd) && rebalancer?.settled === true
+  }
+
+  /** The idle timeout is an error unless every assigned partition has been read to its end. */
+  private onIdle(nowMs: number): void {
+    const error =
+      this.member.rebalancer?.settled === true && this.member.hasLease(nowMs)
+        ? [...this.readers.values()]
+            .map((reader) => reader.unread())
+            .find((unread) => unread !== undefined)
+        : new EastGuardError(
+            'TIMEOUT',
+            `waiting for partitions from group '${this.settings.group}' timed out`,
+          )
+    if (error === undefined) void this.shutDown(false)
+    else this.fail(error)
+  }
+
+  private onPartitions(partitions: readonly OwnedPartition[]): void {
+    for (const owned of partitions) {
+      const name = nameOf(owned)
+      if (owned.phase === 'starting') this.assigned.set(name, owned)
+      else if (!owned.assigned && this.assigned.get(name) === owned) this.assigned.delete(name)
+      this.updateReader(owned)
+    }
+  }
+
+  private updateReader(owned: OwnedPartition): void {
+    const { topicId, partition } = owned
+    const reader =
+      this.readers.get(topicId) ?? new TopicReader(this.cluster, this.settings, this.host)
+    if (owned.phase === 'active') reader.partitions.set(partition, owned)
+    else if (reader.partitions.get(partition) === owned) reader.partitions.delete(partition)
+    else return
+    if (reader.partitions.size > 0) this.readers.set(topicId, reader)
+    else this.readers.delete(topicId)
+    reader.reset()
+  }
+
+  private setPaused(partitions: unknown, paused: boolean): void {
+    const named = optionalList(partitions, partitionArgument)
+    const before = [...this.assigned.values()].filter(
+      (owned) => this.host.isPaused(owned) !== paused,
+    )
+    if (named === undefined) {
+      this.pausedAll = paused
+      this.paused.clear()
+    }
+    for (const partition of named ?? []) this.paused.set(nameOf(partition), paused)
+    for (const owned of before)
+      if (this.host.isPaused(owned) === paused) this.readers.get(owned.topicId)?.reset()
+  }
+
+  private finishedOffsets(): Commit[] {
+    const { delivered } = this
+    if (this.closing !== undefined && this.assigned.size === 0)
+      throw new EastGuardError(
+        'CLOSED',
+        'the consumer is closed; commit before leaving the loop, or in onRevoked',
+      )
+    // A commit in a callback says nothing about the record that the loop is processing.
+    if (delivered !== undefined && this.member.rebalancer?.inCallback !== true) {
+      if (!delivered.assigned) throw this.notOwned(delivered)
+      delivered.acknowledge()
+    }
+    return [...this.assigned.values()].map((owned) => ({ owned, offset: owned.finished }))
+  }
+
+  private offsetArgument(given: unknown): Commit {
+    const partition = partitionArgument(given)
+    const offset = wholeArgument(
+      'offset',
+      objectArgument('an offset', given)['offset'],
+      Number.MAX_SAFE_INTEGER,
+    )
+    const owned = this.assigned.get(nameOf(partition))
+    if (owned === undefined) throw this.notOwned(partition)
+    return { owned, offset }
+  }
+
+  private notOwned({ topic, partition }: TopicPartition): EastGuardError {
+    const { group } = this.settings
+    const message = `partition ${partition} of '${topic}' is not assigned to this member of group '${group}'`
+    return new EastGuardError('PARTITION_NOT_OWNED', message, {
+      detail: { group, topic, partition },
+    })
+  }
+}
+
+function nameOf({ topic, partition }: TopicPartition): string {
+  return `${topic}:${partition}`
+}
+
+function partitionArgument(given: unknown): TopicPartition {
+  const { topic, partition } = objectArgument('a { topic, partition } argument', given)
+  return { topic: topicArgument(topic), partition: wholeArgument('partition', partition) }
+}

@@ -1,0 +1,173 @@
+// Keeps a consumer in its group: joins, keeps the subscription current, and rejoins after eviction.
+
+import { toHex } from '../../base/bytes.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import {
+  MEMBER_NAME_MAX,
+  type MemberProfile,
+  type SubscribedTopic,
+} from '../../model/group-membership.ts'
+import type { Cluster } from '../cluster.ts'
+import { type Deadline, deadlineIn, pause } from '../timing.ts'
+import { GroupChannel } from './channel.ts'
+import { isTransient, MemberOffsets } from './member-offsets.ts'
+import { type RebalanceEvents, Rebalancer } from './rebalancer.ts'
+import { GroupSession } from './session.ts'
+import type { GroupSettings } from './settings.ts'
+import { findTopics, sameTopics } from './subscription.ts'
+
+interface MemberEvents extends RebalanceEvents {
+  /** The lease or the group has changed. */
+  onProgress(): void
+}
+
+/** Back-off before rejoining after the second eviction in a row. Doubles with each further one. */
+const REJOIN_MS = 1000
+const REJOIN_MS_MAX = 30_000
+/** A session that lasts this long resets the back-off. */
+const STABLE_MS = 60_000
+
+export class Member {
+  readonly offsets: MemberOffsets
+  session: GroupSession | undefined
+  rebalancer: Rebalancer | undefined
+  private readonly cluster: Cluster
+  private readonly settings: GroupSettings
+  private readonly events: MemberEvents
+  private readonly channel: GroupChannel
+  private readonly profile: MemberProfile
+  private readonly closed = new AbortController()
+  private topics: readonly SubscribedTopic[] = []
+  private evictions = 0
+
+  constructor(cluster: Cluster, settings: GroupSettings, events: MemberEvents) {
+    this.cluster = cluster
+    this.settings = settings
+    this.events = events
+    this.channel = new GroupChannel(cluster, settings)
+    this.offsets = new MemberOffsets(cluster, settings)
+    this.profile = {
+      consumerId: toHex(cluster.ports.random.bytes(12)),
+      instanceId: settings.instanceId,
+      clientName: cluster.settings.clientName.slice(0, MEMBER_NAME_MAX),
+      sessionTimeoutMs: settings.sessionTimeoutMs,
+    }
+  }
+
+  get topicCount(): number {
+    return Math.max(1, this.topics.length)
+  }
+
+  hasLease(nowMs: number): boolean {
+    return this.session !== undefined && nowMs < this.session.liveness.leaseEndMs
+  }
+
+  start(): void {
+    this.background(this.firstJoin())
+  }
+
+  /** Never rejects. */
+  async close(stay: boolean): Promise<void> {
+    this.closed.abort()
+    await this.rebalancer?.close().catch((err: unknown) => {
+      if (this.session?.signal.aborted === true) return
+      this.cluster.ports.log.warn('could not commit offsets on close', {
+        group: this.settings.group,
+        err,
+      })
+    })
+    await this.session?.leave(stay)
+  }
+
+  private async firstJoin(): Promise<void> {
+    const { cluster, settings } = this
+    const what = `joining group '${settings.group}'`
+    const deadline = this.deadline(this.closed.signal)
+    await cluster.discover(what, deadline)
+    await cluster.checkSeeds(what, deadline)
+    this.topics = await findTopics(cluster, settings.subscription, true, deadline)
+    this.offsets.initialTopics = this.topics
+    this.join(false, cluster.settings.requestTimeoutMs)
+  }
+
+  private join(rejoin: boolean, timeoutMs: number): void {
+    if (this.closed.signal.aborted) return
+    const { settings, events, profile, topics } = this
+    const { ports } = this.cluster
+    const startMs = ports.clock.monotonic()
+    const session = new GroupSession(
+      ports,
+      settings,
+      this.channel,
+      { kind: 'join', profile, topics, rejoin },
+      {
+        onChange: () => {
+          rebalancer.reconcile()
+          events.onProgress()
+        },
+        onHeartbeat: () => events.onProgress(),
+        onError: (error) =>
+          this.background(this.recover(rebalancer, error, ports.clock.monotonic() - startMs)),
+      },
+    )
+    const rebalancer: Rebalancer = new Rebalancer(ports, settings, session, this.offsets, events)
+    this.session = session
+    this.rebalancer = rebalancer
+    session.background(session.join(timeoutMs).then(() => this.followTopics(session)))
+    session.background(rebalancer.commitPeriodically())
+  }
+
+  private async recover(rebalancer: Rebalancer, error: unknown, lastedMs: number): Promise<void> {
+    await rebalancer.abandon()
+    if (!(error instanceof EastGuardError) || error.code !== 'UNKNOWN_MEMBER') throw error
+    const { clock, log } = this.cluster.ports
+    const { group, sessionTimeoutMs, reading } = this.settings
+    this.evictions = lastedMs > STABLE_MS + sessionTimeoutMs ? 1 : this.evictions + 1
+    const backoffMs =
+      this.evictions === 1 ? 0 : Math.min(REJOIN_MS_MAX, REJOIN_MS * 2 ** (this.evictions - 2))
+    log.warn(
+      'the consumer missed its heartbeats and was evicted; rejoining. If the event loop blocks, raise sessionTimeoutMs',
+      { group, sessionTimeoutMs, backoffMs },
+    )
+    await pause(clock, backoffMs, this.closed.signal)
+    this.join(true, reading.unavailableTimeoutMs)
+  }
+
+  private async followTopics(session: GroupSession): Promise<void> {
+    const { cluster, settings } = this
+    for (;;) {
+      await pause(cluster.ports.clock, settings.metadataRefreshMs, session.signal)
+      try {
+        this.topics = await findTopics(
+          cluster,
+          settings.subscription,
+          false,
+          this.deadline(session.signal),
+        )
+      } catch (error) {
+        if (!isTransient(error)) throw error
+      }
+      const { topics } = this
+      const published = session.state.members.get(session.memberId)?.topics ?? []
+      if (sameTopics(topics, published)) continue
+      const ids = new Set(topics.map(({ topicId }) => topicId))
+      for (const { name, topicId } of published)
+        if (!ids.has(topicId))
+          cluster.ports.log.warn('a subscribed topic was deleted', {
+            group: settings.group,
+            topic: name,
+          })
+      await session.publish({ kind: 'subscribe', topics })
+    }
+  }
+
+  private background(task: Promise<void>): void {
+    task.catch((error: unknown) => {
+      if (!this.closed.signal.aborted) this.events.onError(error)
+    })
+  }
+
+  private deadline(signal: AbortSignal): Deadline {
+    return deadlineIn(this.cluster.ports.clock, this.cluster.settings.requestTimeoutMs, signal)
+  }
+}

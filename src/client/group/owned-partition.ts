@@ -1,0 +1,145 @@
+// A partition during one ownership: its position, and how far its records are finished.
+//
+//   claiming ──> starting ──> active ──> revoking ──> ended
+//   reading the  onAssigned   delivering  finishing records, onRevoked, committing
+//   offset
+
+import type { PartitionEpoch } from '../../model/group-membership.ts'
+import type { TopicId } from '../../model/ids.ts'
+import type { DeferredRecords } from './api.ts'
+
+type Phase = 'claiming' | 'starting' | 'active' | 'revoking' | 'ended'
+
+export class OwnedPartition implements PartitionEpoch {
+  readonly topic: string
+  readonly topicId: TopicId
+  readonly partition: number
+  readonly epoch: number
+  phase: Phase = 'claiming'
+  incarnation = 0
+  /** The offset of the next record to deliver. */
+  position = 0
+  committed = 0
+  seeks = 0
+  /** `seeks` at the latest commit. Only the first commit after a seek may move the offset back. */
+  committedSeeks = 0
+  /** The offset store refused a commit, so the partition must be acquired again. */
+  fenced = false
+  /** Whether the application's loop is processing a record or batch of this partition. */
+  private processing = false
+  /** The first offset of that record or batch; Infinity if it does not hold back commits. */
+  private processingFrom = Infinity
+  /** In offset order. */
+  private deferred = new Set<{ offset: number }>()
+  private running = 0
+  private interrupted = new AbortController()
+  private idleWaiters: (() => void)[] = []
+
+  constructor(topic: string, { topicId, partition, epoch }: PartitionEpoch) {
+    this.topic = topic
+    this.topicId = topicId
+    this.partition = partition
+    this.epoch = epoch
+  }
+
+  /** Whether the application sees the partition as its own. */
+  get assigned(): boolean {
+    return this.phase !== 'claiming' && this.phase !== 'ended'
+  }
+
+  /** All records before this offset are finished. */
+  get finished(): number {
+    const [first] = this.deferred
+    return Math.min(this.position, this.processingFrom, first?.offset ?? Infinity)
+  }
+
+  deliver(offset: number, nextOffset: number): void {
+    // `onOffsetOutOfRange` has moved the reader back.
+    if (offset < this.position) this.seek(offset)
+    this.processing = true
+    this.processingFrom = offset
+    this.position = nextOffset
+  }
+
+  /** Lets commits pass the delivery that is being processed. */
+  acknowledge(): void {
+    this.processingFrom = Infinity
+  }
+
+  /** The loop is done with its delivery, whether or not it was acknowledged. */
+  endDelivery(): void {
+    this.processing = false
+    if (this.idleWaiters.length > 0) this.notifyIfIdle()
+  }
+
+  /** Moves the delivery that is being processed to the background. */
+  defer(hasLease: () => boolean): DeferredRecords {
+    const entry = { offset: this.processingFrom }
+    const { deferred } = this
+    const { signal } = this.interrupted
+    if (entry.offset !== Infinity) deferred.add(entry)
+    const end = this.position
+    this.running++
+    this.acknowledge()
+    this.endDelivery()
+    let settled = false
+    const settle = (finished: boolean): void => {
+      if (settled) return
+      settled = true
+      if (finished) deferred.delete(entry)
+      this.running--
+      this.notifyIfIdle()
+    }
+    return {
+      signal,
+      get active() {
+        return !signal.aborted && hasLease()
+      },
+      advance: (offset) => {
+        if (!settled && Number.isInteger(offset) && offset > entry.offset)
+          entry.offset = Math.min(offset, end)
+      },
+      finish: () => settle(true),
+      abandon: () => settle(false),
+    }
+  }
+
+  seek(offset: number): void {
+    this.position = offset
+    this.seeks++
+    this.acknowledge()
+    this.deferred = new Set()
+    const { interrupted } = this
+    if (!interrupted.signal.aborted) this.interrupted = new AbortController()
+    interrupted.abort()
+  }
+
+  stop(phase: 'revoking' | 'ended'): void {
+    this.phase = phase
+    this.interrupted.abort()
+  }
+
+  /** Resolves when the application is processing none of the partition's records. */
+  idle(): Promise<void> {
+    return new Promise((resolve) => {
+      this.idleWaiters.push(resolve)
+      this.notifyIfIdle()
+    })
+  }
+
+  private notifyIfIdle(): void {
+    if (this.processing || this.running > 0) return
+    for (const resolve of this.idleWaiters.splice(0)) resolve()
+  }
+}
+
+export function groupBy<T>(items: readonly T[], keyOf: (item: T) => string): [T, ...T[]][] {
+  const groups = new Map<string, [T, ...T[]]>()
+  for (const item of items) {
+    const key = keyOf(item)
+    const group = groups.get(key)
+    if (group === undefined) groups.set(key, [item])
+    else group.push(item)
+  }
+  return [...groups.values()]
+}

@@ -1,0 +1,268 @@
+// Moves one session's partitions towards its assignment. Retained partitions are not involved.
+//
+//   gaining   wait until free ─> acquire ─> claim and read the offset ─> onAssigned ─> deliver
+//   losing    stop delivering ─> wait for unfinished records ─> onRevoked ─> commit ─> release
+
+import { assignedTo } from '../../core/group/assignment.ts'
+import type { GroupState } from '../../core/group/group-state.ts'
+import { type PartitionId, partitionKey } from '../../model/group-membership.ts'
+import type { ClientPorts } from '../ports.ts'
+import { deadlineIn, pause, within } from '../timing.ts'
+import type { RevokeReason } from './api.ts'
+import { isTransient, type MemberOffsets } from './member-offsets.ts'
+import { groupBy, OwnedPartition } from './owned-partition.ts'
+import type { GroupSession } from './session.ts'
+import type { GroupSettings } from './settings.ts'
+
+export interface RebalanceEvents {
+  /** These partitions changed phase. */
+  onPartitions(partitions: readonly OwnedPartition[]): void
+  /** The consumer cannot continue. */
+  onError(error: unknown): void
+}
+
+const CLAIM_RETRY_MS = 250
+const CLAIM_WARNING_MS = 10_000
+
+export class Rebalancer {
+  private readonly ports: ClientPorts
+  private readonly settings: GroupSettings
+  private readonly session: GroupSession
+  private readonly offsets: MemberOffsets
+  private readonly events: RebalanceEvents
+  /** By `partitionKey`. A partition stays here until its release is acknowledged. */
+  private readonly owned = new Map<string, OwnedPartition>()
+  private target = new Map<string, PartitionId>()
+  private targetOf: { readonly state: GroupState; readonly changes: number } | undefined
+  /** Partitions that were passed to `onAssigned` and not yet to `onRevoked`. */
+  private readonly announced = new Set<OwnedPartition>()
+  private readonly revocations = new Set<Promise<void>>()
+  private acquiring = false
+  private closing = false
+  private callbacks = 0
+
+  constructor(
+    ports: ClientPorts,
+    settings: GroupSettings,
+    session: GroupSession,
+    offsets: MemberOffsets,
+    events: RebalanceEvents,
+  ) {
+    this.ports = ports
+    this.settings = settings
+    this.session = session
+    this.offsets = offsets
+    this.events = events
+  }
+
+  /** Whether every partition of the assignment is being delivered. */
+  get settled(): boolean {
+    if (this.targetOf === undefined || this.session.signal.aborted) return false
+    return [...this.target.keys()].every((key) => this.owned.get(key)?.phase === 'active')
+  }
+
+  get inCallback(): boolean {
+    return this.callbacks > 0
+  }
+
+  reconcile(): void {
+    const { session, owned } = this
+    if (this.closing || session.signal.aborted) return
+    this.updateTarget()
+    const gained = this.adoptAcquired()
+    const losing = [...owned].filter(
+      ([key, each]) =>
+        (each.phase === 'active' || each.phase === 'claiming') &&
+        (each.fenced || !this.target.has(key)),
+    )
+    if (losing.length > 0) session.background(this.handOver(losing.map(([, each]) => each)))
+    for (const some of groupBy(gained, ({ topicId }) => topicId))
+      session.background(this.start(some))
+    const free = [...this.target].filter(
+      ([key]) => !session.state.owners.has(key) && !owned.has(key),
+    )
+    if (free.length > 0 && !this.acquiring)
+      session.background(this.acquire(free.map(([, id]) => id)))
+  }
+
+  async commitPeriodically(): Promise<void> {
+    const { signal } = this.session
+    for (;;) {
+      await pause(this.ports.clock, this.settings.autoCommitIntervalMs, signal)
+      const active = [...this.owned.values()].filter(({ phase }) => phase === 'active')
+      await this.offsets.autoCommit(active, signal)
+      if (active.some(({ fenced }) => fenced)) this.reconcile()
+    }
+  }
+
+  /** Revokes and commits all partitions. Leaving the group then releases them. */
+  async close(): Promise<void> {
+    this.closing = true
+    const rest = [...this.owned.values()].filter(
+      ({ phase }) => phase !== 'revoking' && phase !== 'ended',
+    )
+    await Promise.all([...this.revocations, this.revoke(rest, 'close')])
+  }
+
+  /** Drops all partitions without a commit, after the session has ended. */
+  async abandon(): Promise<void> {
+    const all = [...this.owned.values()]
+    this.end(all)
+    await this.waitForApplication(this.announceRevoked(all, 'lost'), undefined)
+  }
+
+  private updateTarget(): void {
+    const { state, memberId } = this.session
+    if (this.targetOf?.state === state && this.targetOf.changes === state.membershipChanges) return
+    this.targetOf = { state, changes: state.membershipChanges }
+    this.target = new Map(assignedTo(memberId, state.members).map((id) => [partitionKey(id), id]))
+  }
+
+  private adoptAcquired(): OwnedPartition[] {
+    const { state, memberId } = this.session
+    const names = new Map(
+      state.members.get(memberId)?.topics.map(({ topicId, name }) => [topicId, name]),
+    )
+    const gained: OwnedPartition[] = []
+    for (const [key, owner] of state.owners) {
+      if (owner.memberId !== memberId || this.owned.has(key)) continue
+      // A topic that is no longer subscribed has no name here, and is released at once.
+      const owned = new OwnedPartition(names.get(owner.topicId) ?? '', owner)
+      this.owned.set(key, owned)
+      gained.push(owned)
+    }
+    return gained
+  }
+
+  private async acquire(partitions: readonly PartitionId[]): Promise<void> {
+    this.acquiring = true
+    await this.session.publish({ kind: 'acquire', partitions })
+    this.acquiring = false
+    this.reconcile()
+  }
+
+  private async start(gained: readonly OwnedPartition[]): Promise<void> {
+    const claimed = (await this.claim(gained)).filter(isClaiming)
+    if (claimed.length === 0) return
+    for (const owned of claimed) {
+      owned.phase = 'starting'
+      this.announced.add(owned)
+    }
+    this.events.onPartitions(claimed)
+    await this.callBack(() =>
+      this.settings.onAssigned?.(
+        claimed.map(({ topic, topicId, partition, epoch, position }) => ({
+          topic,
+          topicId,
+          partition,
+          epoch,
+          offset: position,
+        })),
+      ),
+    )
+    for (const owned of claimed) if (owned.phase === 'starting') owned.phase = 'active'
+    this.events.onPartitions(claimed)
+    this.reconcile()
+  }
+
+  private async claim(gained: readonly OwnedPartition[]): Promise<OwnedPartition[]> {
+    const { clock, log } = this.ports
+    const { signal } = this.session
+    const startMs = clock.monotonic()
+    for (let warnedMs = startMs; ; await pause(clock, CLAIM_RETRY_MS, signal)) {
+      const wanted = gained.filter(isClaiming)
+      try {
+        await this.offsets.claim(wanted, signal)
+        return wanted
+      } catch (err) {
+        const nowMs = clock.monotonic()
+        if (!isTransient(err) || nowMs - startMs >= this.settings.reading.unavailableTimeoutMs)
+          throw err
+        if (nowMs - warnedMs < CLAIM_WARNING_MS) continue
+        warnedMs = nowMs
+        log.warn('could not read the start offsets; retrying', { group: this.settings.group, err })
+      }
+    }
+  }
+
+  private async handOver(partitions: readonly OwnedPartition[]): Promise<void> {
+    const revoked = this.revoke(partitions, 'rebalance')
+    this.revocations.add(revoked)
+    await revoked.finally(() => this.revocations.delete(revoked))
+    await this.session.publish({ kind: 'release', partitions })
+    for (const owned of partitions) this.owned.delete(partitionKey(owned))
+    this.reconcile()
+  }
+
+  private async revoke(partitions: readonly OwnedPartition[], reason: RevokeReason): Promise<void> {
+    const { signal } = this.session
+    for (const owned of partitions) owned.stop(owned.assigned ? 'revoking' : 'ended')
+    this.events.onPartitions(partitions)
+    try {
+      const announce = async (): Promise<void> => {
+        await this.announceRevoked(
+          partitions.filter(({ fenced }) => fenced),
+          'lost',
+        )
+        await this.announceRevoked(partitions, reason)
+      }
+      await this.waitForApplication(Promise.all(partitions.map((owned) => owned.idle())), signal)
+      await this.waitForApplication(announce(), signal)
+      await this.offsets.autoCommit(partitions, signal)
+    } finally {
+      this.end(partitions)
+    }
+  }
+
+  private end(partitions: readonly OwnedPartition[]): void {
+    for (const owned of partitions) owned.stop('ended')
+    this.events.onPartitions(partitions)
+  }
+
+  private async announceRevoked(
+    partitions: readonly OwnedPartition[],
+    reason: RevokeReason,
+  ): Promise<void> {
+    const known = partitions.filter((owned) => this.announced.delete(owned))
+    if (known.length === 0) return
+    await this.callBack(() =>
+      this.settings.onRevoked?.(
+        known.map(({ topic, partition }) => ({ topic, partition })),
+        reason,
+      ),
+    )
+  }
+
+  private async callBack(callback: () => unknown): Promise<void> {
+    this.callbacks++
+    try {
+      const result = callback()
+      if (result !== undefined) await Promise.resolve(result)
+    } catch (error) {
+      this.events.onError(error)
+    } finally {
+      this.callbacks--
+    }
+  }
+
+  private async waitForApplication(
+    work: Promise<unknown>,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
+    const { clock, log } = this.ports
+    const { group, releaseTimeoutMs } = this.settings
+    try {
+      await within(clock, deadlineIn(clock, releaseTimeoutMs, signal), 'the revocation', work)
+    } catch (error) {
+      if (signal?.aborted === true) throw error
+      log.warn(
+        'the application did not finish within releaseTimeoutMs; its unfinished records will be delivered again',
+        { group, releaseTimeoutMs },
+      )
+    }
+  }
+}
+
+function isClaiming({ phase }: OwnedPartition): boolean {
+  return phase === 'claiming'
+}

@@ -1,0 +1,176 @@
+// One membership, from join until leave or eviction: sends heartbeats, follows the group's changes
+// and evicts peers that have timed out.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { GroupState, instanceFenced } from '../../core/group/group-state.ts'
+import { Liveness } from '../../core/group/liveness.ts'
+import {
+  type GroupMessage,
+  type GroupUpdate,
+  type JoinMessage,
+  type MemberMessage,
+  type PublishResult,
+  WATCH_MS,
+} from '../../model/group-membership.ts'
+import { groupPublish, groupWatch } from '../../wire/native/group-log.ts'
+import type { ClientPorts } from '../ports.ts'
+import { type Deadline, deadlineIn, pause } from '../timing.ts'
+import type { GroupChannel } from './channel.ts'
+import type { GroupSettings } from './settings.ts'
+
+interface SessionEvents {
+  onChange(): void
+  onHeartbeat(): void
+  /** The session is over. UNKNOWN_MEMBER means eviction. */
+  onError(error: unknown): void
+}
+
+/** If the leave cannot be sent in this time, the peers evict the member instead. */
+const LEAVE_MS = 3000
+/** Pause between watches per member, so that a large group handles changes in batches. */
+const WATCH_PAUSE_MS = 0.25
+
+export class GroupSession {
+  memberId = -1
+  state: GroupState = new GroupState()
+  readonly liveness: Liveness
+  /** Whether each peer has sent a heartbeat or been evicted since this member joined. */
+  peersConfirmed = false
+  private readonly ports: ClientPorts
+  private readonly settings: GroupSettings
+  private readonly channel: GroupChannel
+  private readonly joinMessage: JoinMessage
+  private readonly events: SessionEvents
+  private readonly stopped = new AbortController()
+
+  constructor(
+    ports: ClientPorts,
+    settings: GroupSettings,
+    channel: GroupChannel,
+    join: JoinMessage,
+    events: SessionEvents,
+  ) {
+    this.ports = ports
+    this.settings = settings
+    this.channel = channel
+    this.joinMessage = join
+    this.events = events
+    this.liveness = new Liveness(join.profile)
+  }
+
+  get signal(): AbortSignal {
+    return this.stopped.signal
+  }
+
+  async join(timeoutMs: number): Promise<void> {
+    const { response, sentMs } = await this.send(this.joinMessage, this.deadline(timeoutMs))
+    this.memberId = response.memberId
+    this.liveness.onAcknowledged(sentMs, this.ports.clock.monotonic(), [])
+    this.update(response.update)
+    this.background(this.sendHeartbeats(response.offset, sentMs))
+    this.background(this.watch())
+  }
+
+  /** Resolves when `state` includes the message. */
+  async publish(message: MemberMessage): Promise<void> {
+    const { response } = await this.send({ ...message, memberId: this.memberId }, this.deadline())
+    this.update(response.update)
+  }
+
+  /** Ends the session if `task` fails. */
+  background(task: Promise<void>): void {
+    task.catch((error: unknown) => {
+      if (this.signal.aborted) return
+      this.stop()
+      this.events.onError(error)
+    })
+  }
+
+  stop(): void {
+    this.liveness.leaseEndMs = -Infinity
+    this.stopped.abort()
+  }
+
+  /** Stops and frees the member's partitions. With `stay`, it keeps its place on the ring. */
+  async leave(stay: boolean): Promise<void> {
+    this.stop()
+    const { memberId } = this
+    if (memberId < 0) return
+    const partitions = [...this.state.owners.values()].filter((each) => each.memberId === memberId)
+    const message: GroupMessage = stay
+      ? { kind: 'release', memberId, partitions }
+      : { kind: 'leave', memberId }
+    await this.send(message, deadlineIn(this.ports.clock, LEAVE_MS)).catch((err: unknown) =>
+      this.ports.log.debug('could not leave the group', { group: this.settings.group, err }),
+    )
+  }
+
+  private async sendHeartbeats(joinOffset: number, joinedMs: number): Promise<void> {
+    const { clock, log } = this.ports
+    const { liveness, memberId } = this
+    let previous = joinOffset
+    let dueMs = joinedMs + liveness.heartbeatMs
+    for (;;) {
+      await pause(clock, Math.max(0, dueMs - clock.monotonic()), this.signal)
+      const lapse = clock.after(Math.max(0, liveness.leaseEndMs - clock.monotonic()), () =>
+        log.warn(
+          'delivery is paused until a heartbeat succeeds: the event loop was blocked, or the group is unreachable',
+          { group: this.settings.group },
+        ),
+      )
+      const { response, sentMs } = await this.send(
+        { kind: 'heartbeat', memberId },
+        this.deadline(),
+        previous,
+      ).finally(() => lapse.cancel())
+      previous = response.offset
+      this.update(response.update)
+      liveness.onAcknowledged(sentMs, clock.monotonic(), response.silent)
+      this.peersConfirmed ||= response.silent.every((peer) => peer.heartbeatOffset > joinOffset)
+      this.events.onHeartbeat()
+      const { targets, nextMs } = liveness.expired(this.state.members)
+      if (targets.length > 0) await this.publish({ kind: 'evict', targets })
+      dueMs = Math.min(sentMs + liveness.heartbeatMs, nextMs)
+    }
+  }
+
+  private async watch(): Promise<void> {
+    for (;;) {
+      const request = { group: this.settings.group, version: this.state.version }
+      const { response } = await this.channel.call(groupWatch, request, this.deadline(), WATCH_MS)
+      this.update(response)
+      await pause(this.ports.clock, WATCH_PAUSE_MS * this.state.members.size, this.signal)
+    }
+  }
+
+  /** Responses may arrive in any order. Throws if the session is over. */
+  private update(update: GroupUpdate): void {
+    this.signal.throwIfAborted()
+    const before = this.state.version
+    if ('changes' in update) for (const change of update.changes) this.state.replay(change)
+    else if (update.version > before) this.state = new GroupState(update)
+    const self = this.state.members.get(this.memberId)
+    if (self === undefined) throw new EastGuardError('UNKNOWN_MEMBER', 'the member was evicted')
+    if (self.replaced) throw instanceFenced(self.profile.instanceId)
+    this.peersConfirmed ||= this.state.members.size === 1
+    if (this.state.version !== before) this.events.onChange()
+  }
+
+  private send(
+    message: GroupMessage,
+    deadline: Deadline,
+    previousHeartbeat: number = -1,
+  ): Promise<{ readonly response: PublishResult; readonly sentMs: number }> {
+    const request = {
+      group: this.settings.group,
+      version: this.state.version,
+      previousHeartbeat,
+      message,
+    }
+    return this.channel.call(groupPublish, request, deadline)
+  }
+
+  private deadline(ms: number = this.settings.reading.unavailableTimeoutMs): Deadline {
+    return deadlineIn(this.ports.clock, ms, this.signal)
+  }
+}

@@ -1,0 +1,143 @@
+// Reads a member's partitions of one topic through a stand-alone consumer. When partitions or
+// positions change, that consumer is replaced by one that starts at the current positions.
+
+import type { EastGuardError } from '../../base/errors.ts'
+import type { Timer } from '../../ports/clock.ts'
+import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
+import type { Cluster } from '../cluster.ts'
+import { LogConsumer } from '../consumer/consumer.ts'
+import { isTransient } from './member-offsets.ts'
+import type { OwnedPartition } from './owned-partition.ts'
+import type { GroupSettings } from './settings.ts'
+
+export interface ReaderHost {
+  isPaused(owned: OwnedPartition): boolean
+  /** This topic's share of the prefetch limit. */
+  prefetchBytes(): number
+  /** `poll` may now make progress. */
+  onReady(reader: TopicReader): void
+  onError(error: unknown): void
+}
+
+/** A decoded batch whose records from index `at` are not delivered yet. */
+export interface ReadyBatch {
+  readonly owned: OwnedPartition
+  readonly batch: ConsumerBatch
+  at: number
+}
+
+const RETRY_MS = 500
+
+export class TopicReader {
+  /** The active partitions. */
+  readonly partitions: Map<number, OwnedPartition> = new Map()
+  /** With `stopAtEnd`: all partitions have been read to their end. */
+  atEnd = false
+  private readonly cluster: Cluster
+  private readonly settings: GroupSettings
+  private readonly host: ReaderHost
+  private consumer: LogConsumer | undefined
+  private ready: ReadyBatch | undefined
+  private waiting = false
+  private retry: Timer | undefined
+
+  constructor(cluster: Cluster, settings: GroupSettings, host: ReaderHost) {
+    this.cluster = cluster
+    this.settings = settings
+    this.host = host
+  }
+
+  /** The batch being delivered, if it has records left. */
+  get current(): ReadyBatch | undefined {
+    const { ready } = this
+    return ready !== undefined && ready.at < ready.batch.records.length ? ready : undefined
+  }
+
+  /** Returns undelivered records, or else requests more. */
+  poll(): ReadyBatch | undefined {
+    if (this.current !== undefined || this.waiting) return this.current
+    this.ready = undefined
+    this.waiting = true
+    this.consumer ??= this.open()
+    if (this.consumer !== undefined) void this.fetch(this.consumer)
+    return undefined
+  }
+
+  /** Discards prefetched records and stops reading until the next `poll`. */
+  reset(): void {
+    void this.consumer?.close()
+    this.retry?.cancel()
+    this.consumer = undefined
+    this.ready = undefined
+    this.waiting = false
+    this.atEnd = false
+    this.host.onReady(this)
+  }
+
+  unread(): EastGuardError | undefined {
+    return this.atEnd ? undefined : this.consumer?.unread()
+  }
+
+  private open(): LogConsumer | undefined {
+    const wanted = [...this.partitions.values()].filter((owned) => !this.host.isPaused(owned))
+    const [first] = wanted
+    if (first === undefined) return undefined
+    const settings = {
+      ...this.settings.reading,
+      topic: first.topic,
+      topicId: first.topicId,
+      partitions: wanted.map(({ partition }) => partition),
+      from: {
+        offsets: Object.fromEntries(wanted.map((owned) => [owned.partition, owned.position])),
+      },
+      prefetchBytes: this.host.prefetchBytes(),
+      idleTimeoutMs: Infinity,
+      signal: undefined,
+    }
+    return new LogConsumer(this.cluster, settings, () => {})
+  }
+
+  private async fetch(consumer: LogConsumer): Promise<void> {
+    try {
+      const next = await consumer.batches()[Symbol.asyncIterator]().next()
+      if (this.consumer !== consumer) return
+      if (next.done === true) this.onEnd(consumer)
+      else {
+        const owned = this.partitions.get(next.value.partition)
+        if (owned !== undefined) this.ready = { owned, batch: next.value, at: 0 }
+        this.waiting = false
+      }
+      this.host.onReady(this)
+    } catch (error) {
+      if (this.consumer === consumer) this.onFailure(error)
+    }
+  }
+
+  private onEnd(consumer: LogConsumer): void {
+    // Skipped records at the end of a partition count as delivered.
+    for (const owned of this.partitions.values())
+      owned.position = Math.max(owned.position, consumer.position(owned.partition) ?? 0)
+    this.atEnd = consumer.partitions().length === this.partitions.size
+  }
+
+  private onFailure(error: unknown): void {
+    // The stand-alone consumer has already applied a finite `unavailableTimeoutMs`.
+    const limited = this.settings.reading.unavailableTimeoutMs !== Infinity
+    if (!isTransient(error) || (limited && error.retriable)) this.host.onError(error)
+    else this.retry = this.cluster.ports.clock.after(RETRY_MS, () => this.reset())
+  }
+}
+
+export function takeRecord(ready: ReadyBatch): ConsumerRecord {
+  const { records, nextOffset } = ready.batch
+  const record = records[ready.at++] as ConsumerRecord
+  ready.owned.deliver(record.offset, ready.at === records.length ? nextOffset : record.offset + 1)
+  return record
+}
+
+export function takeBatch(ready: ReadyBatch): ConsumerBatch {
+  const { batch, at, owned } = ready
+  ready.at = batch.records.length
+  owned.deliver((batch.records[at] as ConsumerRecord).offset, batch.nextOffset)
+  return at === 0 ? batch : { ...batch, records: batch.records.slice(at) }
+}
