@@ -182,6 +182,11 @@ export class Cursor implements PartitionReader {
     return entries
   }
 
+  seek(offset: number): void {
+    this.offset = offset
+    this.log = undefined
+  }
+
   advance(entries: readonly Entry[]): void {
     const last = entries[entries.length - 1]
     if (last !== undefined) this.offset = last.baseOffset + last.recordCount

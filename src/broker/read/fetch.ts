@@ -173,7 +173,7 @@ export class Fetch implements Watcher {
       partition = withEntries(cursor, partition.highWatermark, partition.entries.concat(entries))
     }
     // A waiting fetch holds no records; it reads them again when it wakes.
-    cursor.offset = offset
+    cursor.seek(offset)
     return { partition, blocked }
   }
 

@@ -6,7 +6,7 @@ import type { Watcher } from '../common/sinks.ts'
 
 export interface PartitionReader {
   /** The next offset to read. */
-  offset: number
+  readonly offset: number
   readonly logStart: number
   /** The topic's batch size limit, by which `next` may exceed `maxBytes`. */
   readonly batchBytesMax: number
@@ -23,6 +23,7 @@ export interface PartitionReader {
    * OFFSET_OUT_OF_RANGE, NOT_REPLICA, RECORDS_LOST or DAMAGED.
    */
   next(maxBytes: number): readonly Entry[] | Promise<readonly Entry[]>
+  seek(offset: number): void
   /** Advances `offset` past the entries. */
   advance(entries: readonly Entry[]): void
   /** Wakes `watcher` once, when records are committed or the partition changes state. */

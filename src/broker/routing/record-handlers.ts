@@ -29,7 +29,7 @@ export function serveRecords(calls: PeerCalls, records: RecordsApi, clock: Clock
     const reader = await open(from, request)
     orThrow(reader.offsetError())
     // At the log end, `next` reads nothing but fails if this replica is stale or has moved.
-    if (request.maxBytes === 0) reader.offset = reader.committedEnd()
+    if (request.maxBytes === 0) reader.seek(reader.committedEnd())
     const entries = await reader.next(request.maxBytes)
     return { end: reader.committedEnd(), entries }
   })

@@ -55,8 +55,8 @@ export class RoutedReader implements PartitionReader {
     return this.cursor.offset
   }
 
-  set offset(offset: number) {
-    this.cursor.offset = offset
+  seek(offset: number): void {
+    this.cursor.seek(offset)
   }
 
   get logStart(): number {
