@@ -51,6 +51,7 @@ import {
 } from './arguments.ts'
 import { signalOption, timeoutOption } from './call-options.ts'
 import type { Cluster } from './cluster.ts'
+import { deleteRecordsBefore } from './delete-records.ts'
 import { checkNames } from './names.ts'
 import { offsetsAt } from './offsets.ts'
 import { queryReplicas } from './query-replicas.ts'
@@ -305,6 +306,18 @@ export class ClusterAdmin implements Admin {
     const count = route.view.policy.partitions
     const partitions = chosen ?? Array.from({ length: count }, (_, i) => i)
     return offsetsAt(this.cluster, route, partitions, position, deadline)
+  }
+
+  async deleteRecords(
+    topic: string,
+    before: number | OffsetAt,
+    options: CallOptions & { readonly partitions?: readonly number[] } = {},
+  ): Promise<readonly PartitionOffset[]> {
+    const given = optionalObject('the options argument of deleteRecords', options)
+    checkNames('deleteRecords', given, [...CALL_OPTIONS, 'partitions'])
+    const chosen = partitionsArgument(given['partitions'])
+    const deadline = this.deadlineOf(given)
+    return deleteRecordsBefore(this.cluster, topicArgument(topic), before, chosen, deadline)
   }
 
   private deadline(call: keyof Admin, options: unknown): Deadline {

@@ -322,6 +322,12 @@ export interface Admin {
   /** Rejects with UNKNOWN_TOPIC, TOPIC_PROTECTED. */
   deleteTopic(name: string, options?: CallOptions): Promise<void>
   alterTopic(name: string, changes: PolicyChanges, options?: CallOptions): Promise<TopicView>
+  /** Deletes the records before an offset, a time or the end. Returns the new start offsets. */
+  deleteRecords(
+    topic: string,
+    before: number | OffsetAt,
+    options?: CallOptions & { readonly partitions?: readonly number[] },
+  ): Promise<readonly PartitionOffset[]>
   /** Increases the partition count to `partitions`. Some keys then map to other partitions. */
   addPartitions(name: string, partitions: number, options?: CallOptions): Promise<TopicView>
   /** Rejects with UNKNOWN_TOPIC. */

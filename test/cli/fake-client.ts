@@ -162,6 +162,7 @@ export class FakeClient implements Client {
         const topic = find(name)
         return { ...topic, policy: { ...topic.policy, partitions } }
       },
+      deleteRecords: () => Promise.reject(new Error('the fake client cannot delete records')),
       describeTopic: async (name) => find(name),
       describeReplicas: async (topic) => this.replicaViews(topic),
       describeTopics: async () => [...this.topics.values()],

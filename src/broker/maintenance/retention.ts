@@ -7,6 +7,7 @@ import { rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { RangeContext } from '../range/context.ts'
+import { deletedSegments } from './deleted-segments.ts'
 
 interface Drop {
   readonly range: number
@@ -19,7 +20,7 @@ export function dropsOf(
   now: number,
   bytesOf: (range: number, segment: number) => number,
 ): readonly Drop[] {
-  const below = new Map<number, number>()
+  const below = deletedSegments(topic)
   dropOld(topic, now, below)
   dropLarge(topic, bytesOf, below)
   return [...below].map(([range, belowSegment]) => ({ range, belowSegment }))
@@ -32,7 +33,7 @@ function dropOld(topic: Topic, now: number, below: Map<number, number>): void {
     for (const segment of range.segments) {
       const sealedAt = sealedAtMs(topic, range, segment)
       if (sealedAt === undefined || now - sealedAt < retentionMs) break
-      below.set(range.range, segment.segment + 1)
+      below.set(range.range, Math.max(below.get(range.range) ?? 0, segment.segment + 1))
     }
   }
 }

@@ -4,6 +4,7 @@
 import type { Command } from 'commander'
 import { addClusterCommands } from '../commands/cluster.ts'
 import { addConsumeCommand } from '../commands/consume.ts'
+import { addDeleteRecordsCommand } from '../commands/delete-records.ts'
 import { addForceEndCommand } from '../commands/force-end.ts'
 import { addPerfCommand } from '../commands/perf.ts'
 import { addProduceCommand } from '../commands/produce.ts'
@@ -43,6 +44,7 @@ export function buildProgram(
   addTopicCommands(program, give)
   addRangeCommands(program, give)
   addClusterCommands(program, give)
+  addDeleteRecordsCommand(program, give)
   addForceEndCommand(program, give)
   addScrubCommand(program, give)
   addPublishCommand(program, give)

@@ -21,6 +21,7 @@ import { alterTopic } from '../../../src/wire/native/alter-topic.ts'
 import { consume } from '../../../src/wire/native/consume.ts'
 import { consumeClose, consumeCredit } from '../../../src/wire/native/consume-credit.ts'
 import { createTopic } from '../../../src/wire/native/create-topic.ts'
+import { deleteRecords } from '../../../src/wire/native/delete-records.ts'
 import { deleteTopic } from '../../../src/wire/native/delete-topic.ts'
 import { describeCluster } from '../../../src/wire/native/describe-cluster.ts'
 import { describeTopics } from '../../../src/wire/native/describe-topics.ts'
@@ -409,6 +410,12 @@ export const MESSAGES: readonly MessageCase[] = [
       ),
       silent: fc.array(nodeId, { maxLength: 4 }),
     }),
+  ),
+  messageCase(
+    'DELETE_RECORDS',
+    deleteRecords,
+    fc.record({ topicId, partitions: fc.array(fc.record({ partition: u32, offset: i64 })) }),
+    fc.record({ partitions: fc.array(fc.record({ partition: u32, offset: i64 })) }),
   ),
   messageCase(
     'ADD_PARTITIONS',

@@ -1,8 +1,9 @@
-// Handlers for offset lookup and producer ids.
+// Handlers for offset lookup, record deletion and producer ids.
 
 import { EastGuardError } from '../../../base/errors.ts'
 import type { BrokerApi, OffsetQuery, RequestContext } from '../../../broker/api.ts'
 import { allocateProducerId } from '../../../wire/native/allocate-producer-id.ts'
+import { deleteRecords } from '../../../wire/native/delete-records.ts'
 import {
   AT_EARLIEST,
   AT_LATEST,
@@ -16,6 +17,9 @@ import { type HandlerEntry, handler } from './handler.ts'
 export const RECORD_HANDLERS: readonly HandlerEntry[] = [
   handler(listOffsets, (api, context, { partitions }) => findOffsets(api, context, partitions)),
   handler(resumeSearch, (api, context, { partitions }) => findOffsets(api, context, partitions)),
+  handler(deleteRecords, async (api, context, { topicId, partitions }) => ({
+    partitions: await api.topics.deleteRecords(context, { topicId }, partitions),
+  })),
   handler(allocateProducerId, async (api, context) => ({
     producerId: await api.records.allocateProducerId(context),
     epoch: 0,
