@@ -150,6 +150,18 @@ test('what describe-topic and describe-cluster say as JSON', async () => {
   )
 })
 
+test('delete-records trims a topic once it is confirmed and unambiguous', async () => {
+  await eg(['create-topic', 'trim', '--partitions', '1'])
+  for (const value of ['first', 'second']) await eg(['publish', 'trim', 'k', value])
+  assert.equal((await eg(['delete-records', 'trim', 'latest'])).code, 2)
+  assert.equal((await eg(['delete-records', 'trim', '@1800000000000000', '--yes'])).code, 2)
+  const { out } = await eg(['delete-records', 'trim', '1', '--yes', '--json'])
+  assert.deepEqual(JSON.parse(out.toString()), {
+    topic: 'trim',
+    partitions: [{ partition: 0, log_start_offset: 1 }],
+  })
+})
+
 test('a deleted topic is gone', async () => {
   await eg(['create-topic', 'gone'])
   assert.equal((await eg(['delete-topic', 'gone', '--yes'])).code, 0)
