@@ -6,8 +6,10 @@
 // as `append` and `startFetch` are built on those calls and therefore go through any wrapper.
 
 import type { NodeId } from '../model/ids.ts'
+import type { AccessApi } from './api/access.ts'
 import type { ClusterApi } from './api/cluster.ts'
 import type { GroupsApi } from './api/groups.ts'
+import type { LoginApi } from './api/login.ts'
 import type { OffsetsApi } from './api/offsets.ts'
 import type { RecordsApi } from './api/records.ts'
 import type { TopicsApi } from './api/topics.ts'
@@ -23,11 +25,15 @@ export interface BrokerApi {
   readonly offsets: OffsetsApi
   readonly groups: GroupsApi
   readonly cluster: ClusterApi
+  readonly login: LoginApi
+  readonly access: AccessApi
 }
 
+export type * from './api/access.ts'
 export * from './api/append.ts'
 export type * from './api/cluster.ts'
 export * from './api/fetch.ts'
+export type * from './api/login.ts'
 export type * from './api/offsets.ts'
 export type * from './api/records.ts'
 export * from './api/request-context.ts'

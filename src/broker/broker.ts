@@ -24,6 +24,7 @@ import { Scrubber } from './repair/scrubber.ts'
 import { SegmentRepairer } from './repair/segment-repairer.ts'
 import { Channels } from './replication/channels.ts'
 import { Router } from './routing/router.ts'
+import { type Services, secureApi } from './secure-api.ts'
 import { clusterApi } from './service/cluster.ts'
 import { recordDeleter } from './service/delete-records.ts'
 import { GroupService } from './service/groups.ts'
@@ -125,7 +126,7 @@ export class Broker {
       reads: this.reads,
       isStopped: () => this.stopped,
     })
-    this.api = this.createApi()
+    this.api = secureApi(this.createApi(), parts, runtimes)
     registerGauges(parts, context, repairs)
     this.maintenance.start()
     this.staleWatch.start()
@@ -140,7 +141,7 @@ export class Broker {
     this.lifecycle.whileRecovering(publish)
   }
 
-  private createApi(): BrokerApi {
+  private createApi(): Services {
     const { options, parts, partitions, topics, control, scrubber, reads } = this
     const { nodeId, clusterId, version } = options
     const { store } = parts

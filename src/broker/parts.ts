@@ -2,6 +2,7 @@
 
 import type { DiskSpace } from '../ports/disk.ts'
 import type { LogStore } from '../storage/types.ts'
+import type { AuthOptions } from './auth/options.ts'
 import type { BrokerPorts } from './common/options.ts'
 import type { WallClocks } from './common/wall-clocks.ts'
 import type { MetadataLog } from './metadata/types.ts'
@@ -9,6 +10,8 @@ import type { CoordinatorClient, Replicas } from './range/types.ts'
 import type { DataLinks } from './transport/data/types.ts'
 
 export interface BrokerParts {
+  /** Absent: clients are neither authenticated nor authorised. */
+  readonly auth?: AuthOptions | undefined
   /** The data port transport, which must deliver to `Broker.received`. Defaults to `NO_PEERS`. */
   readonly data?: DataLinks
   /** Creates the control plane for this broker's replicas. */

@@ -3,7 +3,17 @@
 import type { Address } from '../../ports/streams.ts'
 import { newReadAccount, type ReadAccount } from '../read/file-reads.ts'
 
+/** A logged-in user. */
+export interface Principal {
+  readonly name: string
+  readonly method: string
+  readonly tokenId: string | undefined
+  readonly usedPassword: boolean
+}
+
 export interface RequestContext {
+  /** Set by a login. A principal from any other source is denied everything. */
+  principal?: Principal
   /** The client's address. Undefined for calls from inside the process. */
   readonly remote: Address | undefined
   /** The caller's share of the file read budget. Opaque to listeners. */

@@ -11,6 +11,7 @@ import {
 } from './types.ts'
 
 const USER_NAME = /^[\p{L}\p{N}_]([\p{L}\p{M}\p{N} ._@+/-]{0,126}[\p{L}\p{M}\p{N}_])?$/u
+const TOKEN_ID = /^[0-9a-f]{16}$/
 const TEXT_MAX = 255
 const TOKEN_DAYS_MAX = 366
 
@@ -29,6 +30,7 @@ export function changeFault(change: AccessChange, nowMs: number): string | undef
     if (mechanisms.size < change.credentials.length) return 'a mechanism is given twice'
     return change.credentials.map(credentialFault).find(Boolean)
   }
+  if ('id' in change && !TOKEN_ID.test(change.id)) return 'a token id has 16 hexadecimal digits'
   if ('grants' in change) return change.grants.map(grantFault).find(Boolean)
   return 'token' in change ? tokenFault(change.token, nowMs) : undefined
 }
@@ -56,8 +58,7 @@ function credentialFault(credential: ScramCredential): string | undefined {
 }
 
 function tokenFault(token: Token, nowMs: number): string | undefined {
-  if (!/^[0-9a-f]{16}$/.test(token.id) || token.digest.length !== 32)
-    return 'the token is malformed'
+  if (!TOKEN_ID.test(token.id) || token.digest.length !== 32) return 'the token is malformed'
   if (token.label.length > TEXT_MAX) return `a token label has at most ${TEXT_MAX} characters`
   if (token.expiresAtMs <= nowMs) return "the token has already expired by the broker's clock"
   if (token.expiresAtMs > nowMs + TOKEN_DAYS_MAX * 86_400_000) {

@@ -1,0 +1,92 @@
+// Implements AccessApi and its rules.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { ADMINISTER, explain, showGrant } from '../../model/access/grants.ts'
+import type { AccessChange, Token, TokenInfo, User, UserInfo } from '../../model/access/types.ts'
+import { changeFault } from '../../model/access/validate.ts'
+import type { AccessApi } from '../api/access.ts'
+import type { RequestContext } from '../api/request-context.ts'
+import { ACCESS_SHARD, type AuthDependencies, catchUp } from './options.ts'
+import { audited, type Rules, requires } from './rule.ts'
+
+export function accessApi(deps: AuthDependencies): AccessApi {
+  const { auth, metadata, ports } = deps
+  return {
+    async alter(_context, change) {
+      const timeMs = ports.clock.wall()
+      // The state machine validates too, but oversized input must stay out of the log.
+      const fault = changeFault(change, timeMs)
+      if (fault !== undefined) throw new EastGuardError('INVALID_ARGUMENT', fault)
+      const result = await metadata.propose({ kind: 'AlterAccess', change, timeMs })
+      if (result.ok) return result.answer.changed
+      throw new EastGuardError(result.code, result.message)
+    },
+    async listUsers() {
+      await metadata.readBarrier(ACCESS_SHARD)
+      const users = Array.from(metadata.state.access.users.values(), userInfo)
+      return users.sort((a, b) => (a.name < b.name ? -1 : 1))
+    },
+    whoami: async ({ principal }) => ({
+      auth: auth.mode,
+      user: principal?.name ?? '',
+      method: principal?.method ?? 'none',
+    }),
+    async check({ principal }, action, given) {
+      const name = given || principal?.name
+      if (name === undefined)
+        return { allowed: true, reason: 'auth is optional, so anonymous clients need no grants' }
+      await Promise.all([catchUp(deps), catchUp(deps, { name: action.name })])
+      const user = metadata.state.access.users.get(name)
+      if (user === undefined) throw new EastGuardError('UNKNOWN_USER', `there is no user '${name}'`)
+      return explain(user, action, metadata.state.topicsByName.get(action.name)?.policy.tier)
+    },
+  }
+}
+
+export const ACCESS_RULES: Rules<AccessApi> = {
+  alter: (call, guard, name) => async (context, change) => {
+    guard.checkLogin(context, name)
+    const needs = isSelfService(context, change) ? [] : [ADMINISTER]
+    const rule = audited<[AccessChange], boolean>(
+      () => needs,
+      () => withoutVerifiers(change),
+    )
+    return await rule(call, guard, name)(context, change)
+  },
+  listUsers: (call, guard, name) => async (context) => {
+    guard.checkLogin(context, name)
+    const users = await call(context)
+    if (guard.allows(context, ADMINISTER)) return users
+    return users.filter((user) => user.name === context.principal?.name)
+  },
+  whoami: requires(() => []),
+  check: (call, guard, name) => async (context, action, user) => {
+    const isOther = user !== '' && user !== context.principal?.name
+    if (isOther) guard.checkLogin(context, name)
+    guard.check(context, name, isOther ? [ADMINISTER] : [])
+    return await call(context, action, user)
+  },
+}
+
+/** Only a password creates credentials. Otherwise a token or certificate could outlive its expiry. */
+function isSelfService({ principal }: RequestContext, { kind, user }: AccessChange): boolean {
+  if (principal?.name !== user) return false
+  if (kind === 'revokeToken') return true
+  return (kind === 'createToken' || kind === 'setCredentials') && principal.usedPassword
+}
+
+function withoutVerifiers(change: AccessChange): object {
+  const { kind, user } = change
+  if ('credentials' in change) return { kind, user }
+  if ('token' in change) return { kind, user, ...tokenInfo(change.token) }
+  return 'grants' in change ? { kind, user, grants: change.grants.map(showGrant) } : change
+}
+
+function tokenInfo({ id, label, expiresAtMs }: Token): TokenInfo {
+  return { id, label, expiresAtMs }
+}
+
+function userInfo({ name, credentials, grants, quota, tokens }: User): UserInfo {
+  const mechanisms = credentials.map(({ mechanism, iterations }) => ({ mechanism, iterations }))
+  return { name, mechanisms, grants, quota, tokens: tokens.map(tokenInfo) }
+}

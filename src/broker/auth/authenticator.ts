@@ -1,0 +1,151 @@
+// Verifies passwords, SCRAM proofs and tokens, and throttles failures. An unknown user gets the
+// same responses as a wrong password.
+
+import { toHex, utf8 } from '../../base/bytes.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
+import {
+  deriveCredential,
+  ITERATIONS,
+  SALT_BYTES,
+  TOKEN_USER_PREFIX,
+  tokenIdOf,
+} from '../../model/access/credentials.ts'
+import { type ClientFirst, serverChallenge } from '../../model/access/scram.ts'
+import type { ScramCredential, ScramMechanism } from '../../model/access/types.ts'
+import { type AuthDependencies, catchUp } from './options.ts'
+import { FailureLimit } from './rate-limit.ts'
+import type { Account } from './sessions.ts'
+
+const DERIVATIONS_QUEUED_MAX = 1000
+
+export interface ScramExchange {
+  readonly challenge: string
+  finish(message: string): { readonly account: Account; readonly response: string }
+}
+
+/** Methods fail with AUTHENTICATION_FAILED or LOGIN_THROTTLED. `host` is the client's. */
+export class Authenticator {
+  private readonly deps: AuthDependencies
+  // There is no limit per user alone, because it would let anyone lock a user out.
+  private readonly byHostAndUser = new FailureLimit(10, 5000)
+  private readonly byHost = new FailureLimit(100, 500)
+  /** Key derivation shares the thread pool with disk IO, so it gets one thread. */
+  private readonly derivations = new PrioritySemaphore(1)
+  private queued = 0
+
+  constructor(deps: AuthDependencies) {
+    this.deps = deps
+  }
+
+  async scram(host: string, mechanism: ScramMechanism, first: ClientFirst): Promise<ScramExchange> {
+    const name = first.user
+    this.checkThrottle(host, name)
+    await catchUp(this.deps)
+    const account = this.find(name, mechanism)
+    const credential = verifierOf(account) ?? this.decoy(name, mechanism)
+    const nonce = toHex(this.deps.ports.random.bytes(18))
+    const challenge = serverChallenge(this.deps.auth.hashes, first, credential, nonce)
+    return {
+      challenge: challenge.message,
+      finish: (message) => {
+        const response = challenge.verify(message) ?? ''
+        return { account: this.decide(host, name, account, response !== ''), response }
+      },
+    }
+  }
+
+  async password(host: string, name: string, password: string): Promise<Account> {
+    this.checkThrottle(host, name)
+    if (this.queued >= DERIVATIONS_QUEUED_MAX) {
+      throw new EastGuardError('LOGIN_THROTTLED', 'too many logins are waiting on this broker')
+    }
+    this.queued++
+    try {
+      await catchUp(this.deps)
+      return await this.derivations.run(() => this.verifyPassword(host, name, password))
+    } finally {
+      this.queued--
+    }
+  }
+
+  private async verifyPassword(host: string, name: string, password: string): Promise<Account> {
+    this.checkThrottle(host, name)
+    const { hashes } = this.deps.auth
+    const account = this.find(name, 'SCRAM-SHA-256') ?? this.find(name, 'SCRAM-SHA-512')
+    const stored = verifierOf(account) ?? this.decoy(name, 'SCRAM-SHA-256')
+    const given = await deriveCredential(hashes, stored, password)
+    return this.decide(host, name, account, hashes.equal(given.storedKey, stored.storedKey))
+  }
+
+  async token(host: string, secret: string): Promise<Account> {
+    const { hashes } = this.deps.auth
+    const name = TOKEN_USER_PREFIX + (tokenIdOf(secret) ?? '')
+    this.checkThrottle(host, name)
+    // HTTP logs in for every request, so a known token does not wait for the shard leader.
+    if (this.find(name, 'SCRAM-SHA-256') === undefined) await catchUp(this.deps)
+    const account = this.find(name, 'SCRAM-SHA-256')
+    const digest = account?.token?.digest
+    const isProven =
+      digest !== undefined && hashes.equal(digest, hashes.hash('sha256', utf8(secret)))
+    return this.decide(host, name, account, isProven)
+  }
+
+  private find(name: string, mechanism: ScramMechanism): Account | undefined {
+    const { users, tokenOwners } = this.deps.metadata.state.access
+    if (name.startsWith(TOKEN_USER_PREFIX)) {
+      const id = name.slice(TOKEN_USER_PREFIX.length)
+      const user = users.get(tokenOwners.get(id) ?? '')
+      const token = user?.tokens.find(
+        (each) => each.id === id && each.credential.mechanism === mechanism,
+      )
+      return user && token && { user, token }
+    }
+    const user = users.get(name)
+    const password = user?.credentials.find((each) => each.mechanism === mechanism)
+    return user && password && { user, password }
+  }
+
+  private decoy(name: string, mechanism: ScramMechanism): ScramCredential {
+    const seed = utf8(this.deps.metadata.state.access.decoySeed)
+    const key = this.deps.auth.hashes.hmac('sha256', seed, utf8(`${mechanism} ${name}`))
+    const salt = key.subarray(0, SALT_BYTES)
+    return { mechanism, iterations: ITERATIONS, salt, storedKey: key, serverKey: key }
+  }
+
+  private decide(
+    host: string,
+    name: string,
+    account: Account | undefined,
+    isProven: boolean,
+  ): Account {
+    // Checked again here, so that parallel attempts cannot all pass before the first one fails.
+    this.checkThrottle(host, name)
+    if (account !== undefined && isProven) return account
+    const now = this.deps.ports.clock.monotonic()
+    this.byHostAndUser.add(keyOf(host, name), now)
+    this.byHost.add(host, now)
+    const message = name.startsWith(TOKEN_USER_PREFIX)
+      ? 'the token is wrong, expired or revoked'
+      : 'the user name or password is wrong'
+    throw new EastGuardError('AUTHENTICATION_FAILED', message)
+  }
+
+  private checkThrottle(host: string, name: string): void {
+    const now = this.deps.ports.clock.monotonic()
+    if (
+      this.byHost.isExceeded(host, now) ||
+      this.byHostAndUser.isExceeded(keyOf(host, name), now)
+    ) {
+      throw new EastGuardError('LOGIN_THROTTLED', `too many logins from ${host} have failed`)
+    }
+  }
+}
+
+function keyOf(host: string, name: string): string {
+  return `${host} ${name.slice(0, 256)}`
+}
+
+function verifierOf(account: Account | undefined): ScramCredential | undefined {
+  return account?.password ?? account?.token?.credential
+}

@@ -1,0 +1,118 @@
+// A reader that checks the caller's grant before each read and applies the consume quota.
+//
+// Over quota, the first read returns nothing, so that a fetch responds with what it has or waits in
+// `watch`. A stream reads again instead, and that read waits.
+
+import type { EastGuardError } from '../../base/errors.ts'
+import type { User } from '../../model/access/types.ts'
+import type { Entry } from '../../model/entry.ts'
+import type { Clock, Timer } from '../../ports/clock.ts'
+import type { Watcher } from '../common/sinks.ts'
+import type { PartitionReader } from '../read/partition-reader.ts'
+import type { Session } from './sessions.ts'
+
+/** A throttled reader checks its grant and quota at least this often. */
+const RECHECK_MS = 1000
+
+export class GuardedReader implements PartitionReader {
+  private readonly reader: PartitionReader
+  private readonly session: Session
+  private readonly clock: Clock
+  private readonly authorize: () => User
+  /** Set when the last read was skipped: the time to wait before the next. */
+  private throttledMs = 0
+  /** Bytes charged since the last `advance`. A long poll reads the same entries repeatedly. */
+  private charged = 0
+  private timer: Timer | undefined
+
+  /** `authorize` throws if the caller may no longer read. */
+  constructor(reader: PartitionReader, session: Session, clock: Clock, authorize: () => User) {
+    this.reader = reader
+    this.session = session
+    this.clock = clock
+    this.authorize = authorize
+  }
+
+  next(maxBytes: number): readonly Entry[] | Promise<readonly Entry[]> {
+    const rate = this.authorize().quota.consumeBytesPerSecond
+    const wasThrottled = this.throttledMs > 0
+    this.throttledMs = 0
+    if (rate === 0) return this.reader.next(maxBytes)
+    const delayMs = this.session.usage.consumed.delayMs(rate, this.clock.monotonic())
+    if (delayMs === 0 || this.charged > 0) {
+      const read = this.reader.next(Math.min(maxBytes, delayMs === 0 ? rate : this.charged))
+      return read instanceof Promise
+        ? read.then((entries) => this.charge(entries, rate))
+        : this.charge(read, rate)
+    }
+    this.throttledMs = Math.min(delayMs, RECHECK_MS)
+    // Callers use `committedEnd` after a read, which needs the high watermark.
+    if (!wasThrottled) return Promise.resolve(this.reader.highWatermark()).then(() => [])
+    return new Promise<void>((resolve) => this.afterThrottle(resolve)).then(() =>
+      this.next(maxBytes),
+    )
+  }
+
+  private charge(entries: readonly Entry[], rate: number): readonly Entry[] {
+    const bytes = entries.reduce((sum, { batch }) => sum + batch.length, 0)
+    if (bytes > this.charged) {
+      this.session.usage.consumed.charge(bytes - this.charged, rate, this.clock.monotonic())
+      this.charged = bytes
+    }
+    return entries
+  }
+
+  private afterThrottle(run: () => void): void {
+    this.timer?.cancel()
+    this.timer = this.clock.after(this.throttledMs, run)
+  }
+
+  advance(entries: readonly Entry[]): void {
+    this.charged = 0
+    this.reader.advance(entries)
+  }
+
+  watch(watcher: Watcher): void {
+    this.session.watchers.set(watcher, this.reader)
+    if (this.throttledMs > 0) this.afterThrottle(() => watcher.wake())
+    else this.reader.watch(watcher)
+    this.throttledMs = 0
+  }
+
+  unwatch(watcher: Watcher): void {
+    this.timer?.cancel()
+    this.session.watchers.delete(watcher)
+    this.reader.unwatch(watcher)
+  }
+
+  cancelRead(): void {
+    this.timer?.cancel()
+    this.reader.cancelRead()
+  }
+
+  get offset(): number {
+    return this.reader.offset
+  }
+  set offset(offset: number) {
+    this.charged = 0
+    this.reader.offset = offset
+  }
+  get logStart(): number {
+    return this.reader.logStart
+  }
+  get batchBytesMax(): number {
+    return this.reader.batchBytesMax
+  }
+  get isTopicDeleted(): boolean {
+    return this.reader.isTopicDeleted
+  }
+  highWatermark(): number | Promise<number> {
+    return this.reader.highWatermark()
+  }
+  committedEnd(): number {
+    return this.reader.committedEnd()
+  }
+  offsetError(): EastGuardError | undefined {
+    return this.reader.offsetError()
+  }
+}

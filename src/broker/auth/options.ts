@@ -1,0 +1,44 @@
+// Settings and dependencies shared by the files of this folder.
+
+import type { Hashes } from '../../base/hashes.ts'
+import type { TopicId } from '../../model/ids.ts'
+import type { Log } from '../../ports/log.ts'
+import type { BrokerPorts } from '../common/options.ts'
+import type { MetadataLog, TopicRef } from '../metadata/types.ts'
+
+export interface AuthOptions {
+  /** With `optional`, anonymous clients may do everything except manage users. */
+  readonly mode: 'optional' | 'required'
+  readonly hashes: Hashes
+  readonly adminPassword?: string | undefined
+  /** Recreate the user `admin` at start-up, even if the cluster has users. */
+  readonly resetAdmin?: boolean
+  /** Default: the broker's log. */
+  readonly auditLog?: Log
+}
+
+export interface AuthDependencies {
+  readonly auth: AuthOptions
+  readonly metadata: MetadataLog
+  readonly ports: BrokerPorts
+}
+
+/** A read barrier on this id covers shard 0, which stores the users. */
+export const ACCESS_SHARD: TopicRef = { topicId: '0'.repeat(32) as TopicId }
+
+const CATCH_UP_MS = 300
+
+/** Waits briefly for recent changes. Without a quorum, the local metadata decides. */
+export function catchUp(
+  { metadata, ports }: AuthDependencies,
+  ref: TopicRef = ACCESS_SHARD,
+): Promise<void> {
+  return new Promise((resolve) => {
+    const timer = ports.clock.after(CATCH_UP_MS, resolve)
+    const settled = (): void => {
+      timer.cancel()
+      resolve()
+    }
+    metadata.readBarrier(ref).then(settled, settled)
+  })
+}

@@ -1,0 +1,84 @@
+// Rules for producing and reading, which run per batch and apply the byte quotas.
+
+import { toHex } from '../../base/bytes.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import type { TopicId } from '../../model/ids.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { RecordsApi } from '../api/records.ts'
+import type { ProduceSink } from '../common/sinks.ts'
+import { sessionOf } from './guard.ts'
+import { GuardedReader } from './guarded-reader.ts'
+import { onTopic, type Rule } from './rule.ts'
+
+/** A producer further over its quota than this is refused instead of delayed. */
+const DELAY_MS_MAX = 2000
+
+export const produceRule: Rule<RecordsApi['produce']> =
+  (call, guard, name) =>
+  (context, id, idAt, partition, minHash, maxHash, batch, acks, timeoutMs, sink, slot) => {
+    let target = sink
+    if (!guard.isExempt(context)) {
+      const session = sessionOf(context)
+      const user = session?.currentUser()
+      const topic = guard.runtimes.find(id, idAt)?.topic
+      if (!session || !user || !topic || !guard.mayTransfer(user, 'produce', topic)) {
+        const topicId = toHex(id.subarray(idAt, idAt + 16)) as TopicId
+        const { code, message } = guard.denial(context, name, onTopic('produce', { topicId }))
+        return sink.refused(slot, code, message)
+      }
+      const rate = user.quota.produceBytesPerSecond
+      if (rate > 0) {
+        const { produced } = session.usage
+        const now = guard.clock.monotonic()
+        if (produced.delayMs(rate, now) > DELAY_MS_MAX) {
+          const message = `user '${user.name}' is over its quota of ${rate} bytes per second`
+          return sink.refused(slot, 'TOO_MANY_REQUESTS', message)
+        }
+        produced.charge(batch.length, rate, now)
+        target = delayed(guard.clock, sink, Math.min(produced.delayMs(rate, now), DELAY_MS_MAX))
+      }
+    }
+    call(context, id, idAt, partition, minHash, maxHash, batch, acks, timeoutMs, target, slot)
+  }
+
+/** A late acknowledgement slows the producer down through its limit on requests in flight. */
+function delayed(clock: Clock, sink: ProduceSink, delayMs: number): ProduceSink {
+  if (delayMs === 0) return sink
+  return {
+    produced: (...result) => void clock.after(delayMs, () => sink.produced(...result)),
+    allowsAnyFirstSequence: (slot) => sink.allowsAnyFirstSequence?.(slot) === true,
+    refused: (...refusal) => sink.refused(...refusal),
+  }
+}
+
+export const openReaderRule: Rule<RecordsApi['openReader']> =
+  (call, guard, name) => (context, position) => {
+    if (guard.isExempt(context)) return call(context, position)
+    const { topicId } = position
+    const permission = onTopic('consume', { topicId })
+    const session = sessionOf(context)
+    if (session === undefined || !guard.allows(context, permission))
+      return guard.denial(context, name, permission)
+    const reader = call(context, position)
+    if (reader instanceof EastGuardError) return reader
+    return new GuardedReader(reader, session, guard.clock, () => {
+      const user = session.currentUser()
+      const topic = guard.runtimes.get(topicId)?.topic
+      if (user && topic && guard.mayTransfer(user, 'consume', topic)) return user
+      throw guard.denial({ ...context, principal: session }, name, permission)
+    })
+  }
+
+export const findOffsetsRule: Rule<RecordsApi['findOffsets']> =
+  (call, guard, name) => async (context, queries) => {
+    const denials = queries.map(({ topicId }) => {
+      const permission = onTopic('describe', { topicId })
+      return guard.allows(context, permission) ? undefined : guard.denial(context, name, permission)
+    })
+    const found = await call(
+      context,
+      queries.filter((_, i) => denials[i] === undefined),
+    )
+    let next = 0
+    return denials.flatMap((denial) => denial ?? found[next++] ?? [])
+  }

@@ -1,0 +1,104 @@
+// The building blocks of rules.ts.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { AccessOperation } from '../../model/access/types.ts'
+import type { TopicId } from '../../model/ids.ts'
+import type { RequestContext } from '../api/request-context.ts'
+import type { Guard, Permission } from './guard.ts'
+
+/** Wraps one call of BrokerApi. `name` is its name in the audit log, such as "topics.delete". */
+export type Rule<Call> = (call: Call, guard: Guard, name: string) => Call
+
+/** One rule for each call of an area. */
+export type Rules<Area> = { readonly [Name in keyof Area]-?: Rule<Area[Name]> }
+
+type AsyncCall<Args extends unknown[], Result> = (
+  context: RequestContext,
+  ...args: Args
+) => Promise<Result>
+type Needs<Args extends unknown[]> = NoInfer<(args: Args) => readonly Permission[]>
+
+export function onTopic(
+  operation: AccessOperation,
+  topic: string | { readonly name?: string | undefined; readonly topicId?: TopicId | undefined },
+): Permission {
+  const { name, topicId } = typeof topic === 'string' ? { name: topic, topicId: undefined } : topic
+  if (name === undefined && topicId !== undefined) return { operation, topicId }
+  return { operation, resource: 'topic', name: name ?? '' }
+}
+
+export function onGroup(operation: AccessOperation, name: string): Permission {
+  return { operation, resource: 'group', name }
+}
+
+/** For calls that reveal nothing and change nothing of another client. */
+export function unrestricted<Call>(call: Call): Call {
+  return call
+}
+
+/** Needs a login and the permissions. An allowed call starts in the same event loop turn. */
+export function requires<Args extends unknown[], Result>(
+  needs: Needs<Args>,
+): Rule<AsyncCall<Args, Result>> {
+  return (call, guard, name) =>
+    async (context, ...args) => {
+      guard.check(context, name, [])
+      const permissions = needs(args)
+      const missing = permissions.find((permission) => !guard.allows(context, permission))
+      if (missing !== undefined) {
+        await guard.catchUp(missing)
+        guard.check(context, name, permissions)
+      }
+      return await call(context, ...args)
+    }
+}
+
+/** `requires` for a synchronous call, which throws the denial. */
+export function requiresSync<Args extends unknown[], Result>(
+  needs: Needs<Args>,
+): Rule<(context: RequestContext, ...args: Args) => Result> {
+  return (call, guard, name) =>
+    (context, ...args) => {
+      guard.check(context, name, needs(args))
+      return call(context, ...args)
+    }
+}
+
+/**
+ * An administrative change: authorised against current metadata, and audited with its arguments.
+ * If they contain secrets, `summarise` must leave those out.
+ */
+export function audited<Args extends unknown[], Result>(
+  needs: Needs<Args>,
+  summarise: NoInfer<(args: Args) => unknown> = (args) => args,
+): Rule<AsyncCall<Args, Result>> {
+  return (call, guard, name) =>
+    async (context, ...args) => {
+      guard.check(context, name, [])
+      const permissions = needs(args)
+      await guard.refreshTiers(permissions)
+      guard.check(context, name, permissions)
+      // The connection may log in as another user before the call completes.
+      const caller = { ...context }
+      let outcome = 'ok'
+      try {
+        return await call(context, ...args)
+      } catch (error) {
+        outcome = error instanceof EastGuardError ? error.code : 'INTERNAL'
+        throw error
+      } finally {
+        guard.audit.record('change', caller, { call: name, request: summarise(args), outcome })
+      }
+    }
+}
+
+/** Needs a login, and returns only the items for which the caller has the permission. */
+export function filtered<Args extends unknown[], Item>(
+  needs: NoInfer<(item: Item) => Permission>,
+): Rule<AsyncCall<Args, readonly Item[]>> {
+  return (call, guard, name) =>
+    async (context, ...args) => {
+      guard.check(context, name, [])
+      return (await call(context, ...args)).filter((item) => guard.allows(context, needs(item)))
+    }
+}

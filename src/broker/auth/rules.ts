@@ -1,0 +1,63 @@
+// The permissions that each call of BrokerApi needs. ../secure-api.ts lists the areas.
+
+import { ADMINISTER } from '../../model/access/grants.ts'
+import { FORCE_END_DRY_RUN } from '../../model/cluster-admin.ts'
+import type { ClusterApi } from '../api/cluster.ts'
+import type { RecordsApi } from '../api/records.ts'
+import type { TopicsApi } from '../api/topics.ts'
+import { findOffsetsRule, openReaderRule, produceRule } from './record-rules.ts'
+import { audited, onTopic, type Rules, requires, requiresSync, unrestricted } from './rule.ts'
+
+export const RECORD_RULES: Rules<RecordsApi> = {
+  produce: produceRule,
+  commit: unrestricted,
+  allocateProducerId: requires(() => []),
+  openReader: openReaderRule,
+  setReadsPaused: unrestricted,
+  findOffsets: findOffsetsRule,
+}
+
+export const TOPIC_RULES: Rules<TopicsApi> = {
+  create: audited(([{ name }]) => [onTopic('create', name)]),
+  delete: audited(([ref]) => [onTopic('delete', ref)]),
+  deleteRecords: audited(([ref]) => [onTopic('delete', ref)]),
+  // The current tier decides, so lowering it needs a grant that names the topic.
+  alter: audited(([ref]) => [onTopic('reshape', ref)]),
+  addPartitions: audited(([ref]) => [onTopic('reshape', ref)]),
+  describe: requires(([ref]) => [onTopic('describe', ref)]),
+  route: requires(([ref]) => [onTopic('describe', ref)]),
+  local: (call, guard, name) => (context, ref) => {
+    const topic = call(context, ref)
+    const isUnknownId = topic === undefined && ref.name === undefined
+    guard.check(context, name, isUnknownId ? [] : [onTopic('describe', ref)])
+    return topic
+  },
+  resolvePolicy: requiresSync(() => []),
+  list: (call, guard, name) => (context) => {
+    guard.check(context, name, [])
+    return call(context).filter((topic) => guard.allows(context, onTopic('describe', topic.name)))
+  },
+}
+
+export const CLUSTER_RULES: Rules<ClusterApi> = {
+  // Every client needs the broker addresses.
+  describe: (call, guard, name) => async (context) => {
+    guard.check(context, name, [])
+    const cluster = await call(context)
+    const issues = cluster.issues.filter(({ topic }) =>
+      guard.allows(context, onTopic('describe', topic)),
+    )
+    return { ...cluster, issues }
+  },
+  brokers: requiresSync(() => []),
+  resizeRanges: audited(([topic]) => [onTopic('reshape', topic)]),
+  usage: requires(() => []),
+  setRole: audited(() => [ADMINISTER]),
+  // Forcing an end can lose records.
+  forceEnd: audited(([{ topic, segment, end }]) =>
+    segment === FORCE_END_DRY_RUN && end === FORCE_END_DRY_RUN
+      ? [ADMINISTER]
+      : [ADMINISTER, onTopic('delete', topic)],
+  ),
+  scrub: requires(() => [ADMINISTER]),
+}

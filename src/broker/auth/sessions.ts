@@ -1,0 +1,141 @@
+// Logged-in connections. Every call checks its session against the current metadata; a periodic
+// sweep also reaches idle connections and streams.
+
+import { equalBytes } from '../../base/bytes.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import type { ScramCredential, Token, User } from '../../model/access/types.ts'
+import type { Timer } from '../../ports/clock.ts'
+import type { Principal } from '../api/request-context.ts'
+import type { Watcher } from '../common/sinks.ts'
+import type { PartitionReader } from '../read/partition-reader.ts'
+import type { AuthDependencies } from './options.ts'
+import { ByteRate } from './rate-limit.ts'
+
+const SWEEP_MS = 1000
+
+/** A user and the password verifier or token, if any, that it logs in with. */
+export interface Account {
+  readonly user: User
+  readonly password?: ScramCredential
+  readonly token?: Token
+}
+
+/** Shared by a user's connections to this broker, and kept between them. */
+interface Usage {
+  connections: number
+  readonly produced: ByteRate
+  readonly consumed: ByteRate
+}
+
+export class Session implements Principal {
+  readonly name: string
+  readonly method: string
+  readonly tokenId: string | undefined
+  readonly usedPassword: boolean
+  readonly usage: Usage
+  /** Fetches and streams to wake when the user's grants change. */
+  readonly watchers: Map<Watcher, PartitionReader> = new Map()
+  private readonly deps: AuthDependencies
+  private readonly account: Account
+  /** The last version of the user that still had this session's credential. */
+  private verified: User
+
+  constructor(deps: AuthDependencies, account: Account, method: string, usage: Usage) {
+    this.deps = deps
+    this.account = account
+    this.name = account.user.name
+    this.method = method
+    this.tokenId = account.token?.id
+    this.usedPassword = account.password !== undefined
+    this.usage = usage
+    this.verified = account.user
+  }
+
+  /** Undefined once the user is deleted, or the credential is replaced, revoked or expired. */
+  currentUser(): User | undefined {
+    const { token } = this.account
+    if (token !== undefined && token.expiresAtMs <= this.deps.ports.clock.wall()) return undefined
+    const user = this.deps.metadata.state.access.users.get(this.name)
+    if (user === this.verified) return user
+    if (user === undefined || !hasCredential(user, this.account)) return undefined
+    this.verified = user
+    return user
+  }
+}
+
+function hasCredential(current: User, { user, password, token }: Account): boolean {
+  if (current.generation !== user.generation) return false
+  if (token !== undefined)
+    return current.tokens.some(({ digest }) => equalBytes(digest, token.digest))
+  if (password === undefined) return true
+  return current.credentials.some(({ storedKey }) => equalBytes(storedKey, password.storedKey))
+}
+
+export function credentialEnded(name: string): EastGuardError {
+  const message = `the credential of user '${name}' has expired or was revoked`
+  return new EastGuardError('AUTHENTICATION_FAILED', message)
+}
+
+export class Sessions {
+  private readonly deps: AuthDependencies
+  private readonly open = new Map<Session, { swept: User; readonly onRevoked: () => void }>()
+  private readonly usage = new Map<string, Usage>()
+  private timer: Timer | undefined
+
+  constructor(deps: AuthDependencies) {
+    this.deps = deps
+  }
+
+  /** Throws CONNECTION_QUOTA, or AUTHENTICATION_FAILED if the credential is no longer valid. */
+  add(account: Account, method: string, onRevoked: () => void): Session {
+    const { name } = account.user
+    const usage = this.usage.get(name) ?? {
+      connections: 0,
+      produced: new ByteRate(),
+      consumed: new ByteRate(),
+    }
+    const session = new Session(this.deps, account, method, usage)
+    const user = session.currentUser()
+    if (user === undefined) throw credentialEnded(name)
+    const limit = user.quota.connections
+    if (limit > 0 && usage.connections >= limit) {
+      const message = `user '${name}' has reached its connection limit of ${limit} on this broker`
+      throw new EastGuardError('CONNECTION_QUOTA', message)
+    }
+    usage.connections++
+    this.usage.set(name, usage)
+    this.open.set(session, { swept: user, onRevoked })
+    this.schedule()
+    return session
+  }
+
+  remove(session: Session): void {
+    if (this.open.delete(session)) session.usage.connections--
+  }
+
+  private schedule(): void {
+    this.timer ??= this.deps.ports.clock.after(SWEEP_MS, () => {
+      this.timer = undefined
+      this.sweep()
+      if (this.open.size > 0) this.schedule()
+    })
+  }
+
+  private sweep(): void {
+    for (const [session, entry] of this.open) {
+      const user = session.currentUser()
+      if (user === entry.swept) continue
+      for (const [watcher, reader] of Array.from(session.watchers)) {
+        reader.unwatch(watcher)
+        watcher.wake()
+      }
+      if (user !== undefined) entry.swept = user
+      else {
+        this.remove(session)
+        entry.onRevoked()
+      }
+    }
+    const { users } = this.deps.metadata.state.access
+    for (const name of this.usage.keys()) if (!users.has(name)) this.usage.delete(name)
+  }
+}

@@ -1,0 +1,59 @@
+// Builds the BrokerApi that listeners use by wrapping each service call in its rule.
+
+import type { BrokerApi } from './api.ts'
+import { ACCESS_RULES, accessApi } from './auth/access.ts'
+import { AuditLog } from './auth/audit.ts'
+import { DISABLED_ACCESS, DISABLED_LOGIN } from './auth/disabled.ts'
+import { GROUP_RULES, OFFSET_RULES } from './auth/group-rules.ts'
+import { Guard } from './auth/guard.ts'
+import { loginApi } from './auth/login.ts'
+import type { Rules } from './auth/rule.ts'
+import { CLUSTER_RULES, RECORD_RULES, TOPIC_RULES } from './auth/rules.ts'
+import type { BrokerParts } from './parts.ts'
+import type { TopicRuntimes } from './range/topic-runtimes.ts'
+
+/** The areas of BrokerApi without authorisation. */
+export type Services = Omit<BrokerApi, 'login' | 'access'>
+
+type Guarded = Omit<BrokerApi, 'identity' | 'login'>
+
+/** An area or call that is missing here is a compile error. */
+const RULES: { readonly [Area in keyof Guarded]-?: Rules<Guarded[Area]> } = {
+  access: ACCESS_RULES,
+  cluster: CLUSTER_RULES,
+  groups: GROUP_RULES,
+  offsets: OFFSET_RULES,
+  records: RECORD_RULES,
+  topics: TOPIC_RULES,
+}
+
+export function secureApi(
+  services: Services,
+  { auth, metadata, ports }: BrokerParts,
+  runtimes: TopicRuntimes,
+): BrokerApi {
+  if (auth === undefined) return { ...services, login: DISABLED_LOGIN, access: DISABLED_ACCESS }
+  const deps = { auth, metadata, ports }
+  const audit = new AuditLog(auth.auditLog ?? ports.log, ports.clock)
+  const guard = new Guard(deps, runtimes, audit)
+  const inner: Guarded = { ...services, access: accessApi(deps) }
+  const areas = (Object.keys(RULES) as (keyof Guarded)[]).map((area) => [
+    area,
+    applyRules<object>(area, inner[area], RULES[area], guard),
+  ])
+  return {
+    ...(Object.fromEntries(areas) as Guarded),
+    identity: services.identity,
+    login: loginApi(deps, audit),
+  }
+}
+
+/** Exposes only the calls that have a rule. */
+function applyRules<Area>(area: string, service: Area, rules: Rules<Area>, guard: Guard): Area {
+  const calls = (Object.keys(rules) as (keyof Area & string)[]).map((name) => {
+    const call = service[name]
+    const bound = typeof call === 'function' ? (call.bind(service) as typeof call) : call
+    return [name, rules[name](bound, guard, `${area}.${name}`)]
+  })
+  return Object.fromEntries(calls) as Area
+}
