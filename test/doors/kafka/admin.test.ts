@@ -1,0 +1,94 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
+import { ALTER_CONFIGS } from '../../../src/wire/kafka/messages/alter-configs.ts'
+import { CREATE_PARTITIONS } from '../../../src/wire/kafka/messages/create-partitions.ts'
+import { CREATE_TOPICS } from '../../../src/wire/kafka/messages/create-topics.ts'
+import { DELETE_TOPICS } from '../../../src/wire/kafka/messages/delete-topics.ts'
+import { INCREMENTAL_ALTER_CONFIGS } from '../../../src/wire/kafka/messages/incremental-alter-configs.ts'
+import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
+import { withKafkaCluster } from './client.ts'
+import { first } from './partition.ts'
+
+test('CreateTopics names what it refuses, and validation creates nothing', () =>
+  withKafkaCluster(async ({ connect, native }) => {
+    const client = await connect()
+    for (const [topic, code, message] of [
+      [{ name: 'a b' }, KAFKA_ERROR.INVALID_TOPIC_EXCEPTION, /'a b'/],
+      [{ numPartitions: 0 }, KAFKA_ERROR.INVALID_PARTITIONS, /partition count/],
+      [{ replicationFactor: 4 }, KAFKA_ERROR.INVALID_REPLICATION_FACTOR, /3 brokers/],
+      [
+        { assignments: [{ brokerIds: [1] }] },
+        KAFKA_ERROR.INVALID_REPLICA_ASSIGNMENT,
+        /places replicas/,
+      ],
+      [
+        { configs: [{ name: 'compression.type', value: 'gzip' }] },
+        KAFKA_ERROR.INVALID_CONFIG,
+        /only 'producer'/,
+      ],
+      [
+        { configs: [{ name: 'retention.ms', value: '5' }] },
+        KAFKA_ERROR.INVALID_CONFIG,
+        /^retention\.ms is 5/,
+      ],
+      [
+        { configs: [{ name: 'x'.repeat(32_767), value: '1' }] },
+        KAFKA_ERROR.INVALID_CONFIG,
+        /config 'xx/,
+      ],
+      [{ configs: [{ name: 'flush.ms', value: '1' }] }, KAFKA_ERROR.NONE, /^$/],
+    ] as const) {
+      const { topics } = await client.call(CREATE_TOPICS, {
+        validateOnly: true,
+        topics: [{ name: 't', numPartitions: -1, replicationFactor: -1, ...topic }],
+      })
+      assert.equal(first(topics).errorCode, code)
+      assert.match(first(topics).errorMessage ?? '', message)
+    }
+    assert.deepEqual(await native.admin().listTopics(), [])
+  }))
+
+test('retention.bytes is per partition, and only AlterConfigs resets other keys', () =>
+  withKafkaCluster(async ({ connect, native }) => {
+    const client = await connect()
+    const retention = async (): Promise<number[]> => {
+      const { policy } = await native.admin().describeTopic('t')
+      return [policy.retentionBytes, policy.retentionMs]
+    }
+    const configs = [
+      { name: 'retention.bytes', value: '2000000' },
+      { name: 'retention.ms', value: '9223372036854775807' },
+    ]
+    await client.call(CREATE_TOPICS, {
+      topics: [{ name: 't', numPartitions: 2, replicationFactor: 3, configs }],
+    })
+    assert.deepEqual(await retention(), [4_000_000, Number.MAX_SAFE_INTEGER])
+    await client.call(CREATE_PARTITIONS, { topics: [{ name: 't', count: 5 }] })
+    const resources = [
+      { resourceType: 2, resourceName: 't', configs: [{ name: 'retention.ms', value: '5000' }] },
+    ]
+    await client.call(INCREMENTAL_ALTER_CONFIGS, { resources })
+    assert.deepEqual(await retention(), [10_000_000, 5000])
+    await client.call(ALTER_CONFIGS, { resources })
+    assert.deepEqual(await retention(), [-1, 5000])
+  }))
+
+test('Metadata creates a topic only on request, and forgets a deleted id', () =>
+  withKafkaCluster(async ({ connect }) => {
+    const client = await connect()
+    const topics = [{ name: 't' }]
+    const absent = await client.call(METADATA, { topics, allowAutoTopicCreation: false })
+    assert.equal(first(absent.topics).errorCode, KAFKA_ERROR.UNKNOWN_TOPIC_OR_PARTITION)
+    const byId = {
+      topics: [{ topicId: first((await client.call(METADATA, { topics })).topics).topicId }],
+    }
+    assert.equal(first((await client.call(METADATA, byId)).topics).name, 't')
+    assert.equal((await client.call(METADATA, { topics: [] }, 0)).topics.length, 1)
+    assert.equal((await client.call(METADATA, { topics: [] }, 1)).topics.length, 0)
+    await client.call(DELETE_TOPICS, byId)
+    assert.equal(
+      first((await client.call(METADATA, byId)).topics).errorCode,
+      KAFKA_ERROR.UNKNOWN_TOPIC_ID,
+    )
+  }))
