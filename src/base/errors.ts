@@ -246,37 +246,37 @@ export const ERRORS = {
   },
   // Committed offsets.
   INVALID_GROUP_NAME: {
-    number: 140,
+    number: 70,
     retriable: false,
     meaning: 'the group name is not allowed',
     hint: 'use 1 to 512 characters, without control characters',
   },
   UNKNOWN_GROUP: {
-    number: 141,
+    number: 71,
     retriable: false,
     meaning: 'the group does not exist',
     hint: 'check the name with list-groups',
   },
   GROUP_ACTIVE: {
-    number: 142,
+    number: 72,
     retriable: false,
     meaning: 'the group is in use',
     hint: 'stop its consumers and wait for their sessions to expire',
   },
   STALE_EPOCH: {
-    number: 143,
+    number: 73,
     retriable: false,
     meaning: 'a newer owner or a reset has fenced this group member',
     hint: 'the current owner resumes from the last committed offset',
   },
   PARTITION_NOT_OWNED: {
-    number: 144,
+    number: 74,
     retriable: false,
     meaning: 'the member does not own the partition',
     hint: 'commit only assigned partitions',
   },
   OFFSETS_TOO_LARGE: {
-    number: 145,
+    number: 75,
     retriable: false,
     meaning: "the group's offsets or metadata exceed a size limit",
     hint: 'commit less metadata, or delete unused groups',
