@@ -5,6 +5,7 @@
 export { EastGuard } from './app/client.ts'
 export type { Codec } from './base/codec.ts'
 export { EastGuardError, ERRORS, type ErrorCode } from './base/errors.ts'
+export type { Access, CreatedToken, Credentials, GrantSpec } from './client/access-api.ts'
 export type {
   Admin,
   BrokerInfo,
@@ -40,6 +41,7 @@ export type {
 export type * from './client/group/api.ts'
 export { keyHash as xxh32 } from './client/key-hash.ts'
 export type { TlsOptions } from './client/tls-options.ts'
+export type { Grant, Identity, Quota, UserInfo, Verdict } from './model/access/types.ts'
 export type { BrokerUsage } from './model/broker-usage.ts'
 export type { BrokerView, NodeRole, RangeView, SegmentView, TopicView } from './model/metadata.ts'
 export type { Acks, Tier, TopicPolicy } from './model/policy.ts'

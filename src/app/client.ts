@@ -9,6 +9,7 @@ import { nodeCompute } from '../io/compute/node-compute.ts'
 import { pinoLog } from '../io/log/pino-log.ts'
 import { streamWriter } from '../io/log/stream-writer.ts'
 import { systemRandom } from '../io/random/system-random.ts'
+import { nodeHashes } from '../io/secrets/node-hashes.ts'
 import type { Log } from '../ports/log.ts'
 import { clientStreams } from './client-tls.ts'
 
@@ -23,6 +24,7 @@ export class EastGuard extends EastGuardClient {
         clock: systemClock({ keepAlive: true }),
         random: systemRandom(),
         compute: nodeCompute,
+        hashes: nodeHashes,
         log: standardErrorLog(),
       },
     )

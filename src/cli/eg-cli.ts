@@ -1,9 +1,11 @@
 #!/usr/bin/env node
+
 // Entry point of `eg-cli`. Runs the command in its arguments, or else a REPL or a piped script.
 
 import { createInterface } from 'node:readline'
 import { EastGuard } from '../app/client.ts'
 import { packageVersion } from '../app/version.ts'
+import { readCredentials, takeCredentialFlags } from './credentials.ts'
 import { EXIT_PIPE_CLOSED } from './failure.ts'
 import { localityFromEnv } from './locality.ts'
 import { terminalOutput } from './output.ts'
@@ -49,7 +51,21 @@ async function askOnce(question: string, interrupt: AbortController): Promise<bo
 
 async function main(): Promise<number> {
   const tls = takeTlsFlags(process.argv.slice(2))
-  const { seeds, json, words } = leadingOptions(tls.rest)
+  const login = takeCredentialFlags(tls.rest)
+  const { seeds, json, words } = leadingOptions(login.rest)
+  const isHelp =
+    words[0] === 'help' || words.some((word) => /^(--help|-h|--version|-V)$/.test(word))
+  // A failure is reported by the first command that connects.
+  const credentials = await readCredentials(
+    login.flags,
+    process.env,
+    process.stdin.isTTY && !isHelp,
+  ).then(
+    (found) => () => found,
+    (error: unknown) => () => {
+      throw error
+    },
+  )
   const interactive = process.stdin.isTTY === true && process.stdout.isTTY === true
   const out = terminalOutput(json)
   const interrupt = new AbortController()
@@ -63,6 +79,7 @@ async function main(): Promise<number> {
       new EastGuard({
         seeds: list,
         clientName: 'eg-cli',
+        credentials: credentials(),
         tls: tlsFromFlags(tls.flags, process.env),
         ...localityFromEnv(process.env),
         log,

@@ -7,6 +7,7 @@ import { readTextFile } from '../app/config/file.ts'
 import { messageOf } from '../base/errors.ts'
 import type { TlsOptions } from '../client/tls-options.ts'
 import { UsageError } from './failure.ts'
+import { addSessionFlags, type TakenFlags, takeSessionFlags } from './session-flags.ts'
 
 const FLAGS = [
   ['--tls', '', 'connect with TLS; implied by the other --tls flags'],
@@ -25,29 +26,12 @@ function variableOf(flag: Flag): string {
   return `EASTGUARD_CLIENT_${flag.slice(2).replaceAll('-', '_').toUpperCase()}`
 }
 
-/** Lists the flags in the help, and rejects them inside the REPL and scripts. */
 export function addTlsFlags(program: Command): void {
-  for (const [flag, value, help] of FLAGS) {
-    program.option(`${flag}${value}`, `${help} (${variableOf(flag)})`)
-    program.on(`option:${flag.slice(2)}`, () => {
-      throw new UsageError(`${flag} applies to the whole session: give it when starting eg-cli`)
-    })
-  }
+  addSessionFlags(program, FLAGS, variableOf)
 }
 
-export function takeTlsFlags(words: readonly string[]): { flags: TlsFlags; rest: string[] } {
-  const flags: TlsFlags = {}
-  const rest: string[] = []
-  const left = [...words]
-  for (let word = left.shift(); word !== undefined; word = left.shift()) {
-    if (word === '--') return { flags, rest: [...rest, word, ...left] }
-    const [name, inline] = word.split(/=(.*)/s)
-    const [flag, argument] = FLAGS.find(([known]) => known === name) ?? []
-    const value = flag && (inline ?? (argument === '' ? 'true' : left.shift()))
-    if (flag === undefined || value === undefined) rest.push(word)
-    else flags[flag] = value
-  }
-  return { flags, rest }
+export function takeTlsFlags(words: readonly string[]): TakenFlags<Flag> {
+  return takeSessionFlags(words, FLAGS)
 }
 
 /** Reads the files. Returns false if TLS is off. */

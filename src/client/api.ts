@@ -10,6 +10,7 @@ import type { Acks, TopicPolicy } from '../model/policy.ts'
 import type { ScrubCounts, ScrubStatus } from '../model/scrub.ts'
 import type { Forceable } from '../model/segment-ends.ts'
 import type { Log } from '../ports/log.ts'
+import type { Access, Credentials } from './access-api.ts'
 import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
 import type { TlsOptions } from './tls-options.ts'
 
@@ -32,6 +33,8 @@ export interface ClientOptions {
   readonly seeds?: readonly string[]
   /** Connects with TLS and verifies the brokers' certificates. Default false. */
   readonly tls?: boolean | TlsOptions | undefined
+  /** A user and password, or a token. Default: no login. */
+  readonly credentials?: Credentials | undefined
   /** Identifies the client in broker logs. Default 'eastguard-sdk'. */
   readonly clientName?: string
   /** Timeout of one connection attempt, including the handshake. Default 5,000 ms. */
@@ -257,6 +260,8 @@ export interface Client extends AsyncDisposable {
   consumer(options: GroupConsumerOptions): GroupConsumer
   consumer(options: ConsumerOptions): Consumer
   admin(): Admin
+  /** Manages users, grants and tokens. The options apply to each of its calls. */
+  access(options?: CallOptions): Access
   /** Flushes and closes the client's producers, and closes its consumers and connections. */
   close(): Promise<void>
 }

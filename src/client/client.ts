@@ -4,9 +4,12 @@ import * as z from 'zod'
 import { ADDRESS_FORM, parseAddress } from '../base/address.ts'
 import { EastGuardError } from '../base/errors.ts'
 import type { Address } from '../ports/streams.ts'
+import { clusterAccess } from './access.ts'
+import type { Access } from './access-api.ts'
 import { ClusterAdmin } from './admin.ts'
 import type {
   Admin,
+  CallOptions,
   Client,
   ClientLog,
   ClientOptions,
@@ -22,6 +25,7 @@ import { consumerSettings } from './consumer/settings.ts'
 import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
 import { GroupLogConsumer } from './group/group-consumer.ts'
 import { groupSettings } from './group/settings.ts'
+import { loginOf } from './login.ts'
 import { checkOptions, milliseconds, text } from './options.ts'
 import type { ClientPorts } from './ports.ts'
 import { BatchingProducer } from './producer/producer.ts'
@@ -40,6 +44,8 @@ const OPTIONS = z.object({
       `at most ${TEXT_LENGTH_MAX} characters are allowed`,
     )
     .default('eastguard-sdk'),
+  // Validated by login.ts, which keeps the value out of error messages.
+  credentials: z.unknown().optional(),
   connectTimeoutMs: milliseconds(1).default(5000),
   requestTimeoutMs: milliseconds(1).default(30_000),
   backoffMs: milliseconds(1).default(50),
@@ -65,12 +71,13 @@ export class EastGuardClient implements Client {
       tls: _tls,
       hostLabel,
       rackLabel,
+      credentials,
       ...settings
     } = checkOptions('a client', OPTIONS, options)
     const seeds = settings.seeds.map(seedAddress)
     this.cluster = new Cluster(
       { ...ports, log },
-      { ...settings, seeds, near: { hostLabel, rackLabel } },
+      { ...settings, seeds, logIn: loginOf(ports, credentials), near: { hostLabel, rackLabel } },
     )
   }
 
@@ -97,6 +104,11 @@ export class EastGuardClient implements Client {
   admin(): Admin {
     this.checkOpen()
     return new ClusterAdmin(this.cluster)
+  }
+
+  access(options: CallOptions = {}): Access {
+    this.checkOpen()
+    return clusterAccess(this.cluster, options)
   }
 
   close(): Promise<void> {

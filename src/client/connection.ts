@@ -24,6 +24,7 @@ import { OPERATION, VERSION_MAX, VERSION_MIN } from '../wire/native/operations.t
 import { type Abortable, unwatchAbort, watchAbort } from './aborts.ts'
 import { type Call, HELLO_REQUEST_ID, PendingCalls, type Reply } from './calls.ts'
 import { KeepAlive } from './keep-alive.ts'
+import type { LogIn } from './login.ts'
 import type { ClientPorts } from './ports.ts'
 import { aborted } from './timing.ts'
 import { closedBeforeHandshake, tlsRequired } from './tls-errors.ts'
@@ -36,6 +37,7 @@ export interface StreamHandler {
 
 export interface ConnectionSettings {
   readonly clientName: string
+  readonly logIn?: LogIn | undefined
   readonly connectTimeoutMs: number
   readonly backoffMs: number
   readonly backoffMaxMs: number
@@ -329,15 +331,20 @@ export class BrokerConnection {
   }
 
   private sendHello(stream: Stream): void {
-    const deadlineMs = this.ports.clock.monotonic() + this.settings.connectTimeoutMs
     const frame = requestFrame(hello, VERSION_MIN, HELLO_REQUEST_ID, {
       versionMin: VERSION_MIN,
       versionMax: VERSION_MAX,
       clientName: this.settings.clientName,
       clusterId: this.cluster.clusterId ?? '',
     })
+    this.sendHandshake(stream, frame, (payload) => this.onHelloResponse(stream, payload))
+  }
+
+  private sendHandshake(stream: Stream, frame: Uint8Array, onResponse: Reply['onResponse']): void {
+    if (this.stream !== stream) return
+    const deadlineMs = this.ports.clock.monotonic() + this.settings.connectTimeoutMs
     const reply: Reply = {
-      onResponse: (payload) => this.onHelloResponse(stream, payload),
+      onResponse,
       onFailure: (error) => {
         if (this.stream === stream) this.drop(stream, this.handshakeError(error))
       },
@@ -367,6 +374,16 @@ export class BrokerConnection {
     }
     this.cluster.clusterId = welcome.clusterId
     this.welcome = welcome
+    const { logIn } = this.settings
+    if (logIn === undefined) return this.onReady(stream, welcome)
+    logIn((frame, onResponse) => this.sendHandshake(stream, frame, onResponse)).then(
+      () => this.onReady(stream, welcome),
+      (cause: unknown) => this.drop(stream, this.protocolError(cause, true)),
+    )
+  }
+
+  private onReady(stream: Stream, welcome: HelloResponse): void {
+    if (this.stream !== stream) return
     this.inFlightMax = Math.max(1, welcome.requestsInFlightMax)
     this.state = 'ready'
     this.lastError = undefined

@@ -1,5 +1,6 @@
 // The client's IO dependencies, supplied by app/client.ts or by the simulator.
 
+import type { Hashes } from '../base/hashes.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Compute } from '../ports/compute.ts'
 import type { Random } from '../ports/random.ts'
@@ -11,5 +12,7 @@ export interface ClientPorts {
   readonly clock: Clock
   readonly random: Random
   readonly compute: Compute
+  /** Needed to log in and to set passwords. */
+  readonly hashes?: Hashes
   readonly log: ClientLog
 }

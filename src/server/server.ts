@@ -14,6 +14,7 @@ import { JOURNAL_DIR, openJournal } from '../storage/journal/journal.ts'
 import { WAL_DIR } from '../storage/log-store.ts'
 import { FatalErrorHandler } from './lifecycle/fatal-error-handler.ts'
 import { ShutdownStack } from './lifecycle/shutdown-stack.ts'
+import { ensureAdminUser } from './startup/admin-user.ts'
 import { type StartedBroker, startBroker } from './startup/broker.ts'
 import { activateDeferredShards } from './startup/deferred-shards.ts'
 import { type Discovery, openDiscovery } from './startup/discovery.ts'
@@ -149,6 +150,7 @@ async function catchUpMetadata(startup: Startup, member: MetadataOptions): Promi
   startup.hooks.onMetadata?.({ nodeId: dataDir.nodeId, cluster, shards: log.shards })
   await startup.fatal.unlessAborted(joinMetadata(member, log))
   await discovery.metadataLoaded(log.state)
+  await startup.fatal.unlessAborted(ensureAdminUser(startup, log))
   return metadata
 }
 

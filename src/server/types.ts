@@ -1,5 +1,6 @@
 // The ports, settings and hooks passed to `startServer`, and the handle it returns.
 
+import type { AuthOptions } from '../broker/auth/options.ts'
 import type { BrokerOptions, PeerInfo, ReplicationOptions } from '../broker/common/options.ts'
 import type { MembersOptions } from '../broker/membership/types.ts'
 import type { Shards } from '../broker/metadata/shards/shards.ts'
@@ -133,6 +134,8 @@ export interface BrokerHooks {
 }
 
 export interface ServerOptions {
+  /** Absent: `auth` is off. */
+  readonly auth?: AuthOptions | undefined
   readonly ports: ServerPorts
   readonly settings: ServerSettings
   readonly version: string

@@ -132,6 +132,10 @@ export class FakeClient implements Client {
     throw new EastGuardError('END_NOT_FORCED', 'its end can be found without that')
   }
 
+  access(): never {
+    throw new EastGuardError('AUTH_DISABLED', 'authentication is off on this broker')
+  }
+
   admin(): Admin {
     const find = (name: string): TopicView => {
       const topic = this.topics.get(name)

@@ -15,6 +15,7 @@ import type { Disk } from '../../ports/disk.ts'
 import type { Log } from '../../ports/log.ts'
 import { replicationOptions } from '../../server/startup/replication.ts'
 import type { BrokerHooks, RunningBroker, ServerSettings } from '../../server/types.ts'
+import { authOptions } from '../config/auth.ts'
 import type { ResolvedConfig } from '../config/key.ts'
 import { CLUSTER_PORT_DEFAULT, defaultPolicy } from '../config/load.ts'
 import { clientsMax, delayedOpenLogger, openFilesMax, segmentFilesWithin } from './open-files.ts'
@@ -26,6 +27,8 @@ export interface LocalServerOptions {
   readonly clusterKeys?: readonly Uint8Array[]
   readonly version: string
   readonly log: Log
+  /** Receives the audit records. Default: `log`. */
+  readonly auditLog?: Log
   /** Also export Node's process metrics. Enable for only one broker per process. */
   readonly processMetrics: boolean
   readonly hooks: BrokerHooks
@@ -48,6 +51,7 @@ const METADATA_TIMING = { electionTimeoutMs: 1000, heartbeatMs: 200, timeoutMs: 
 /** Rejects as startServer does. */
 export function startLocalServer(options: LocalServerOptions): Promise<RunningBroker> {
   const { config, clusterKeys = [], log } = options
+  const auth = authOptions(config)
   const clock = systemClock({ keepAlive: false })
   const disk = fileDisk(config.dataDir, delayedOpenLogger(clock, log))
   const hosts = new HostCache(clock, log)
@@ -75,6 +79,7 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
         clusterKeys,
       },
     },
+    auth: auth && { ...auth, auditLog: options.auditLog ?? log },
     version: options.version,
     hooks: options.hooks,
     ...(options.stopping !== undefined && { stopping: options.stopping }),

@@ -8,7 +8,15 @@ export type Environment = Readonly<Record<string, string | undefined>>
 
 const PREFIX = 'EASTGUARD_'
 /** Variables with our prefix that belong to eg-cli. */
-const CLIENT_VARIABLES: ReadonlySet<string> = new Set(['EASTGUARD_SEEDS', 'EASTGUARD_HISTORY'])
+const CLIENT_VARIABLES: ReadonlySet<string> = new Set([
+  'EASTGUARD_SEEDS',
+  'EASTGUARD_HISTORY',
+  'EASTGUARD_USER',
+  'EASTGUARD_PASSWORD',
+  'EASTGUARD_PASSWORD_FILE',
+  'EASTGUARD_TOKEN',
+  'EASTGUARD_TOKEN_FILE',
+])
 /** Variables that are read only with the prefix, because other programs use the bare name. */
 const NEVER_BARE: ReadonlySet<string> = new Set([
   'HOST',

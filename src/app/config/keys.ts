@@ -5,6 +5,7 @@
 // parser. A default of '' is computed at load time; `derived` says from what. Use only literals:
 // the type of the resolved configuration is computed from the table.
 
+import { AUTH_KEYS } from './keys/auth.ts'
 import { CLUSTER_KEYS } from './keys/cluster.ts'
 import { CONNECTION_KEYS } from './keys/connections.ts'
 import { IDENTITY_KEYS } from './keys/identity.ts'
@@ -20,6 +21,7 @@ import { WAL_KEYS } from './keys/wal.ts'
 type Keys = typeof IDENTITY_KEYS &
   typeof PORT_KEYS &
   typeof CLUSTER_KEYS &
+  typeof AUTH_KEYS &
   typeof TLS_KEYS &
   typeof TOPIC_DEFAULT_KEYS &
   typeof REPLICATION_KEYS &
@@ -33,6 +35,7 @@ export const KEYS: Keys = {
   ...IDENTITY_KEYS,
   ...PORT_KEYS,
   ...CLUSTER_KEYS,
+  ...AUTH_KEYS,
   ...TLS_KEYS,
   ...TOPIC_DEFAULT_KEYS,
   ...REPLICATION_KEYS,

@@ -13,6 +13,7 @@ import { minInsyncDefault, type TopicPolicy } from '../../model/policy.ts'
 import { checkPolicy } from '../../model/policy-check.ts'
 import { isShardCount } from '../../model/shards.ts'
 import { HOST_BYTES_MAX, NAME_BYTES_MAX } from '../../model/swim.ts'
+import { authFaults } from './auth.ts'
 import { readClusterKeys } from './cluster-key.ts'
 import { type Environment, findVariable, unknownVariableWarnings } from './environment.ts'
 import { type FileInputs, readConfigFile } from './file.ts'
@@ -89,6 +90,7 @@ export function loadConfig(inputs: ConfigInputs): LoadedConfig {
   const config = derive(values, inputs.machineName ?? hostname())
   faults.push(...relationFaults(config), ...tlsFaults(config))
   const clusterKeys = readClusterKeys(config, inputs.readFile, faults)
+  faults.push(...authFaults(config, clusterKeys.length === 0 && !LOOPBACK.test(config.host)))
   if (faults.length > 0) throw invalidConfig(faults)
   return {
     config,
@@ -189,6 +191,7 @@ function derive(values: Record<string, ConfigValue>, machineName: string): Resol
     hostLabel: values['hostLabel'] ?? machineName.slice(0, NAME_BYTES_MAX),
     advertiseKafkaHost: socketHost((values['advertiseKafkaHost'] as string | undefined) ?? ''),
     rackLabel: values['rackLabel'] ?? '',
+    adminPasswordFile: values['adminPasswordFile'] ?? '',
     clusterKey: values['clusterKey'] ?? '',
     tlsCertFile: values['tlsCertFile'] ?? '',
     tlsKeyFile: values['tlsKeyFile'] ?? '',
@@ -301,9 +304,12 @@ const LOOPBACK = /^(127\.\d+\.\d+\.\d+|::1|localhost)$/
 
 function warningsOf(config: ResolvedConfig, hasClusterKey: boolean): string[] {
   if (LOOPBACK.test(config.host)) return []
-  const warnings = [
-    `host is ${config.host}: other machines can connect, and there is no authentication yet. Use a firewall, or host 127.0.0.1.`,
-  ]
+  const warnings: string[] = []
+  if (config.auth !== 'required') {
+    warnings.push(
+      `host is ${config.host}: other machines can connect, and no authentication is required. Set auth to required, or use a firewall or host 127.0.0.1.`,
+    )
+  }
   if (!hasClusterKey) {
     warnings.push(
       `host is ${config.host}, and there is no cluster key: anyone who can reach cluster_port or data_port can pose as a broker, and traffic between brokers is unencrypted. Set cluster_key_file on all brokers.`,

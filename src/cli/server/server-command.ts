@@ -53,6 +53,8 @@ async function serve(
       clusterKeys,
       version: packageVersion(),
       log,
+      // Audit records are written at every log_level.
+      auditLog: startLog('info'),
       processMetrics: true,
       hooks: { onFatal: failed, onRemoved: removed },
       stopping: ended,

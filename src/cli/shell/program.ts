@@ -6,13 +6,16 @@ import { addClusterCommands } from '../commands/cluster.ts'
 import { addConsumeCommand } from '../commands/consume.ts'
 import { addDeleteRecordsCommand } from '../commands/delete-records.ts'
 import { addForceEndCommand } from '../commands/force-end.ts'
+import { addGrantCommands } from '../commands/grants.ts'
 import { addPerfCommand } from '../commands/perf.ts'
 import { addProduceCommand } from '../commands/produce.ts'
 import { addPublishCommand } from '../commands/publish.ts'
 import { addRangeCommands } from '../commands/ranges.ts'
 import { addScrubCommand } from '../commands/scrub.ts'
 import { addTopicCommands } from '../commands/topics.ts'
+import { addUserCommands } from '../commands/users.ts'
 import type { CommandContext } from '../context.ts'
+import { addCredentialFlags } from '../credentials.ts'
 import { rootCommand, throwErrors } from '../grammar.ts'
 import { addTlsFlags } from '../tls-flags.ts'
 
@@ -40,6 +43,7 @@ export function buildProgram(
     .helpCommand('help [command]', 'explain a command')
     .showSuggestionAfterError()
   addTlsFlags(program)
+  addCredentialFlags(program)
   const give = (): CommandContext => context(program.opts<GlobalOptions>())
   addTopicCommands(program, give)
   addRangeCommands(program, give)
@@ -51,6 +55,8 @@ export function buildProgram(
   addProduceCommand(program, give)
   addConsumeCommand(program, give)
   addPerfCommand(program, give)
+  addUserCommands(program, give)
+  addGrantCommands(program, give)
   throwErrors(program, print)
   return program
 }

@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs'
 import { homedir } from 'node:os'
 import { join } from 'node:path'
 import { createInterface, type Interface } from 'node:readline'
+import { mayHoldSecret } from '../credentials.ts'
 import { EXIT_OK, printFailure, UsageError } from '../failure.ts'
 import { ask } from './ask.ts'
 import { buildProgram, completions, DEFAULT_SEEDS } from './program.ts'
@@ -33,7 +34,7 @@ export async function runRepl(session: Session, clients: Clients): Promise<numbe
   })
   let history: readonly string[] = []
   repl.on('history', (lines: string[]) => {
-    history = [...lines]
+    history = lines.filter((line) => !mayHoldSecret(line))
   })
   process.stdout.write("EastGuard. 'help' lists the commands, 'exit' leaves.\n")
   const exitCode = await promptLoop(session, clients, repl)

@@ -2,7 +2,9 @@
 //
 //   connected ── hello ──> ready ── drain or fatal frame ──> closing ── responses sent ──> closed
 //
-//   no hello within hello_timeout_ms           closed
+//   no hello or login within hello_timeout_ms  closed
+//   request before a required login            AUTHENTICATION_REQUIRED, closed
+//   failed login, revoked credential           AUTHENTICATION_FAILED, closed
 //   another request before the hello           HELLO_REQUIRED, closed
 //   no common version, wrong cluster           UNSUPPORTED_VERSION, CLUSTER_MISMATCH, closed
 //   frame too large or too small               FRAME_TOO_LARGE, MALFORMED_REQUEST, closed
@@ -18,6 +20,7 @@ import { AssertionFailed, assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import {
   type BrokerApi,
+  type Login,
   type RequestContext,
   requestContext,
   startFetch,
@@ -28,6 +31,7 @@ import { HELLO_BYTES_MAX } from '../../model/limits.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Connection } from '../../ports/streams.ts'
+import { authenticate } from '../../wire/native/access.ts'
 import { consume } from '../../wire/native/consume.ts'
 import { consumeCredit } from '../../wire/native/consume-credit.ts'
 import { fetch } from '../../wire/native/fetch.ts'
@@ -77,6 +81,9 @@ export class NativeConnection {
   private readonly streams: StreamHandler
   private readonly fetches: FetchHandler
   private readonly context: RequestContext
+  private readonly login: Login
+  /** A login step is running. Later frames wait for its outcome. */
+  private authenticating = false
   /** Frames received after the in-flight limits were reached, in arrival order. */
   private held: Uint8Array[] = []
   private takesHeld = false
@@ -116,6 +123,12 @@ export class NativeConnection {
     const one = (bytes: number): void => taken(1, bytes)
     this.fetches = new FetchHandler(this.writer, one, answered)
     this.streams = new StreamHandler(broker, this.writer, this.context)
+    this.login = broker.login.open(this.context, {
+      listener: 'native',
+      encrypted: connection.tls !== undefined,
+      certificateName: connection.tls?.clientCertificate?.commonName,
+      disconnect: (error) => this.fatal(0, 0, error),
+    })
     this.helloDeadline = this.now() + settings.helloTimeoutMs
     connection.handle({
       onData: (chunk) => this.onData(chunk),
@@ -158,6 +171,8 @@ export class NativeConnection {
     const requestId = requestIdOf(frame)
     try {
       if (this.phase === 'connected') this.handleHello(operation, requestId, frame)
+      else if (operation === OPERATION.AUTHENTICATE) this.handleLogin(requestId, frame)
+      else if (this.login.isRequired) this.fatal(operation, requestId, this.login.reject())
       else if (operation === OPERATION.PRODUCE && versionOf(frame) === this.version) {
         this.produces.handle(this.broker, this.context, frame)
       } else this.dispatch(operation, requestId, frame)
@@ -192,7 +207,7 @@ export class NativeConnection {
     }
     this.version = version
     this.phase = 'ready'
-    this.reader.frameBytesMax = this.settings.frameBytesMax
+    if (!this.login.isRequired) this.reader.frameBytesMax = this.settings.frameBytesMax
     this.writer.push(
       responseFrame(hello, requestId, {
         version,
@@ -203,6 +218,25 @@ export class NativeConnection {
         requestsInFlightMax: this.settings.requestsInFlightMax,
       }),
     )
+  }
+
+  private handleLogin(requestId: number, frame: Uint8Array): void {
+    const fault = requestFault(OPERATION.AUTHENTICATE, versionOf(frame), this.version)
+    if (fault !== undefined) throw fault
+    const { mechanism, message } = readRequest(authenticate, frame)
+    this.authenticating = true
+    this.run(OPERATION.AUTHENTICATE, requestId, frame.length, async () => {
+      try {
+        const step = await this.login.sasl(mechanism, message)
+        if (step.done) this.reader.frameBytesMax = this.settings.frameBytesMax
+        this.writer.push(responseFrame(authenticate, requestId, step))
+      } catch (error) {
+        this.drain()
+        throw error
+      } finally {
+        this.authenticating = false
+      }
+    })
   }
 
   private dispatch(operation: number, requestId: number, frame: Uint8Array): void {
@@ -307,6 +341,7 @@ export class NativeConnection {
   private get isFull(): boolean {
     const { requestsInFlightMax, connectionBytesMax, answerBytesMax } = this.settings
     return (
+      this.authenticating ||
       this.inFlight >= requestsInFlightMax ||
       this.inFlightBytes >= connectionBytesMax ||
       (this.writer.blocked && this.writer.waitingBytes >= answerBytesMax)
@@ -355,6 +390,7 @@ export class NativeConnection {
     const { frameTimeoutMs, answerTimeoutMs } = this.settings
     if (this.phase === 'connected' && now >= this.helloDeadline)
       this.disconnect('did not send a hello')
+    else if (this.login.isRequired && now >= this.helloDeadline) this.disconnect('did not log in')
     else if (this.endedAt !== undefined && now - this.endedAt >= answerTimeoutMs) {
       this.disconnect('did not close its end')
     } else if (
@@ -403,6 +439,7 @@ export class NativeConnection {
 
   private onClose(): void {
     this.phase = 'closed'
+    this.login.close()
     this.streams.closeAll()
     this.held = []
     this.fetches.cancel()

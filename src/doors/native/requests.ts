@@ -1,6 +1,7 @@
 // The handler table for request/response operations. Produce, fetch and consume keep state per
 // connection and are dispatched in connection.ts.
 
+import { ACCESS_HANDLERS } from './handlers/access.ts'
 import { CLUSTER_HANDLERS } from './handlers/cluster.ts'
 import { GROUP_LOG_HANDLERS } from './handlers/group-log.ts'
 import type { Handler } from './handlers/handler.ts'
@@ -9,6 +10,7 @@ import { RECORD_HANDLERS } from './handlers/records.ts'
 import { TOPIC_HANDLERS } from './handlers/topics.ts'
 
 const HANDLERS: ReadonlyMap<number, Handler> = new Map([
+  ...ACCESS_HANDLERS,
   ...CLUSTER_HANDLERS,
   ...OFFSET_HANDLERS,
   ...GROUP_LOG_HANDLERS,

@@ -50,6 +50,7 @@ export async function startBroker(
   if (links !== undefined) shutdown.add(() => links.stop())
   let control: ReturnType<typeof openControl> | undefined
   const parts: BrokerParts = {
+    auth: startup.auth,
     ports,
     wallClocks,
     metadata,

@@ -206,7 +206,7 @@ async function register({ dataDir, cluster }: MetadataOptions, log: ShardedLog):
 }
 
 /** Proposes an idempotent command, retrying transient errors indefinitely. */
-async function proposeWithRetry(
+export async function proposeWithRetry(
   log: ShardedLog,
   command: Parameters<ShardedLog['propose']>[0],
 ): Promise<void> {

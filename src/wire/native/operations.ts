@@ -36,6 +36,11 @@ export const OPERATION = {
   LIST_GROUPS: 65,
   RESIZE_RANGES: 50,
   DESCRIBE_USAGE: 45,
+  AUTHENTICATE: 80,
+  ALTER_ACCESS: 81,
+  LIST_USERS: 82,
+  WHOAMI: 83,
+  CHECK_ACCESS: 84,
 } as const
 export type OperationName = keyof typeof OPERATION
 

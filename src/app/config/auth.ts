@@ -1,0 +1,56 @@
+// Validates the authentication keys and reads the first password. Messages never contain it.
+
+import { EastGuardError, messageOf } from '../../base/errors.ts'
+import { nodeHashes } from '../../io/secrets/node-hashes.ts'
+import { passwordFault } from '../../model/access/validate.ts'
+import type { ServerOptions } from '../../server/types.ts'
+import { readTextFile } from './file.ts'
+import type { ResolvedConfig } from './key.ts'
+
+/** `peersExposed`: the ports between brokers are unauthenticated and not on loopback. */
+export function authFaults(config: ResolvedConfig, peersExposed: boolean): string[] {
+  const faults: string[] = []
+  if (config.auth === 'required' && peersExposed) {
+    faults.push(
+      `auth is required, but anyone who can reach ${config.host} could bypass it by posing as a broker: set cluster_key_file`,
+    )
+  }
+  if (config.adminPasswordUse === 'reset' && config.adminPasswordFile === '') {
+    faults.push('admin_password_use is reset, but admin_password_file is not set')
+  }
+  return faults
+}
+
+/** Drops the byte order mark and the final line breaks that editors add. */
+export function readSecretFile(path: string): string {
+  const text = readTextFile(path)
+  if (text === undefined) throw new Error('the file does not exist')
+  return text.replace(/[\r\n]+$/, '')
+}
+
+/** Throws INVALID_CONFIG. */
+export function authOptions(config: ResolvedConfig): ServerOptions['auth'] {
+  if (config.auth === 'off') return undefined
+  const path = config.adminPasswordFile
+  return {
+    mode: config.auth,
+    hashes: nodeHashes,
+    adminPassword: path === '' ? undefined : readAdminPassword(path),
+    resetAdmin: config.adminPasswordUse === 'reset',
+  }
+}
+
+function readAdminPassword(path: string): string {
+  let fault: string | undefined
+  try {
+    const password = readSecretFile(path)
+    fault = passwordFault(password)
+    if (fault === undefined) return password
+  } catch (error) {
+    fault = messageOf(error)
+  }
+  throw new EastGuardError(
+    'INVALID_CONFIG',
+    `the file ${path} (admin_password_file) cannot be used: ${fault}`,
+  )
+}

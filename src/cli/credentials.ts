@@ -1,0 +1,80 @@
+// The credentials of an eg-cli session. Secrets come from the environment, a file or a prompt, and
+// never from the command line, which other users and the shell history can see.
+
+import { type Command, Option } from 'commander'
+import { readSecretFile } from '../app/config/auth.ts'
+import { messageOf } from '../base/errors.ts'
+import type { Credentials } from '../client/access-api.ts'
+import { UsageError } from './failure.ts'
+import { addSessionFlags, type TakenFlags, takeSessionFlags } from './session-flags.ts'
+import { askSecret } from './shell/ask-secret.ts'
+
+const FLAGS = [
+  ['--user', ' <name>', 'log in as this user, with EASTGUARD_PASSWORD or a prompt'],
+  ['--password-file', ' <path>', 'read the password from a file'],
+  ['--token-file', ' <path>', 'log in with the token in a file, or set EASTGUARD_TOKEN'],
+] as const
+type Flag = (typeof FLAGS)[number][0]
+
+export function addCredentialFlags(program: Command): void {
+  addSessionFlags(
+    program,
+    FLAGS,
+    (flag) => `EASTGUARD_${flag.slice(2).replace('-', '_').toUpperCase()}`,
+  )
+  // Without these, the error for an unknown option would print the secret.
+  for (const name of ['password', 'new-password', 'token']) {
+    program.addOption(new Option(`--${name} [secret]`).hideHelp()).on(`option:${name}`, () => {
+      throw new UsageError(
+        'secrets are not accepted on the command line: use --password-file, --token-file or --new-password-file',
+      )
+    })
+  }
+}
+
+export function takeCredentialFlags(words: readonly string[]): TakenFlags<Flag> {
+  return takeSessionFlags(words, FLAGS)
+}
+
+/** Flags win over the environment. */
+export async function readCredentials(
+  flags: TakenFlags<Flag>['flags'],
+  env: Readonly<Record<string, string | undefined>>,
+  mayPrompt: boolean,
+): Promise<Credentials | undefined> {
+  const secret = (path: string | undefined, variable: string): string | undefined => {
+    const file = path ?? (env[`${variable}_FILE`] || undefined)
+    return file === undefined ? env[variable] || undefined : secretFromFile(file)
+  }
+  const tokenFile = flags['--token-file']
+  const user = flags['--user'] ?? (tokenFile === undefined ? env['EASTGUARD_USER'] : undefined)
+  const token = flags['--user'] && !tokenFile ? undefined : secret(tokenFile, 'EASTGUARD_TOKEN')
+  if (token !== undefined) {
+    if (user) throw new UsageError('both a user and a token are set: use only one of them')
+    return { token }
+  }
+  const password = secret(flags['--password-file'], 'EASTGUARD_PASSWORD')
+  if (!user) {
+    if (password === undefined) return undefined
+    throw new UsageError('a password is set, but no user: add --user or EASTGUARD_USER')
+  }
+  if (password !== undefined) return { user, password }
+  if (mayPrompt) return { user, password: await askSecret(`Password for ${user}: `) }
+  throw new UsageError('a user is set, but no password: add --password-file or EASTGUARD_PASSWORD')
+}
+
+export function secretFromFile(path: string): string {
+  if (path.startsWith('egt_')) throw new UsageError('expected the name of a file, not a token')
+  try {
+    return readSecretFile(path)
+  } catch (error) {
+    throw new UsageError(`cannot read '${path}': ${messageOf(error)}`)
+  }
+}
+
+/** Whether a REPL line may hold a secret that was typed by mistake. */
+export function mayHoldSecret(line: string): boolean {
+  return /egt_[0-9a-f]|--(new-)?(password|token)[ =]|(create-user|set-password)\s+\S+\s+\S/.test(
+    line,
+  )
+}

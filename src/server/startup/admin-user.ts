@@ -1,0 +1,33 @@
+// Creates the first user of a cluster with authentication.
+
+import { toHex } from '../../base/bytes.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import type { ShardedLog } from '../../broker/metadata/sharded-log.ts'
+import { newCredentials } from '../../model/access/credentials.ts'
+import { CLUSTER_SHARD } from '../../model/shards.ts'
+import type { ServerOptions } from '../types.ts'
+import { proposeWithRetry } from './metadata.ts'
+
+export async function ensureAdminUser(
+  { auth, ports }: ServerOptions,
+  log: ShardedLog,
+): Promise<void> {
+  if (auth === undefined) return
+  const reset = auth.resetAdmin === true
+  // Users and grants from before the restart may since have been revoked.
+  if (log.deferred.has(CLUSTER_SHARD)) await log.catchUp(CLUSTER_SHARD)
+  if (log.state.access.users.size > 0 && !reset) return
+  if (auth.adminPassword === undefined) {
+    const message = `auth is ${auth.mode}, but the cluster has no users: set admin_password_file`
+    throw new EastGuardError('INVALID_CONFIG', message)
+  }
+  const credentials = await newCredentials(auth.hashes, ports.random, auth.adminPassword)
+  const decoySeed = toHex(ports.random.bytes(32))
+  await proposeWithRetry(log, { kind: 'BootstrapAdmin', credentials, decoySeed, reset })
+  const audit = auth.auditLog ?? ports.log
+  audit.info(`the user admin was ${reset ? 'reset' : 'created'} from admin_password_file`, {
+    audit: 'change',
+    call: 'bootstrap',
+    outcome: 'ok',
+  })
+}
