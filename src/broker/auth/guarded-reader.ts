@@ -93,9 +93,9 @@ export class GuardedReader implements PartitionReader {
   get offset(): number {
     return this.reader.offset
   }
-  set offset(offset: number) {
+  seek(offset: number): void {
     this.charged = 0
-    this.reader.offset = offset
+    this.reader.seek(offset)
   }
   get logStart(): number {
     return this.reader.logStart
