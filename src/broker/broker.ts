@@ -12,6 +12,8 @@ import { DataPlane } from './data-plane.ts'
 import { registerGauges } from './gauges.ts'
 import { MaintenanceScheduler } from './maintenance/maintenance-scheduler.ts'
 import { StorageGarbageCollector } from './maintenance/storage-garbage-collector.ts'
+import { SystemMaintenance } from './maintenance/system-maintenance.ts'
+import { nativeMembers } from './offsets/native-members.ts'
 import { OffsetCoordinator } from './offsets/offset-coordinator.ts'
 import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
@@ -60,6 +62,7 @@ export class Broker {
   private readonly repairs: SegmentRepairer
   private readonly scrubber: Scrubber
   private readonly maintenance: MaintenanceScheduler
+  private readonly systemMaintenance: SystemMaintenance
   private readonly unlisten: () => void
   private readonly lifecycle: TopicLifecycle
   private stopped = false
@@ -107,8 +110,13 @@ export class Broker {
     this.offsets = new OffsetCoordinator({
       ...parts,
       systemTopics: this.systemTopics,
-      nativeMembers: () => Promise.resolve([]),
+      nativeMembers: nativeMembers(
+        { systemTopics: this.systemTopics, calls: this.data.calls },
+        (group) => this.groups.liveMembers(group),
+      ),
     })
+    const { systemTopics, offsets } = this
+    this.systemMaintenance = new SystemMaintenance({ ...parts, options, systemTopics, offsets })
     for (const topic of parts.metadata.state.topics.values()) {
       this.runtimes.add(new TopicRuntime(this.context, topic, true))
       this.repairs.onTopicChanged(topic, undefined)
@@ -129,6 +137,7 @@ export class Broker {
     this.api = secureApi(this.createApi(), parts, runtimes)
     registerGauges(parts, context, repairs)
     this.maintenance.start()
+    this.systemMaintenance.start()
     this.staleWatch.start()
     this.collector.collectAtStartup().catch((error: unknown) => {
       parts.ports.log.warn('could not scan for unreferenced files from earlier boots', {
@@ -188,6 +197,7 @@ export class Broker {
     if (this.stopped) return
     this.stopped = true
     this.unlisten()
+    this.systemMaintenance.stop()
     // The tasks awaited below may be waiting for a segment to be sealed.
     this.parts.store.stopWaitingForSpace()
     await Promise.all([this.maintenance.stop(), this.scrubber.stop()])

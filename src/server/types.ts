@@ -47,6 +47,7 @@ export interface ServerSettings
       | 'defaultPolicy'
       | 'defaultReplicationFactor'
       | 'retentionCheckMs'
+      | 'offsetsRetentionMs'
       | 'scrub'
       | 'producerIdExpiryMs'
     > {

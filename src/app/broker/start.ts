@@ -129,6 +129,7 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
     hostLabel: config.hostLabel,
     defaultReplicationFactor: config.defaultReplicationFactor,
     autoBalance: config.autoBalance === 'on',
+    offsetsRetentionMs: config.offsetsRetentionMs,
     retentionCheckMs: config.retentionCheckMs,
     scrub: { intervalMs: config.scrubIntervalMs, bytesPerSecond: config.scrubBytesPerSecond },
     producerIdExpiryMs: config.producerIdExpiryMs,

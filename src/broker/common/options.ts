@@ -75,6 +75,8 @@ export interface BrokerOptions extends ReplicationOptions {
   readonly defaultPolicy: (replicationFactor: number) => TopicPolicy
   readonly defaultReplicationFactor: number
   readonly retentionCheckMs: number
+  /** Absent: committed offsets never expire. */
+  readonly offsetsRetentionMs?: number | undefined
   /** Absent: no background scrub, and no rate limit for requested ones. */
   readonly scrub?: { readonly intervalMs: number; readonly bytesPerSecond: number } | undefined
   readonly producerIdExpiryMs: number

@@ -22,7 +22,7 @@ type SchedulerDeps = Pick<
   | 'store'
 >
 
-type SchedulerOptions = Pick<BrokerOptions, 'retentionCheckMs' | 'others'>
+type SchedulerOptions = Pick<BrokerOptions, 'retentionCheckMs' | 'others' | 'nodeId'>
 
 const DEADLINE_CHECK_MS = 50
 const TOPICS_PER_TURN = 100
@@ -76,25 +76,13 @@ export class MaintenanceScheduler {
   private async pass(): Promise<void> {
     const { wallClocks } = this
     wallClocks.logSkew()
-    const now = wallClocks.earliest(this.isAlone())
+    const now = wallClocks.earliest(isAlone(this.context.metadata, this.options))
     let count = 0
     for (const runtime of Array.from(this.runtimes.all())) {
       if (this.stopped) return
       await this.maintainTopic(runtime, now)
       if (++count % TOPICS_PER_TURN === 0) await this.nextTurn()
     }
-  }
-
-  /**
-   * True if the cluster has no other broker. Dead brokers count, as they may only be unreachable.
-   */
-  private isAlone(): boolean {
-    const { metadata, nodeId } = this.context
-    for (const [node, { role }] of metadata.state.nodes) {
-      if (node !== nodeId && role !== 'removed') return false
-    }
-    // The node table is empty or stale while the cluster's shard is deferred.
-    return this.options.others().every((peer) => metadata.state.nodes.has(peer.nodeId))
   }
 
   private allBrokersUp(): boolean {
@@ -144,4 +132,15 @@ export class MaintenanceScheduler {
     this.context.partitionMeter.stop()
     await this.passing
   }
+}
+
+/**
+ * True if the cluster has no other broker. Dead brokers count, as they may only be unreachable.
+ */
+export function isAlone(metadata: SchedulerDeps['metadata'], options: SchedulerOptions): boolean {
+  for (const [node, { role }] of metadata.state.nodes) {
+    if (node !== options.nodeId && role !== 'removed') return false
+  }
+  // The node table is empty or stale while the cluster's shard is deferred.
+  return options.others().every((peer) => metadata.state.nodes.has(peer.nodeId))
 }

@@ -94,6 +94,7 @@ function brokerOptions(
     advertisedKafka: advertisedKafkaAddress(settings, bound.kafka),
     defaultPolicy: settings.defaultPolicy,
     defaultReplicationFactor: settings.defaultReplicationFactor,
+    offsetsRetentionMs: settings.offsetsRetentionMs,
     retentionCheckMs: settings.retentionCheckMs,
     scrub: settings.scrub,
     producerIdExpiryMs: settings.producerIdExpiryMs,

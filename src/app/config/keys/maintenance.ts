@@ -21,6 +21,16 @@ export const MAINTENANCE_KEYS = {
     raising: 'deduplicates later retries; keeps state for more producers, up to 500,000 per range',
     lowering: 'keeps less state; a producer idle for longer must begin a new epoch',
   },
+  offsets_retention_ms: {
+    kind: 'duration',
+    default: '7d',
+    least: 60_000,
+    most: 315_360_000_000,
+    section: 'Maintenance',
+    what: 'How long a consumer group without members keeps its committed offsets.',
+    raising: 'lets a stopped group resume later; abandoned groups use memory for longer',
+    lowering: 'frees memory sooner; a group stopped for longer loses its position',
+  },
   scrub_interval_ms: {
     kind: 'duration',
     default: '1d',

@@ -1,0 +1,93 @@
+// Periodic tasks of the system topics: adapting their replication, and expiring offsets.
+
+import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/system-topics.ts'
+import type { Timer } from '../../ports/clock.ts'
+import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
+import type { WallClocks } from '../common/wall-clocks.ts'
+import type { MetadataLog } from '../metadata/types.ts'
+import { expireOffsets, IDLE_SHARE } from '../offsets/expiry.ts'
+import type { OffsetCoordinator } from '../offsets/offset-coordinator.ts'
+import { replicationChange } from '../system/replication-policy.ts'
+import type { SystemTopics } from '../system/system-topics.ts'
+import { isAlone } from './maintenance-scheduler.ts'
+
+const REPLICATION_CHECK_MS = 5000
+/** Also the time that consumers have to return after a long outage of the cluster. */
+const EXPIRY_CHECK_MS = 600_000
+
+interface Dependencies {
+  readonly options: BrokerOptions
+  readonly ports: BrokerPorts
+  readonly metadata: MetadataLog
+  readonly wallClocks: WallClocks
+  readonly systemTopics: SystemTopics
+  readonly offsets: OffsetCoordinator
+}
+
+export class SystemMaintenance {
+  private readonly deps: Dependencies
+  private readonly timers = new Map<string, Timer>()
+  private stopped = false
+
+  constructor(deps: Dependencies) {
+    this.deps = deps
+  }
+
+  start(): void {
+    this.repeat('resizing system topics', REPLICATION_CHECK_MS, () => this.adaptReplication())
+    const { offsetsRetentionMs } = this.deps.options
+    if (offsetsRetentionMs === undefined) return
+    const intervalMs = Math.min(EXPIRY_CHECK_MS, offsetsRetentionMs * IDLE_SHARE)
+    this.repeat('expiring offsets', intervalMs, () => this.expire(offsetsRetentionMs))
+  }
+
+  stop(): void {
+    this.stopped = true
+    for (const timer of this.timers.values()) timer.cancel()
+  }
+
+  private repeat(task: string, intervalMs: number, run: () => Promise<void>): void {
+    if (this.stopped) return
+    const timer = this.deps.ports.clock.after(intervalMs, () => {
+      void run()
+        .catch((err: unknown) => this.warn(task, err))
+        .then(() => this.repeat(task, intervalMs, run))
+    })
+    this.timers.set(task, timer)
+  }
+
+  private async adaptReplication(): Promise<void> {
+    const { metadata, systemTopics, options, ports } = this.deps
+    for (const name of [OFFSETS_TOPIC, ASSIGNMENTS_TOPIC]) {
+      const topic = metadata.state.topicsByName.get(name)
+      if (topic === undefined || !systemTopics.leads(name, 0)) continue
+      const changes = replicationChange(topic, metadata.state.nodes, options)
+      if (changes === undefined) continue
+      const { ok } = await metadata.propose({ kind: 'AlterTopic', topicId: topic.topicId, changes })
+      if (ok)
+        ports.log.info('changed the replication of a system topic', { topic: name, ...changes })
+    }
+  }
+
+  private async expire(retentionMs: number): Promise<void> {
+    const { offsets, wallClocks, metadata, options, ports } = this.deps
+    const nowMs = wallClocks.earliest(isAlone(metadata, options))
+    let failure: unknown
+    for (const state of await offsets.localGroups()) {
+      if (this.stopped) return
+      try {
+        if (await expireOffsets(offsets, state, nowMs, retentionMs)) {
+          ports.log.info('the offsets of an inactive group expired', { group: state.header.group })
+        }
+      } catch (error) {
+        failure = error
+      }
+      await new Promise<void>((resolve) => ports.clock.nextTurn(resolve))
+    }
+    if (failure !== undefined) this.warn('expiring offsets', failure)
+  }
+
+  private warn(task: string, err: unknown): void {
+    if (!this.stopped) this.deps.ports.log.warn(`${task} failed and will be retried`, { err })
+  }
+}
