@@ -13,7 +13,7 @@ import type { DataLinks, Flow } from '../transport/data/types.ts'
 import { type CallInfo, ERROR_CODEC, encodeBody, type PeerHandler } from './method.ts'
 
 /** The largest request or response. */
-export const BODY_BYTES_MAX: number = BATCH_BYTES_MAX + MIB
+const BODY_BYTES_MAX: number = BATCH_BYTES_MAX + MIB
 /** Limits on unfinished calls, per peer and direction. One call may exceed the byte limit. */
 export const CALLS_MAX = 20_000
 export const CALL_BYTES_MAX: number = 64 * MIB

@@ -133,3 +133,35 @@ test('deleteRecords trims by offset, time and latest, and frees whole segments',
       assert.deepEqual(outcomes(await write(outsider, [14])), [14])
     },
   ))
+
+test('reads, searches and deletion follow a partition across brokers and a split', () =>
+  withCluster(
+    {
+      replicationFactor: 1,
+      segmentEntries: 4,
+      partitions: 2,
+      leaderRotation: 'round-robin',
+      retentionMs: -1,
+    },
+    async (rig) => {
+      const { client, nodes, outsider, topicId, sleep, write, read } = rig
+      const admin = client.admin()
+      await write(outsider, numbers(0, 10))
+      await admin.splitRange('t', 0)
+      assert.deepEqual(outcomes(await write(outsider, numbers(10, 20))), numbers(10, 20))
+      const { ranges } = await admin.describeTopic('t')
+      const holders = ranges[0]?.segments.map(({ replicas }) => replicas[0])
+      assert.ok(new Set(holders).size > 1, 'the history is on several brokers')
+      await sleep(500)
+      for (const node of nodes) {
+        assert.deepEqual(valuesOf(await read(node, 0)), numbers(0, 20))
+        const found = await node.api.records.findOffsets(forwarding(), [
+          { topicId, partition: 0, at: 19 },
+        ])
+        assert.deepEqual(found, [{ offset: 19, timestamp: 19 }])
+      }
+      await admin.deleteRecords('t', 10, { partitions: [0] })
+      while ((await admin.describeTopic('t')).ranges[0]?.range === 0) await sleep(1000)
+      assert.deepEqual(valuesOf(await read(outsider, 10)), numbers(10, 20))
+    },
+  ))
