@@ -2,7 +2,18 @@
 
 import { CLUSTER_MUTATIONS, SHARDS_MUTATIONS } from './cluster.ts'
 import { ELASTIC_MUTATIONS } from './elastic.ts'
-import { CLUSTER, type Judge, MEMBERSHIP, RAFT, SEGMENT, SHARDS, STORAGE, SWIM } from './judges.ts'
+import { GROUP_MUTATIONS } from './groups.ts'
+import {
+  CLUSTER,
+  GROUPS,
+  type Judge,
+  MEMBERSHIP,
+  RAFT,
+  SEGMENT,
+  SHARDS,
+  STORAGE,
+  SWIM,
+} from './judges.ts'
 import { MEMBERSHIP_MUTATIONS } from './membership.ts'
 import { RAFT_MUTATIONS } from './raft.ts'
 import { REPLICATION_MUTATIONS } from './replication.ts'
@@ -20,6 +31,7 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   membership: judgedBy(MEMBERSHIP, MEMBERSHIP_MUTATIONS),
   replication: REPLICATION_MUTATIONS,
   elastic: ELASTIC_MUTATIONS,
+  groups: judgedBy(GROUPS, GROUP_MUTATIONS),
   'broker/metadata/shards': judgedBy(SHARDS, SHARDS_MUTATIONS),
   'core/raft': judgedBy(RAFT, RAFT_MUTATIONS),
   'core/segment': judgedBy(SEGMENT, SEGMENT_MUTATIONS),

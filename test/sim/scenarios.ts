@@ -4,6 +4,8 @@
 import { createHash } from 'node:crypto'
 import { type ClusterPlan, clusterPlan } from '../../src/sim/cluster/plan.ts'
 import { runCluster } from '../../src/sim/cluster/scenario.ts'
+import { type GroupPlan, groupPlan } from '../../src/sim/groups/plan.ts'
+import { runGroups } from '../../src/sim/groups/scenario.ts'
 import { type MembershipPlan, membershipPlan } from '../../src/sim/membership/plan.ts'
 import { runMembership } from '../../src/sim/membership/scenario.ts'
 import {
@@ -85,6 +87,10 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   cluster,
   membership,
   replication,
+  groups: {
+    planOf: groupPlan,
+    run: (plan) => watched((loop) => runGroups(plan as GroupPlan, loop)),
+  },
   elastic: { ...replication, planOf: elasticPlan },
 }
 

@@ -4,7 +4,15 @@
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
 import { printableJson } from '../../base/printable.ts'
-import type { ConsumeFrom, ConsumerOptions, ConsumerRecord } from '../../client/api.ts'
+import type {
+  Client,
+  ConsumeFrom,
+  Consumer,
+  ConsumerOptions,
+  ConsumerRecord,
+  OffsetAt,
+} from '../../client/api.ts'
+import type { GroupConsumer } from '../../client/group/api.ts'
 import { MIB } from '../../model/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
@@ -16,6 +24,7 @@ import { unreadableHandler } from './unreadable.ts'
 import { WaitNotice } from './wait-notice.ts'
 
 interface ConsumeOptions {
+  readonly group?: string
   readonly partition?: number
   readonly offset?: number
   readonly follow?: true
@@ -35,6 +44,7 @@ export function addConsumeCommand(program: Command, context: () => CommandContex
       'earliest',
     )
     .argument('[count]', 'stop after this many records, waiting if necessary', wholeNumber(1))
+    .option('--group <G>', 'join this consumer group, resume at its offsets and commit')
     .option('--partition <P>', 'read this partition only', wholeNumber(0))
     .option('--offset <N>', 'begin at this offset (with --partition)', wholeNumber(0))
     .option('--follow', 'wait for further records at the end')
@@ -46,6 +56,7 @@ export function addConsumeCommand(program: Command, context: () => CommandContex
       `
 Without a count or --follow, consume stops at the end offsets as of its start. It fails if
 --timeout-ms expires before the count is reached, or if a partition cannot be read to its end.
+With --group, [from] applies only to partitions without a committed offset.
 At the interactive prompt a count does not wait, unless latest, --follow or --timeout-ms is given.`,
     )
     .action(
@@ -77,18 +88,15 @@ async function consume(
   })
   const countWaits = !context.atPrompt || start === 'latest' || options.timeoutMs !== undefined
   const endless = options.follow === true || (count !== undefined && countWaits)
-  const consumer = client.consumer({
-    ...({
-      topic,
-      stopAtEnd: !endless,
-      from: start,
-      signal,
-    } satisfies ConsumerOptions),
+  const consumer = openConsumer(client, options, {
+    topic,
+    stopAtEnd: !endless,
+    from: start,
+    signal,
     ...(options.follow === true ? {} : { unavailableTimeoutMs: UNAVAILABLE_MS }),
     ...(options.timeoutMs === undefined ? {} : { idleTimeoutMs: options.timeoutMs }),
     onUnreadable: unreadableHandler(out, options.skipUnreadable === true),
     prefetchBytes: PREFETCH_BYTES,
-    ...(options.partition === undefined ? {} : { partitions: [options.partition] }),
   })
   await using _closing = consumer
   const progress = out.terminal || options.follow === true ? undefined : out.progress(0, 'records')
@@ -102,6 +110,7 @@ async function consume(
       notice.cancel()
       const records = batch.records.length > left ? batch.records.slice(0, left) : batch.records
       await writeRecords(out, records, raw)
+      if (records.length === left) await commitLast(consumer, records)
       left -= records.length
       done += records.length
       progress?.update(done, '')
@@ -122,7 +131,34 @@ async function consume(
   out.note(`reached the end after ${done} of ${count} records; --follow waits for more`)
 }
 
+function openConsumer(
+  client: Client,
+  { group, partition }: ConsumeOptions,
+  options: ConsumerOptions,
+): Consumer | GroupConsumer {
+  if (group !== undefined)
+    return client.consumer({ ...options, group, from: options.from as OffsetAt })
+  return client.consumer(
+    partition === undefined ? options : { ...options, partitions: [partition] },
+  )
+}
+
+/** Leaving the loop does not finish the current batch, so commit the part that was written. */
+async function commitLast(
+  consumer: Consumer | GroupConsumer,
+  records: readonly ConsumerRecord[],
+): Promise<void> {
+  const last = records.at(-1)
+  if ('commit' in consumer && last !== undefined)
+    await consumer.commit([{ ...last, offset: last.offset + 1 }])
+}
+
 function startOf(out: Output, from: string, options: ConsumeOptions): ConsumeFrom {
+  if (options.group !== undefined && (options.partition ?? options.offset) !== undefined) {
+    throw new UsageError(
+      '--group cannot be combined with --partition or --offset; use reset-offsets to move a group',
+    )
+  }
   if (options.offset !== undefined) {
     if (options.partition === undefined) throw new UsageError('--offset needs --partition')
     return { offset: options.offset }

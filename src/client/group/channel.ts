@@ -25,7 +25,10 @@ export class GroupChannel {
   private target: Address | undefined
   private rotation = 0
 
-  constructor(cluster: Cluster, { group, sessionTimeoutMs }: GroupSettings) {
+  constructor(
+    cluster: Cluster,
+    { group, sessionTimeoutMs }: Pick<GroupSettings, 'group' | 'sessionTimeoutMs'>,
+  ) {
     this.cluster = cluster
     this.group = group
     this.attemptMs = Math.min(ATTEMPT_MS_MAX, Math.max(ATTEMPT_MS_MIN, sessionTimeoutMs / 2))

@@ -97,6 +97,11 @@ export class GroupLogConsumer implements GroupConsumer, Abortable {
   async commit(offsets?: readonly TopicPartitionOffset[]): Promise<void> {
     const commits =
       optionalList(offsets, (given) => this.offsetArgument(given)) ?? this.finishedOffsets()
+    // The loop's record may belong to an earlier ownership, or to a topic that was since recreated.
+    const { delivered } = this
+    const isLost = offsets !== undefined && delivered?.assigned === false
+    if (isLost && commits.some(({ owned }) => nameOf(owned) === nameOf(delivered)))
+      throw this.notOwned(delivered)
     await this.member.offsets.commit(
       commits,
       deadlineIn(this.clock, this.cluster.settings.requestTimeoutMs),

@@ -141,7 +141,13 @@ export class Rebalancer {
     this.reconcile()
   }
 
-  private async start(gained: readonly OwnedPartition[]): Promise<void> {
+  private async start(gained: readonly [OwnedPartition, ...OwnedPartition[]]): Promise<void> {
+    // The application knows partitions by name, so a recreated topic waits for the old one's end.
+    const [{ topic: name, topicId: id }] = gained
+    const isOld = (each: OwnedPartition): boolean =>
+      each.assigned && each.topic === name && each.topicId !== id
+    while ([...this.owned.values()].some(isOld))
+      await pause(this.ports.clock, CLAIM_RETRY_MS, this.session.signal)
     const claimed = (await this.claim(gained)).filter(isClaiming)
     if (claimed.length === 0) return
     for (const owned of claimed) {

@@ -1,0 +1,45 @@
+// Bugs that the consumer group scenario must find.
+
+import type { Mutation } from './storage.ts'
+
+export const GROUP_MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'read the offset before the claim commits',
+    file: 'src/broker/offsets/offset-coordinator.js',
+    find: "await this.append({ ...request, type: 'claim' });",
+    replace: `const early = await this.read(request.group, (state) => request.partitions.map((each) => positionOf(state, each)));
+      await this.append({ ...request, type: 'claim' });
+      return this.read(request.group, (state) => ({ incarnation: state.header.incarnation, offsets: early }));`,
+  },
+  {
+    name: 'accept a stale epoch',
+    file: 'src/core/offsets/rules.js',
+    find: 'if (epoch >= current)',
+    replace: 'if (true)',
+  },
+  {
+    name: 'evict members during a broker fail-over',
+    file: 'src/core/group/liveness.js',
+    find: 'sinceMs + excusedMs',
+    replace: 'sinceMs',
+  },
+  {
+    name: 'deliver after the session has lapsed',
+    file: 'src/core/group/liveness.js',
+    find: 'sentMs + this.leaseMs',
+    replace: 'sentMs + 1e6',
+  },
+  {
+    // A topic id starts with the hash of the topic's name.
+    name: 'keep an offset across topic recreation',
+    file: 'src/core/offsets/rules.js',
+    find: 'function positionKey({ topicId, partition }) {',
+    replace: 'function positionKey({ topicId, partition }) { topicId = topicId.slice(0, 4);',
+  },
+  {
+    name: 'commit past an unfinished deferred record',
+    file: 'src/client/group/owned-partition.js',
+    find: 'first?.offset ?? Infinity',
+    replace: 'Infinity',
+  },
+]
