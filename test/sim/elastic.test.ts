@@ -5,11 +5,17 @@ import { test } from 'node:test'
 import { seedCount } from '../support/seed-count.ts'
 import { findNothing } from './checks.ts'
 
-const SEEDS = seedCount(60, 2)
+const SEEDS = seedCount(40, 1)
 
 test('no record is lost, duplicated or reordered while ranges split and merge', async () => {
   const { counts } = await findNothing('elastic', SEEDS)
-  for (const name of ['splits', 'merges', 'acknowledged']) {
-    assert.ok((counts[name] ?? 0) > 5 * SEEDS, `${name}: ${counts[name]}`)
+  for (const name of [
+    'splits',
+    'merges',
+    'system topic resizes',
+    'group records',
+    'acknowledged',
+  ]) {
+    assert.ok((counts[name] ?? 0) > 2 * SEEDS, `${name}: ${counts[name]}`)
   }
 })

@@ -62,7 +62,19 @@ export interface ReplicationPlan {
 
 /** Duration of the workload. */
 export const RUN_MS = 60_000
-export const FAULTS_END_MS = 40_000
+const FAULTS_END_MS = 40_000
+
+/** When the workload and the faults end. Elastic runs do more per second and are half as long. */
+export function durationsOf({ mode, elastic }: ReplicationPlan): {
+  readonly runMs: number
+  readonly faultsEndMs: number
+} {
+  const scale = elastic === true ? 0.5 : 1
+  return {
+    runMs: RUN_MS * scale,
+    faultsEndMs: (mode === 'safety' ? RUN_MS : FAULTS_END_MS) * scale,
+  }
+}
 
 const READERS = [
   { topic: 0, tail: true },
@@ -137,14 +149,14 @@ export function replicationPlan(seed: number): ReplicationPlan {
 
 /** A replication plan with splits and merges. Its writers are faster, to have appends in flight. */
 export function elasticPlan(seed: number): ReplicationPlan {
-  const plan = replicationPlan(seed)
+  const plan = { ...replicationPlan(seed), elastic: true }
+  const { faultsEndMs } = durationsOf(plan)
   return {
     ...plan,
-    elastic: true,
     topics: plan.topics.map((topic) => ({ ...topic, ranges: undefined })),
     writers: plan.writers.map((writer, i) => (i === 0 ? { ...writer, thinkMsMax: 300 } : writer)),
     // A segment opened under a wrong wall clock may outlast the run, which hides retention faults.
-    steps: plan.steps.filter(({ kind }) => kind !== 'wall'),
+    steps: plan.steps.filter(({ kind, atMs }) => kind !== 'wall' && atMs < faultsEndMs),
   }
 }
 

@@ -19,7 +19,8 @@ import { CLIENT_TIMEOUT_MS, connect } from './client.ts'
 import { DataFaults } from './data-faults.ts'
 import { DiskChecker, type RequiredCopies } from './disk-checker.ts'
 import type { SegmentFiles } from './files.ts'
-import { FAULTS_END_MS, type ReplicationPlan, RUN_MS, type TopicPlan } from './plan.ts'
+import { GroupReader } from './group-reader.ts'
+import { durationsOf, type ReplicationPlan, RUN_MS, type TopicPlan } from './plan.ts'
 import { Reader } from './reader.ts'
 import { leftoverOf, Resizes } from './resizes.ts'
 import { missingOf, SegmentChecker } from './segment-checker.ts'
@@ -78,6 +79,7 @@ class Run extends Simulation {
   private readonly readers: readonly Reader[]
   private readonly passing: TopicChurn
   private readonly resizes: Resizes | undefined
+  private readonly group: GroupReader | undefined
   private readonly flipped = new Set<number>()
   /** Topic ids by name. */
   private readonly ids = new Map<string, TopicId>()
@@ -123,8 +125,9 @@ class Run extends Simulation {
     this.passing = new TopicChurn({ ...this.common(passer, 2000), host: passer, number })
     this.writers = plan.writers.map((writer, number) => this.writer(writer, number))
     this.readers = plan.readers.map((reader, number) => this.reader(reader, number))
-    if (plan.elastic === true)
-      this.resizes = new Resizes({ ...this.common('e1', 3000), host: 'e1' })
+    if (plan.elastic !== true) return
+    this.resizes = new Resizes({ ...this.common('e1', 3000), host: 'e1' })
+    this.group = new GroupReader({ ...this.common('g1', 0), host: 'g1', topic: this.topic(0).name })
   }
 
   private common(host: string, salt: number) {
@@ -200,14 +203,17 @@ class Run extends Simulation {
     const begin = clock.monotonic()
     for (const step of plan.steps) clock.after(step.atMs, () => this.take(step))
     const live = plan.mode === 'liveness'
-    clock.after(live ? FAULTS_END_MS : RUN_MS, () => this.calm())
-    const following = this.readers.map((reader) => reader.work(begin + RUN_MS))
-    const writing = this.writers.map((writer) => writer.work(begin + RUN_MS))
-    writing.push(this.passing.work(begin + (live ? FAULTS_END_MS : RUN_MS) - CLIENT_TIMEOUT_MS))
-    if (this.resizes !== undefined) writing.push(this.resizes.work(begin + RUN_MS))
+    const { runMs, faultsEndMs } = durationsOf(plan)
+    clock.after(faultsEndMs, () => this.calm())
+    const following = this.readers.map((reader) => reader.work(begin + runMs))
+    if (this.group !== undefined) following.push(this.group.work())
+    const writing = this.writers.map((writer) => writer.work(begin + runMs))
+    writing.push(this.passing.work(begin + faultsEndMs - CLIENT_TIMEOUT_MS))
+    if (this.resizes !== undefined) writing.push(this.resizes.work(begin + runMs))
     await this.untilAll('all writers have ended', writing, RUN_MS + START_MS_MAX)
     if (live) await this.proveAll()
     for (const reader of this.readers) reader.end()
+    this.group?.end()
     await this.untilAll('all readers have ended', following, START_MS_MAX)
     if (!live) await this.lookOnce()
     await this.compare(live)
@@ -299,7 +305,8 @@ class Run extends Simulation {
     await this.untilAll('everything can be written', proofs, CONVERGE_MS)
     const passes = this.readers.map((reader) => reader.pass(CONVERGE_MS))
     await this.untilAll('everything can be read', passes, CONVERGE_MS)
-    const caughtUp = (): boolean => this.readers.every((reader) => reader.caughtUp)
+    const caughtUp = (): boolean =>
+      this.readers.every((reader) => reader.caughtUp) && this.group?.caughtUp !== false
     await this.until('tailing consumers have caught up', caughtUp, CONVERGE_MS)
     // The writes above may have rolled segments.
     await this.untilConverged(() => this.missing(), CONVERGE_MS)
@@ -402,6 +409,7 @@ class Run extends Simulation {
         ...this.world.network.counts,
         'topics deleted': this.passing.deleted,
         ...this.resizes?.counts,
+        ...(this.group && { 'group records': this.group.records }),
       },
     }
   }
