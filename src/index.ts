@@ -39,10 +39,12 @@ export type {
   UnreadableRecords,
 } from './client/api.ts'
 export type * from './client/group/api.ts'
+export type * from './client/group-admin-api.ts'
 export { keyHash as xxh32 } from './client/key-hash.ts'
 export type { TlsOptions } from './client/tls-options.ts'
 export type { Grant, Identity, Quota, UserInfo, Verdict } from './model/access/types.ts'
 export type { BrokerUsage } from './model/broker-usage.ts'
 export type { BrokerView, NodeRole, RangeView, SegmentView, TopicView } from './model/metadata.ts'
+export type { GroupKind, GroupMember, GroupSummary } from './model/offsets.ts'
 export type { Acks, Tier, TopicPolicy } from './model/policy.ts'
 export type { ScrubFinding } from './model/scrub.ts'

@@ -6,7 +6,9 @@ import type { BrokerUsage } from '../model/broker-usage.ts'
 import { FORCE_END_DRY_RUN } from '../model/cluster-admin.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { NodeRole, RangeView, TopicView } from '../model/metadata.ts'
+import type { GroupSummary } from '../model/offsets.ts'
 import type { ResizeRequest } from '../model/resize.ts'
+import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../model/system-topics.ts'
 import { checkTopicName } from '../model/topic-name.ts'
 import { addPartitions } from '../wire/native/add-partitions.ts'
 import { alterTopic } from '../wire/native/alter-topic.ts'
@@ -16,6 +18,7 @@ import { describeCluster } from '../wire/native/describe-cluster.ts'
 import { DESCRIBE_TOPICS_MAX, describeTopics } from '../wire/native/describe-topics.ts'
 import { describeUsage } from '../wire/native/describe-usage.ts'
 import { forceEnd } from '../wire/native/force-end.ts'
+import { listGroups } from '../wire/native/group-offsets.ts'
 import { LIST_TOPICS_MAX, listTopics } from '../wire/native/list-topics.ts'
 import { resizeRanges } from '../wire/native/resize-ranges.ts'
 import { setBrokerRole } from '../wire/native/set-broker-role.ts'
@@ -52,6 +55,13 @@ import {
 import { signalOption, timeoutOption } from './call-options.ts'
 import type { Cluster } from './cluster.ts'
 import { deleteRecordsBefore } from './delete-records.ts'
+import { deleteGroup, describeGroup, resetOffsets } from './group-admin.ts'
+import type {
+  GroupDescription,
+  OffsetReset,
+  ResetOffsetsOptions,
+  ResetTarget,
+} from './group-admin-api.ts'
 import { checkNames } from './names.ts'
 import { offsetsAt } from './offsets.ts'
 import { queryReplicas } from './query-replicas.ts'
@@ -176,8 +186,42 @@ export class ClusterAdmin implements Admin {
     return views
   }
 
-  async listTopics(options: CallOptions = {}): Promise<readonly string[]> {
-    return this.names(this.deadline('listTopics', options))
+  async listTopics(
+    options: CallOptions & { readonly internal?: boolean } = {},
+  ): Promise<readonly string[]> {
+    const given = this.cluster.callOptions.read('listTopics', options, [
+      ...CALL_OPTIONS,
+      'internal',
+    ])
+    const deadline = this.deadlineOf(given)
+    if (!flagArgument('internal', given['internal'])) return this.names(deadline)
+    const request = { names: [ASSIGNMENTS_TOPIC, OFFSETS_TOPIC], brief: true }
+    const { topics } = await this.cluster.call('listing topics', describeTopics, request, deadline)
+    const system = topics.flatMap((item) => ('error' in item ? [] : item.topic.name))
+    return [...system, ...(await this.names(deadline))].sort()
+  }
+
+  async listGroups(options: CallOptions = {}): Promise<readonly GroupSummary[]> {
+    const deadline = this.deadline('listGroups', options)
+    return (await this.cluster.call('listing groups', listGroups, {}, deadline)).groups
+  }
+
+  async describeGroup(group: string, options: CallOptions = {}): Promise<GroupDescription> {
+    return describeGroup(this.cluster, group, this.deadline('describeGroup', options))
+  }
+
+  async resetOffsets(
+    group: string,
+    to: ResetTarget,
+    options: ResetOffsetsOptions & CallOptions = {},
+  ): Promise<readonly OffsetReset[]> {
+    const given = optionalObject('the options argument of resetOffsets', options)
+    checkNames('resetOffsets', given, [...CALL_OPTIONS, 'topic', 'partitions', 'dryRun'])
+    return resetOffsets(this.cluster, group, to, given, this.deadlineOf(given))
+  }
+
+  async deleteGroup(group: string, options: CallOptions = {}): Promise<void> {
+    await deleteGroup(this.cluster, group, this.deadline('deleteGroup', options))
   }
 
   async describeCluster(options: CallOptions = {}): Promise<ClusterInfo> {

@@ -6,12 +6,19 @@ import type { EastGuardError } from '../base/errors.ts'
 import type { BrokerUsage } from '../model/broker-usage.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { BrokerView, NodeRole, RangeIssue, RangeView, TopicView } from '../model/metadata.ts'
+import type { GroupSummary } from '../model/offsets.ts'
 import type { Acks, TopicPolicy } from '../model/policy.ts'
 import type { ScrubCounts, ScrubStatus } from '../model/scrub.ts'
 import type { Forceable } from '../model/segment-ends.ts'
 import type { Log } from '../ports/log.ts'
 import type { Access, Credentials } from './access-api.ts'
 import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
+import type {
+  GroupDescription,
+  OffsetReset,
+  ResetOffsetsOptions,
+  ResetTarget,
+} from './group-admin-api.ts'
 import type { TlsOptions } from './tls-options.ts'
 
 /** Options common to all admin calls. */
@@ -344,8 +351,23 @@ export interface Admin {
   describeReplicas(topic: TopicView, options?: CallOptions): Promise<ReadonlyMap<NodeId, TopicView>>
   /** Describes the named topics, or all topics. */
   describeTopics(names?: readonly string[], options?: CallOptions): Promise<readonly TopicView[]>
-  /** Returns all topic names, sorted. */
-  listTopics(options?: CallOptions): Promise<readonly string[]>
+  /** Returns all topic names, sorted. `internal` includes the system topics. */
+  listTopics(options?: CallOptions & { readonly internal?: boolean }): Promise<readonly string[]>
+  /** Returns the groups of all kinds, sorted by name. */
+  listGroups(options?: CallOptions): Promise<readonly GroupSummary[]>
+  /** Returns members, committed offsets and lag. Rejects with UNKNOWN_GROUP. */
+  describeGroup(group: string, options?: CallOptions): Promise<GroupDescription>
+  /**
+   * Sets where a group resumes. Given a `topic`, it creates an unknown group. Rejects with
+   * GROUP_ACTIVE, UNKNOWN_GROUP or OFFSET_OUT_OF_RANGE.
+   */
+  resetOffsets(
+    group: string,
+    to: ResetTarget,
+    options?: ResetOffsetsOptions & CallOptions,
+  ): Promise<readonly OffsetReset[]>
+  /** Deletes a group's committed offsets. Rejects with GROUP_ACTIVE or UNKNOWN_GROUP. */
+  deleteGroup(group: string, options?: CallOptions): Promise<void>
   describeCluster(options?: CallOptions): Promise<ClusterInfo>
   /** Ranges led, replicas and bytes per broker. */
   describeUsage(options?: CallOptions): Promise<readonly BrokerUsage[]>

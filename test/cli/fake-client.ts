@@ -20,6 +20,7 @@ import type {
   RecordPlace,
 } from '../../src/client/api.ts'
 import type { GroupConsumerOptions } from '../../src/client/group/api.ts'
+import { unknownGroup } from '../../src/core/offsets/rules.ts'
 import { type NodeId, topicId } from '../../src/model/ids.ts'
 import type { TopicView } from '../../src/model/metadata.ts'
 import { POLICY_DEFAULTS, type TopicPolicy } from '../../src/model/policy.ts'
@@ -171,6 +172,10 @@ export class FakeClient implements Client {
       describeReplicas: async (topic) => this.replicaViews(topic),
       describeTopics: async () => [...this.topics.values()],
       listTopics: async () => [...this.topics.keys()].toSorted(),
+      listGroups: async () => [],
+      describeGroup: (group) => Promise.reject(unknownGroup(group)),
+      resetOffsets: (group) => Promise.reject(unknownGroup(group)),
+      deleteGroup: (group) => Promise.reject(unknownGroup(group)),
       describeCluster: async () => ({
         clusterId: '00',
         nodeId: '01',

@@ -27,7 +27,8 @@ export function addTopicCommands(program: Command, context: () => CommandContext
   program
     .command('list-topics')
     .description('list the names of all topics')
-    .action(async () => listTopics(context()))
+    .option('--internal', 'include the system topics')
+    .action(async (options: { readonly internal?: true }) => listTopics(context(), options))
   program
     .command('describe-topic')
     .description("show a topic's policy, ranges, segments and offsets")
@@ -201,8 +202,11 @@ function changeLines(
   })
 }
 
-async function listTopics({ out, client, call }: CommandContext): Promise<void> {
-  const names = await client.admin().listTopics(call)
+async function listTopics(
+  { out, client, call }: CommandContext,
+  options: { readonly internal?: true },
+): Promise<void> {
+  const names = await client.admin().listTopics({ ...call, ...options })
   if (out.json) await out.document({ topics: [...names] })
   else if (names.length === 0) out.note("there are no topics; 'create-topic <topic>' makes one")
   else for (const name of names) await out.line(name)

@@ -7,6 +7,7 @@ import { addConsumeCommand } from '../commands/consume.ts'
 import { addDeleteRecordsCommand } from '../commands/delete-records.ts'
 import { addForceEndCommand } from '../commands/force-end.ts'
 import { addGrantCommands } from '../commands/grants.ts'
+import { addGroupCommands } from '../commands/groups.ts'
 import { addPerfCommand } from '../commands/perf.ts'
 import { addProduceCommand } from '../commands/produce.ts'
 import { addPublishCommand } from '../commands/publish.ts'
@@ -47,6 +48,7 @@ export function buildProgram(
   const give = (): CommandContext => context(program.opts<GlobalOptions>())
   addTopicCommands(program, give)
   addRangeCommands(program, give)
+  addGroupCommands(program, give)
   addClusterCommands(program, give)
   addDeleteRecordsCommand(program, give)
   addForceEndCommand(program, give)

@@ -1,0 +1,180 @@
+// The commands that list, describe, reset and delete consumer groups.
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import type { Command } from 'commander'
+import { EastGuardError } from '../../base/errors.ts'
+import type { GroupDescription, ResetTarget } from '../../client/group-admin-api.ts'
+import type { CommandContext } from '../context.ts'
+import { UsageError } from '../failure.ts'
+import { type Json, type Output, plural } from '../output.ts'
+import { wholeNumber } from './arguments.ts'
+import { parseTimestamp } from './timestamp.ts'
+
+const WATCH_INTERVAL_MS = 1000
+const CLEAR_SCREEN = '\u001b[H\u001b[2J'
+const POSITIONS = 'earliest, latest, an offset, or a time such as @2026-01-31T12:00:00Z or @-1h'
+
+interface ResetOptions {
+  readonly topic?: string
+  readonly partition?: readonly number[]
+  readonly dryRun?: true
+}
+
+export function addGroupCommands(program: Command, context: () => CommandContext): void {
+  program
+    .command('list-groups')
+    .description('list the consumer groups')
+    .action(() => listGroups(context()))
+  program
+    .command('describe-group')
+    .description("show a group's members, partitions and lag")
+    .argument('<group>')
+    .option('--watch', 'refresh every second until interrupted')
+    .action(async (group: string, options: { readonly watch?: true }) => {
+      const { out, client, call } = context()
+      if (options.watch === true) await watchGroup(context(), group)
+      else await printGroup(out, await client.admin().describeGroup(group, call))
+    })
+  program
+    .command('reset-offsets')
+    .description('set where an inactive group resumes')
+    .argument('<group>')
+    .argument('<position>', POSITIONS)
+    .option('--topic <topic>', 'only this topic (default: all topics of the group)')
+    .option('--partition <list>', 'only these partitions of --topic, such as 0,3', partitionList)
+    .option('--dry-run', 'show the new offsets without storing them')
+    .action((group: string, position: string, options: ResetOptions) =>
+      resetOffsets(context(), group, position, options),
+    )
+  program
+    .command('delete-group')
+    .description('delete an inactive group and its committed offsets')
+    .argument('<group>')
+    .option('--yes', 'skip the confirmation prompt')
+    .action((group: string, options: { readonly yes?: true }) =>
+      deleteGroup(context(), group, options.yes === true),
+    )
+}
+
+async function listGroups({ out, client, call }: CommandContext): Promise<void> {
+  const groups = await client.admin().listGroups(call)
+  const rows = groups.map(({ group, kind }) => [group, kind])
+  if (out.json) await out.document({ groups: groups.map(({ group, kind }) => ({ group, kind })) })
+  else if (groups.length === 0) out.note('there are no consumer groups')
+  else await out.table(['group', 'kind'], rows)
+}
+
+async function watchGroup(
+  { out, client, call, signal }: CommandContext,
+  group: string,
+): Promise<void> {
+  for (let first = true; !signal.aborted; first = false) {
+    try {
+      if (!first) await sleep(WATCH_INTERVAL_MS, undefined, { signal })
+      const description = await client.admin().describeGroup(group, call)
+      if (out.terminal && !out.json) await out.write(CLEAR_SCREEN)
+      await printGroup(out, description)
+    } catch (error) {
+      if (signal.aborted) return
+      if (first || !(error instanceof EastGuardError) || !error.retriable) throw error
+      out.warn(error.message)
+    }
+  }
+}
+
+async function printGroup(out: Output, description: GroupDescription): Promise<void> {
+  if (out.json) return out.document(groupJson(description))
+  const { group, kind, state, members, partitions, lag } = description
+  const unknown = partitions.filter((each) => each.lag === null).length
+  const note = unknown === 0 ? '' : ` (unknown for ${plural(unknown, 'partition')})`
+  await out.line(
+    `${group}: ${kind} group, ${state}, ${plural(members.length, 'member')}, lag ${lag}${note}`,
+  )
+  if (members.length > 0) {
+    await out.table(
+      ['member', 'client', 'partitions'],
+      members.map(({ memberId, clientId, assignment }) => [
+        memberId,
+        clientId,
+        assignment.reduce((sum, each) => sum + each.partitions.length, 0),
+      ]),
+    )
+  }
+  if (partitions.length === 0) return
+  await out.table(
+    ['topic', 'partition', 'committed', 'end', 'lag', 'member'],
+    partitions.map((p) =>
+      [p.topic, p.partition, p.committed, p.end, p.lag, p.memberId].map((cell) => cell ?? '-'),
+    ),
+  )
+}
+
+function groupJson({ members, partitions, ...summary }: GroupDescription): Json {
+  return {
+    ...summary,
+    members: members.map((m) => ({
+      member_id: m.memberId,
+      client_id: m.clientId,
+      assignment: m.assignment,
+    })),
+    partitions: partitions.map(({ memberId, ...rest }) => ({ ...rest, member_id: memberId })),
+  }
+}
+
+async function resetOffsets(
+  { out, client, call }: CommandContext,
+  group: string,
+  position: string,
+  options: ResetOptions,
+): Promise<void> {
+  const { topic, partition: partitions, dryRun = false } = options
+  if (partitions !== undefined && topic === undefined)
+    throw new UsageError('--partition needs --topic')
+  const to = parsePosition(out, position)
+  const resets = await client
+    .admin()
+    .resetOffsets(group, to, { topic, partitions, dryRun, ...call })
+  if (out.json) {
+    await out.document({ group, dry_run: dryRun, offsets: resets.map((each) => ({ ...each })) })
+  } else if (resets.length === 0) {
+    out.note(`${group} has no committed offsets; name a topic with --topic`)
+  } else {
+    const rows = resets.map((r) => [r.topic, r.partition, r.previous ?? '-', r.offset])
+    await out.table(['topic', 'partition', 'previous', 'new'], rows)
+    out.note(dryRun ? 'dry run: nothing was changed' : `reset ${plural(rows.length, 'offset')}`)
+  }
+}
+
+function parsePosition(out: Output, text: string): ResetTarget {
+  const word = text.toLowerCase()
+  if (word === 'earliest' || word === 'latest') return word
+  if (/^\d+$/.test(text)) return { offset: Number(text) }
+  if (!text.startsWith('@')) throw new UsageError(`'${text}' is not a position: use ${POSITIONS}`)
+  const { timestampMs, warning } = parseTimestamp(text.slice(1), Date.now())
+  if (warning !== undefined) out.warn(warning)
+  return { timestampMs }
+}
+
+function partitionList(text: string, earlier: readonly number[] = []): readonly number[] {
+  return [...new Set([...earlier, ...text.split(',').map((each) => wholeNumber(0)(each.trim()))])]
+}
+
+async function deleteGroup(
+  { out, client, call, signal, confirm }: CommandContext,
+  group: string,
+  confirmed: boolean,
+): Promise<void> {
+  if (!confirmed) {
+    if (confirm === undefined) {
+      throw new UsageError(
+        `delete-group ${group}: cannot ask for confirmation without a terminal; add --yes`,
+      )
+    }
+    if (!(await confirm(`delete ${group} and its committed offsets?`, signal))) {
+      throw new Error(`${group} was not deleted`)
+    }
+  }
+  await client.admin().deleteGroup(group, call)
+  if (out.json) await out.document({ deleted: group })
+  else await out.line(`deleted ${group}`)
+}
