@@ -9,6 +9,7 @@ import type { NodeId } from '../model/ids.ts'
 import type { AccessApi } from './api/access.ts'
 import type { ClusterApi } from './api/cluster.ts'
 import type { GroupsApi } from './api/groups.ts'
+import type { KafkaGroupsApi } from './api/kafka-groups.ts'
 import type { LoginApi } from './api/login.ts'
 import type { OffsetsApi } from './api/offsets.ts'
 import type { RecordsApi } from './api/records.ts'
@@ -24,6 +25,7 @@ export interface BrokerApi {
   readonly topics: TopicsApi
   readonly offsets: OffsetsApi
   readonly groups: GroupsApi
+  readonly kafkaGroups: KafkaGroupsApi
   readonly cluster: ClusterApi
   readonly login: LoginApi
   readonly access: AccessApi

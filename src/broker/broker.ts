@@ -13,6 +13,7 @@ import { registerGauges } from './gauges.ts'
 import { MaintenanceScheduler } from './maintenance/maintenance-scheduler.ts'
 import { StorageGarbageCollector } from './maintenance/storage-garbage-collector.ts'
 import { SystemMaintenance } from './maintenance/system-maintenance.ts'
+import { KafkaGroupCoordinator } from './offsets/kafka-groups/coordinator.ts'
 import { nativeMembers } from './offsets/native-members.ts'
 import { OffsetCoordinator } from './offsets/offset-coordinator.ts'
 import type { BrokerParts } from './parts.ts'
@@ -54,6 +55,7 @@ export class Broker {
   readonly reads: FileReads = new FileReads(FILE_READS_BYTES_MAX)
   private readonly control: CoordinatorClient
   private readonly context: RangeContext
+  private readonly kafkaGroups: KafkaGroupCoordinator
   private readonly offsets: OffsetCoordinator
   private readonly stager: Stager
   private readonly collector: StorageGarbageCollector
@@ -116,6 +118,7 @@ export class Broker {
       ),
     })
     const { systemTopics, offsets } = this
+    this.kafkaGroups = new KafkaGroupCoordinator(parts.ports, offsets, systemTopics)
     this.systemMaintenance = new SystemMaintenance({ ...parts, options, systemTopics, offsets })
     for (const topic of parts.metadata.state.topics.values()) {
       this.runtimes.add(new TopicRuntime(this.context, topic, true))
@@ -173,6 +176,7 @@ export class Broker {
         this.offsets,
       ),
       groups: this.groups.api,
+      kafkaGroups: this.kafkaGroups.api,
       cluster: clusterApi({ ...parts, options, topics, control, scrubber, replicaIndex }),
     }
   }
@@ -197,6 +201,7 @@ export class Broker {
     if (this.stopped) return
     this.stopped = true
     this.unlisten()
+    this.kafkaGroups.stop()
     this.systemMaintenance.stop()
     // The tasks awaited below may be waiting for a segment to be sealed.
     this.parts.store.stopWaitingForSpace()

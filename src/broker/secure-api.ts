@@ -4,7 +4,7 @@ import type { BrokerApi } from './api.ts'
 import { ACCESS_RULES, accessApi } from './auth/access.ts'
 import { AuditLog } from './auth/audit.ts'
 import { DISABLED_ACCESS, DISABLED_LOGIN } from './auth/disabled.ts'
-import { GROUP_RULES, OFFSET_RULES } from './auth/group-rules.ts'
+import { GROUP_RULES, KAFKA_GROUP_RULES, OFFSET_RULES } from './auth/group-rules.ts'
 import { Guard } from './auth/guard.ts'
 import { loginApi } from './auth/login.ts'
 import type { Rules } from './auth/rule.ts'
@@ -22,6 +22,7 @@ const RULES: { readonly [Area in keyof Guarded]-?: Rules<Guarded[Area]> } = {
   access: ACCESS_RULES,
   cluster: CLUSTER_RULES,
   groups: GROUP_RULES,
+  kafkaGroups: KAFKA_GROUP_RULES,
   offsets: OFFSET_RULES,
   records: RECORD_RULES,
   topics: TOPIC_RULES,

@@ -7,6 +7,7 @@ export const GROUP_KINDS = ['native', 'kafka', 'cursor'] as const
 export type GroupKind = (typeof GROUP_KINDS)[number]
 
 export const NO_OFFSET = -1
+export const COMMIT_METADATA_BYTES_MAX = 4096
 
 export interface TopicPartition {
   readonly topicId: TopicId

@@ -122,6 +122,7 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
         advertiseHost: config.advertiseKafkaHost || config.advertiseHost,
         advertisePort: config.advertiseKafkaPort,
         requestBytesMax: config.kafkaMaxRequestBytes,
+        initialRebalanceDelayMs: config.kafkaInitialRebalanceDelayMs,
         autoCreateTopics: config.kafkaAutoCreateTopics === 'true',
       },
     }),

@@ -2,6 +2,7 @@
 
 import type { GroupOffsets, TopicPartition } from '../../model/offsets.ts'
 import type { GroupsApi } from '../api/groups.ts'
+import type { KafkaGroupsApi } from '../api/kafka-groups.ts'
 import type { OffsetsApi } from '../api/offsets.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import type { Guard, Permission } from './guard.ts'
@@ -62,4 +63,14 @@ export const OFFSET_RULES: Rules<OffsetsApi> = {
 export const GROUP_RULES: Rules<GroupsApi> = {
   publish: requires(([{ group }]) => [onGroup('consume', group)]),
   watch: requires(([{ group }]) => [onGroup('describe', group)]),
+}
+
+export const KAFKA_GROUP_RULES: Rules<KafkaGroupsApi> = {
+  join: requires(([{ group }]) => [onGroup('consume', group)]),
+  sync: requires(([{ group }]) => [onGroup('consume', group)]),
+  heartbeat: requires(([{ group }]) => [onGroup('consume', group)]),
+  leave: requires(([{ group }]) => [onGroup('consume', group)]),
+  commit: requires(([{ group, offsets }]) => consuming(group, offsets)),
+  describe: requires(([group]) => [onGroup('describe', group)]),
+  listLocal: filtered(({ group }) => onGroup('describe', group)),
 }

@@ -15,6 +15,7 @@ import {
   type AdvanceRequest,
   type ClaimRequest,
   type ClaimResult,
+  COMMIT_METADATA_BYTES_MAX,
   type CommitRequest,
   type GroupMember,
   type GroupOffsets,
@@ -30,8 +31,6 @@ import { groupPartition, OFFSETS_TOPIC } from '../../model/system-topics.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { SystemTopics } from '../system/system-topics.ts'
-
-const METADATA_BYTES_MAX = 4096
 
 interface Dependencies {
   readonly systemTopics: SystemTopics
@@ -182,7 +181,8 @@ export class OffsetCoordinator {
       if (!Number.isSafeInteger(offset) || offset < NO_OFFSET) {
         throw new EastGuardError('INVALID_ARGUMENT', `${offset} is not a valid offset`)
       }
-      if (metadata !== '') checkSize('commit metadata', utf8(metadata).length, METADATA_BYTES_MAX)
+      if (metadata !== '')
+        checkSize('commit metadata', utf8(metadata).length, COMMIT_METADATA_BYTES_MAX)
     }
     await this.checkPartitions(offsets)
   }

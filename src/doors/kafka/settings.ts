@@ -7,6 +7,8 @@ export interface KafkaSettings {
   readonly advertisePort: number
   readonly requestBytesMax: number
   readonly autoCreateTopics: boolean
+  /** Absent: no delay. */
+  readonly initialRebalanceDelayMs?: number
 }
 
 /** The limits that the listener has in common with the native one. */

@@ -39,4 +39,14 @@ export const KAFKA_KEYS = {
     section: 'Kafka',
     what: "Whether a Kafka client's first use of an unknown topic creates it with the topic defaults.",
   },
+  kafka_initial_rebalance_delay_ms: {
+    kind: 'duration',
+    default: '3s',
+    least: 0,
+    most: 300_000,
+    section: 'Kafka',
+    what: 'How long an empty Kafka consumer group waits for more members before its first rebalance. Each new member restarts the wait. 0 suits tests.',
+    raising: 'saves rebalances when many consumers start together; the first record arrives later',
+    lowering: 'starts consumers sooner; more rebalances at start-up',
+  },
 } as const

@@ -1,0 +1,53 @@
+import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
+import { FIND_COORDINATOR } from '../../../wire/kafka/messages/find-coordinator.ts'
+import { Brokers, type KafkaNode } from '../brokers.ts'
+import { type Failure, failure } from '../errors.ts'
+import { groupFailure } from '../groups.ts'
+import { type Handler, handler, type Session } from '../handler.ts'
+import { mapInChunks } from '../items.ts'
+
+const GROUP_KEY = 0
+const TRANSACTION_KEY = 1
+
+export const findCoordinator: Handler = handler(
+  FIND_COORDINATOR,
+  async (request, session, { version }) => {
+    const brokers = new Brokers(session)
+    const keys = version >= 4 ? request.coordinatorKeys : [request.key]
+    const coordinators = await mapInChunks(session, keys, async (key) => ({
+      key,
+      nodeId: -1,
+      port: -1,
+      ...(await find(session, brokers, request.keyType, key)),
+    }))
+    return { ...coordinators[0], coordinators }
+  },
+)
+
+async function find(
+  { broker, context }: Session,
+  brokers: Brokers,
+  keyType: number,
+  group: string,
+): Promise<KafkaNode | Failure> {
+  // Clients treat this code as fatal instead of retrying.
+  if (keyType === TRANSACTION_KEY)
+    return failure(
+      'TRANSACTIONAL_ID_AUTHORIZATION_FAILED',
+      'EastGuard does not support transactions; remove transactional.id',
+    )
+  if (keyType !== GROUP_KEY)
+    return failure('INVALID_REQUEST', `key type ${keyType} is not supported`)
+  try {
+    const { nodeId } = await broker.offsets.findCoordinator(context, group)
+    return (
+      brokers.node(nodeId) ??
+      failure('COORDINATOR_NOT_AVAILABLE', 'the coordinator is down or has no kafka_port')
+    )
+  } catch (error) {
+    const failed = groupFailure(error)
+    return failed.errorCode === KAFKA_ERROR.NOT_COORDINATOR
+      ? failure('COORDINATOR_NOT_AVAILABLE', failed.errorMessage)
+      : failed
+  }
+}

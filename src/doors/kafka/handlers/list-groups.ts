@@ -1,0 +1,38 @@
+import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
+import { LIST_GROUPS } from '../../../wire/kafka/messages/list-groups.ts'
+import { groupFailure } from '../groups.ts'
+import { type Handler, handler } from '../handler.ts'
+
+const GROUP_TYPE = 'classic'
+
+export const listGroups: Handler = handler(LIST_GROUPS, async (request, { broker, context }) => {
+  if (!matcher(request.typesFilter)(GROUP_TYPE)) return {}
+  const isWanted = matcher(request.statesFilter)
+  try {
+    const groups = (await broker.kafkaGroups.listLocal(context)).filter(({ phase }) =>
+      isWanted(phase),
+    )
+    return {
+      groups: groups.map(({ group, phase, protocolType }) => ({
+        groupId: group,
+        groupState: phase,
+        protocolType,
+        groupType: GROUP_TYPE,
+      })),
+    }
+  } catch (error) {
+    // This request goes to every broker, so clients do not retry it on NOT_COORDINATOR.
+    const { errorCode } = groupFailure(error)
+    return {
+      errorCode:
+        errorCode === KAFKA_ERROR.NOT_COORDINATOR
+          ? KAFKA_ERROR.COORDINATOR_LOAD_IN_PROGRESS
+          : errorCode,
+    }
+  }
+})
+
+function matcher(filter: readonly string[]): (value: string) => boolean {
+  const wanted = new Set(filter.map((value) => value.toLowerCase()))
+  return (value) => wanted.size === 0 || wanted.has(value.toLowerCase())
+}

@@ -1,0 +1,30 @@
+export const FIND_COORDINATOR = {
+  name: 'FindCoordinator',
+  key: 10,
+  versions: [0, 4],
+  flexibleFrom: 3,
+  request: {
+    key: 'string 0-3',
+    keyType: 'int8 1+',
+    coordinatorKeys: 'string[] 4+',
+  },
+  response: {
+    throttleTimeMs: 'int32 1+',
+    errorCode: 'int16 0-3',
+    errorMessage: 'string? 1-3',
+    nodeId: 'int32 0-3',
+    host: 'string 0-3',
+    port: 'int32 0-3',
+    coordinators: [
+      '[] 4+',
+      {
+        key: 'string',
+        nodeId: 'int32',
+        host: 'string',
+        port: 'int32',
+        errorCode: 'int16',
+        errorMessage: 'string?',
+      },
+    ],
+  },
+} as const
