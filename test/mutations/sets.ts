@@ -14,6 +14,7 @@ import {
   STORAGE,
   SWIM,
 } from './judges.ts'
+import { KAFKA_MUTATIONS } from './kafka.ts'
 import { MEMBERSHIP_MUTATIONS } from './membership.ts'
 import { RAFT_MUTATIONS } from './raft.ts'
 import { REPLICATION_MUTATIONS } from './replication.ts'
@@ -32,6 +33,7 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   replication: REPLICATION_MUTATIONS,
   elastic: ELASTIC_MUTATIONS,
   groups: judgedBy(GROUPS, GROUP_MUTATIONS),
+  kafka: KAFKA_MUTATIONS,
   'broker/metadata/shards': judgedBy(SHARDS, SHARDS_MUTATIONS),
   'core/raft': judgedBy(RAFT, RAFT_MUTATIONS),
   'core/segment': judgedBy(SEGMENT, SEGMENT_MUTATIONS),

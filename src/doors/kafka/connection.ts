@@ -13,6 +13,7 @@ import { requestContext } from '../../broker/api.ts'
 import { FrameReader } from '../../model/frame-reader.ts'
 import type { Connection } from '../../ports/streams.ts'
 import { PRODUCE } from '../../wire/kafka/messages/produce.ts'
+import { totalBytes } from '../../wire/kafka/primitives.ts'
 import type { Services, Session } from './handler.ts'
 import { dispatch } from './requests.ts'
 
@@ -23,7 +24,8 @@ const IDLE_MS_MAX = 600_000
 
 interface InFlight {
   readonly isProduce: boolean
-  readonly bytes: number
+  /** The size of the request, plus that of its response while it waits for earlier ones. */
+  bytes: number
   response?: readonly Uint8Array[]
 }
 
@@ -155,6 +157,9 @@ export class KafkaConnection {
   private complete(request: InFlight, response: readonly Uint8Array[]): void {
     if (this.phase === 'closed') return
     request.response = response
+    const responseBytes = totalBytes(response)
+    request.bytes += responseBytes
+    this.inFlightBytes += responseBytes
     this.delayed = undefined
     for (
       let first = this.inFlight.peek();
