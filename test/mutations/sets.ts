@@ -23,7 +23,7 @@ import { type JudgedMutation, type Mutation, STORAGE_MUTATIONS } from './storage
 import { SWIM_MUTATIONS } from './swim.ts'
 
 function judgedBy(judge: Judge, mutations: readonly Mutation[]): readonly JudgedMutation[] {
-  return mutations.map((mutation) => ({ ...mutation, judge }))
+  return mutations.map((mutation) => ({ judge, ...mutation }))
 }
 
 export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {

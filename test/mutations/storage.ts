@@ -20,7 +20,7 @@ export interface JudgedMutation extends Mutation {
   readonly judge: Judge
 }
 
-export const STORAGE_MUTATIONS: readonly Mutation[] = [
+export const STORAGE_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
   {
     name: 'skip fdatasync',
     file: 'src/storage/wal/files.js',
@@ -108,6 +108,8 @@ export const STORAGE_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'write the next group over the mark that tells a floor',
+    // The simulator needs thousands of seeds to tear exactly this write.
+    judge: { file: 'test/storage/wal/reuse.test.js', test: 'does not overwrite the mark' },
     file: 'src/storage/wal/group-log.js',
     find: 'this.files.position = at + GROUP_BYTES;',
     replace: '',

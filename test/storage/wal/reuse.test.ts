@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { fileName } from '../../../src/storage/wal/header.ts'
+import { GROUP_BYTES } from '../../../src/storage/wal/record.ts'
 import type { RecordLog } from '../../../src/storage/wal/types.ts'
 import { DIR, KIND, openLog, payloadOf, recordsOf, recover, world } from '../support/logs.ts'
 import { settle } from '../support/ports.ts'
@@ -73,6 +74,26 @@ test('an idle log tells its floor with a mark before it lets files go', async ()
   const found = await recover(w)
   assert.deepEqual(found.lost, [])
   assert.equal(found.endLsn, log.nextLsn)
+})
+
+test('the next group does not overwrite the mark that records the floor', async () => {
+  const w = world()
+  const log = await openLog(w)
+  await fill(log, 3)
+  await settle()
+  const firstWrite = async (action: () => unknown) => {
+    w.disk.forgetTrace()
+    await action()
+    await settle()
+    return w.disk.trace.find(({ kind }) => kind === 'write') ?? assert.fail('nothing was written')
+  }
+  const mark = await firstWrite(() => log.releaseBelow(log.nextLsn))
+  const group = await firstWrite(() => {
+    log.append(KIND, payloadOf(log.nextLsn))
+    return log.sync()
+  })
+  assert.equal(group.path, mark.path)
+  assert.equal(group.position, (mark.position ?? 0) + GROUP_BYTES)
 })
 
 test('what an earlier use left in a file never comes back', async () => {
