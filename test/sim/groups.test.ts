@@ -23,5 +23,5 @@ test('a group has one owner per partition and skips nothing while members and br
   const { counts, digests } = await findNothing('groups', SEEDS)
   assert.ok((counts['delivered'] ?? 0) > 300 * SEEDS)
   for (const event of SOAK ? EVENTS : []) assert.ok((counts[event] ?? 0) > 0, `no ${event}`)
-  await sameHere('groups', digests, 1, 30)
+  if (SOAK) await sameHere('groups', digests, 1, 30)
 })

@@ -111,7 +111,9 @@ export class GroupSession {
     let previous = joinOffset
     let dueMs = joinedMs + liveness.heartbeatMs
     for (;;) {
-      await pause(clock, Math.max(0, dueMs - clock.monotonic()), this.signal)
+      // An overdue heartbeat skips the timer, which a blocking handler could delay once more.
+      const waitMs = dueMs - clock.monotonic()
+      if (waitMs > 0) await pause(clock, waitMs, this.signal)
       const lapse = clock.after(Math.max(0, liveness.leaseEndMs - clock.monotonic()), () =>
         log.warn(
           'delivery is paused until a heartbeat succeeds: the event loop was blocked, or the group is unreachable',
