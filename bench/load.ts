@@ -20,6 +20,7 @@ export interface Load {
   readonly leader?: () => Promise<number>
   /** If set, connects with TLS and trusts this certificate authority. */
   readonly ca?: string | undefined
+  readonly certificate?: { readonly cert: string; readonly key: string } | undefined
   readonly hello: Uint8Array
   /** One encoded PRODUCE request with one batch. */
   readonly frame: Uint8Array
@@ -113,9 +114,10 @@ class Client {
   }
 
   private connect(): Socket {
-    const { ca } = this.load
+    const { ca, certificate } = this.load
     const address = { port: this.port, host: '127.0.0.1' }
-    const socket: Socket = ca === undefined ? connect(address) : connectTls({ ...address, ca })
+    const socket: Socket =
+      ca === undefined ? connect(address) : connectTls({ ...address, ca, ...certificate })
     socket.setNoDelay()
     socket.on('connect', () => socket.write(this.load.hello))
     socket.on('data', (chunk) => this.receive(chunk))

@@ -1,4 +1,4 @@
-// npm run bench -- append|tiny|replicated|platform|failover|elastic|sharing|tail|catchup|metadata|sdk|tls|all [--brokers N] [--seconds N] [--dir D] [--json]
+// npm run bench -- append|tiny|replicated|platform|failover|elastic|sharing|tail|catchup|metadata|sdk|tls|auth|all [--brokers N] [--seconds N] [--dir D] [--json]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
 
@@ -13,7 +13,7 @@ import { replicated } from './cases/replicated.ts'
 import { sdk } from './cases/sdk.ts'
 import { sharing } from './cases/sharing.ts'
 import { tail } from './cases/tail.ts'
-import { tls } from './cases/tls.ts'
+import { auth, tls } from './cases/tls.ts'
 import { print, type Result } from './report.ts'
 
 const CASES: Readonly<
@@ -31,6 +31,7 @@ const CASES: Readonly<
   metadata,
   sdk,
   tls,
+  auth,
 }
 
 interface Options {
@@ -50,7 +51,7 @@ const program = new Command('bench')
   .addOption(
     new Option(
       '--brokers <n>',
-      'of how many brokers the cluster is, in tail, catchup, metadata, tls and failover',
+      'of how many brokers the cluster is, in tail, catchup, metadata, tls, auth and failover',
     )
       .default(1)
       .argParser(brokerCount),

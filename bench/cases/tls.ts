@@ -1,13 +1,14 @@
 // tls: produce throughput with TLS, against plaintext in the same run. With several brokers the
 // topic is replicated, and the TLS run also has a cluster key.
+// auth: the same with auth required, against TLS alone.
 
-import { mkdtemp, rm } from 'node:fs/promises'
+import { mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
 import { KEYS } from '../../src/app/config/keys.ts'
 import { EastGuard } from '../../src/index.ts'
 import { startCluster } from '../../src/testing.ts'
 import { issue, writeCertificate } from '../../test/support/certificates.ts'
-import { type LoadResult, run } from '../load.ts'
+import { type Load, type LoadResult, run } from '../load.ts'
 import { openSegments } from '../replicas.ts'
 import { latencies, type Result } from '../report.ts'
 import { HELLO_FRAME, makeBatch, makeProduceFrame } from '../workload.ts'
@@ -22,9 +23,37 @@ interface Setup {
   readonly seconds: number
   readonly config?: Readonly<Record<string, string>>
   readonly ca?: string
+  readonly certificate?: Load['certificate']
 }
 
-export async function tls(parent: string, seconds: number, brokers: number): Promise<Result[]> {
+export function tls(parent: string, seconds: number, brokers: number): Promise<Result[]> {
+  return compare('tls', parent, seconds, brokers)
+}
+
+export function auth(parent: string, seconds: number, brokers: number): Promise<Result[]> {
+  return compare('auth', parent, seconds, brokers)
+}
+
+/** The clients log in as admin, by certificate. */
+async function withAuth(
+  dir: string,
+  setup: Setup,
+  issuer: Awaited<ReturnType<typeof issue>>,
+): Promise<Setup> {
+  const files = { tls_ca_file: join(dir, 'client-ca'), admin_password_file: join(dir, 'password') }
+  await writeFile(files.tls_ca_file, issuer.cert)
+  await writeFile(files.admin_password_file, 'the password of the benchmark')
+  const { cert, key } = await issue({ name: 'admin', issuer })
+  const config = { ...setup.config, ...files, auth: 'required', tls_client_auth: 'required' }
+  return { ...setup, config, certificate: { cert, key } }
+}
+
+async function compare(
+  name: 'tls' | 'auth',
+  parent: string,
+  seconds: number,
+  brokers: number,
+): Promise<Result[]> {
   const dir = await mkdtemp(join(resolve(parent), 'bench-tls-'))
   const tmp = process.env['TMPDIR']
   // startCluster keeps its data in the temporary directory.
@@ -36,13 +65,17 @@ export async function tls(parent: string, seconds: number, brokers: number): Pro
       await issue({ name: 'broker', issuer, hosts: ['127.0.0.1'] }),
     )
     const config = { ...files, cluster_key: 'the key of the benchmark' }
+    const encrypted = { brokers, seconds, config, ca: issuer.cert }
     const results: Result[] = []
     for (const workload of WORKLOADS) {
-      const plain = await measure(workload, { brokers, seconds })
-      const secure = await measure(workload, { brokers, seconds, config, ca: issuer.cert })
+      const plain = await measure(workload, name === 'tls' ? { brokers, seconds } : encrypted)
+      const secure = await measure(
+        workload,
+        name === 'tls' ? encrypted : await withAuth(dir, encrypted, issuer),
+      )
       results.push({
-        name: 'tls',
-        case: `${workload.name}, brokers: ${brokers}; the limit is plaintext`,
+        name,
+        case: `${workload.name}, brokers: ${brokers}; the limit is ${name === 'tls' ? 'plaintext' : 'TLS alone'}`,
         unit: 'acks/s',
         value: secure.perSecond,
         limit: plain.perSecond,
@@ -61,9 +94,9 @@ export async function tls(parent: string, seconds: number, brokers: number): Pro
 
 async function measure(
   { batch, connections, inFlight }: (typeof WORKLOADS)[number],
-  { brokers, seconds, config, ca }: Setup,
+  { brokers, seconds, config, ca, certificate }: Setup,
 ): Promise<LoadResult> {
-  const options = { tls: ca !== undefined && { ca } }
+  const options = { tls: ca !== undefined && { ca, ...certificate } }
   const cluster = await startCluster({
     brokers,
     client: options,
@@ -85,6 +118,7 @@ async function measure(
       port: await leader(),
       leader,
       ca,
+      certificate,
       hello: HELLO_FRAME,
       frame,
       connections,

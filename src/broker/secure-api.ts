@@ -37,10 +37,10 @@ export function secureApi(
   const deps = { auth, metadata, ports }
   const audit = new AuditLog(auth.auditLog ?? ports.log, ports.clock)
   const guard = new Guard(deps, runtimes, audit)
-  const inner: Guarded = { ...services, access: accessApi(deps) }
+  const access = accessApi(deps)
   const areas = (Object.keys(RULES) as (keyof Guarded)[]).map((area) => [
     area,
-    applyRules<object>(area, inner[area], RULES[area], guard),
+    applyRules<object>(area, area === 'access' ? access : services[area], RULES[area], guard),
   ])
   return {
     ...(Object.fromEntries(areas) as Guarded),

@@ -20,6 +20,9 @@ const CLIENT_VARIABLES: ReadonlySet<string> = new Set([
 /** Variables that are read only with the prefix, because other programs use the bare name. */
 const NEVER_BARE: ReadonlySet<string> = new Set([
   'HOST',
+  'AUTH',
+  'ADMIN_PASSWORD_FILE',
+  'ADMIN_PASSWORD_USE',
   'TLS_CERT_FILE',
   'TLS_KEY_FILE',
   'TLS_CA_FILE',

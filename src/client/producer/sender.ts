@@ -346,6 +346,7 @@ export class Sender {
         lane.identifying = false
         if (this.identity === asked) this.identity = undefined
         if (error instanceof EastGuardError && error.retriable) this.backOff(lane, error)
+        else if (error instanceof EastGuardError) lane.queue.failAll(error)
         else {
           const message = 'could not obtain a producer id'
           lane.queue.failAll(new EastGuardError('INTERNAL', message, { cause: error }))

@@ -24,6 +24,8 @@ export async function ensureAdminUser(
   const credentials = await newCredentials(auth.hashes, ports.random, auth.adminPassword)
   const decoySeed = toHex(ports.random.bytes(32))
   await proposeWithRetry(log, { kind: 'BootstrapAdmin', credentials, decoySeed, reset })
+  // Brokers that start together all propose, and the first proposal wins.
+  if (!reset && log.state.access.decoySeed !== decoySeed) return
   const audit = auth.auditLog ?? ports.log
   audit.info(`the user admin was ${reset ? 'reset' : 'created'} from admin_password_file`, {
     audit: 'change',
