@@ -10,6 +10,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { keyText } from '../../model/segment-key.ts'
+import { isSystemTopic } from '../../model/topic-name.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { readChecked } from '../checked-file.ts'
 import { loadInventory } from '../inventory/check.ts'
@@ -137,7 +138,9 @@ async function stateIsGone(disk: Disk, facts: SegmentFacts, losses: Loss[]): Pro
     facts,
     file: path,
     position: undefined,
-    what: `the idempotent producer state is lost: ${fault}. A retry of an earlier batch may be rejected or stored twice`,
+    what: isSystemTopic(facts.topicName)
+      ? `the consumer group state in this range is lost: ${fault}. Check each group with describe-group`
+      : `the idempotent producer state is lost: ${fault}. A retry of an earlier batch may be rejected or stored twice`,
     entries: undefined,
     offsets: [],
     records: 0,

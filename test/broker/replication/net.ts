@@ -1,6 +1,6 @@
 // Links between brokers of one process: frames as they would go over the data port, given from turn to turn. A pair can be cut.
 
-import { concatBytes } from '../../../src/base/bytes.ts'
+import { concatBytes, getU32 } from '../../../src/base/bytes.ts'
 import type {
   DataLinkListener,
   DataLinks,
@@ -143,8 +143,13 @@ export class MemoryNet {
     return this.all.get(from.node) === from && this.up.has(pairOf(from.node, to))
   }
 
-  deliver(from: NetLinks, to: NodeId, frame: Uint8Array): void {
-    const bytes = frame.slice(4)
+  deliver(from: NetLinks, to: NodeId, frames: Uint8Array): void {
+    for (let at = 0; at < frames.length; at += 4 + getU32(frames, at)) {
+      this.deliverOne(from, to, frames.slice(at + 4, at + 4 + getU32(frames, at)))
+    }
+  }
+
+  private deliverOne(from: NetLinks, to: NodeId, bytes: Uint8Array): void {
     setImmediate(() => {
       if (!this.linked(from, to)) return
       const message = readDataMessage(bytes)

@@ -39,6 +39,7 @@ import { resumeSearch } from '../../../src/wire/native/resume-search.ts'
 import { scrub } from '../../../src/wire/native/scrub.ts'
 import { setBrokerRole } from '../../../src/wire/native/set-broker-role.ts'
 import { GROUP_LOG_MESSAGES } from './group-log-messages.ts'
+import { OFFSET_MESSAGES } from './offset-messages.ts'
 
 export interface MessageCase {
   readonly name: OperationName
@@ -154,6 +155,7 @@ export function redirecting<T extends Redirecting>(item: fc.Arbitrary<T>): fc.Ar
 }
 
 export const MESSAGES: readonly MessageCase[] = [
+  ...OFFSET_MESSAGES,
   ...GROUP_LOG_MESSAGES,
   messageCase(
     'HELLO',
