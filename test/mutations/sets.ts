@@ -16,6 +16,7 @@ import {
 } from './judges.ts'
 import { KAFKA_MUTATIONS } from './kafka.ts'
 import { MEMBERSHIP_MUTATIONS } from './membership.ts'
+import { OFFSETS_MUTATIONS } from './offsets.ts'
 import { RAFT_MUTATIONS } from './raft.ts'
 import { REPLICATION_MUTATIONS } from './replication.ts'
 import { SEGMENT_MUTATIONS } from './segment.ts'
@@ -30,6 +31,7 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   storage: judgedBy(STORAGE, STORAGE_MUTATIONS),
   cluster: judgedBy(CLUSTER, CLUSTER_MUTATIONS),
   membership: judgedBy(MEMBERSHIP, MEMBERSHIP_MUTATIONS),
+  offsets: OFFSETS_MUTATIONS,
   replication: REPLICATION_MUTATIONS,
   elastic: ELASTIC_MUTATIONS,
   groups: judgedBy(GROUPS, GROUP_MUTATIONS),
