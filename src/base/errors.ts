@@ -54,6 +54,56 @@ export const ERRORS = {
     meaning: 'too many requests are in flight on one connection',
     hint: 'wait for responses before sending more requests',
   },
+
+  // Authentication and authorisation.
+  AUTHENTICATION_REQUIRED: {
+    number: 8,
+    retriable: false,
+    meaning: 'the broker requires a login',
+    hint: 'set EASTGUARD_USER and EASTGUARD_PASSWORD, or the credentials option of the SDK',
+  },
+  AUTHENTICATION_FAILED: {
+    number: 9,
+    retriable: false,
+    meaning: 'the credentials are wrong, expired or revoked',
+    hint: 'check the user name and password, or create a new token',
+  },
+  NOT_AUTHORIZED: {
+    number: 10,
+    retriable: false,
+    meaning: 'no grant allows this operation',
+    hint: 'ask an administrator for a grant; can-i explains the decision',
+  },
+  LOGIN_THROTTLED: {
+    number: 11,
+    retriable: false,
+    meaning: 'too many logins from this address have failed',
+    hint: 'correct the credentials and wait a few seconds',
+  },
+  CONNECTION_QUOTA: {
+    number: 12,
+    retriable: true,
+    meaning: 'the user has reached its connection limit on this broker',
+    hint: 'close unused clients, or raise the limit with set-quota',
+  },
+  AUTH_DISABLED: {
+    number: 13,
+    retriable: false,
+    meaning: 'authentication is off on this broker',
+    hint: 'connect without credentials, or set auth on the brokers',
+  },
+  UNKNOWN_USER: {
+    number: 14,
+    retriable: false,
+    meaning: 'the user does not exist',
+    hint: 'list-users shows the users, and create-user adds one',
+  },
+  USER_EXISTS: {
+    number: 15,
+    retriable: false,
+    meaning: 'a user of this name exists',
+    hint: 'use another name, or set-password to change its password',
+  },
   // Topics.
   TOPIC_EXISTS: {
     number: 20,
@@ -380,56 +430,6 @@ export const ERRORS = {
     retriable: false,
     meaning: 'the disk failed',
     hint: 'check the disk; the broker stops to protect its data',
-  },
-
-  // Authentication and authorisation.
-  AUTHENTICATION_REQUIRED: {
-    number: 160,
-    retriable: false,
-    meaning: 'the broker requires a login',
-    hint: 'set EASTGUARD_USER and EASTGUARD_PASSWORD, or the credentials option of the SDK',
-  },
-  AUTHENTICATION_FAILED: {
-    number: 161,
-    retriable: false,
-    meaning: 'the credentials are wrong, expired or revoked',
-    hint: 'check the user name and password, or create a new token',
-  },
-  NOT_AUTHORIZED: {
-    number: 162,
-    retriable: false,
-    meaning: 'no grant allows this operation',
-    hint: 'ask an administrator for a grant; can-i explains the decision',
-  },
-  LOGIN_THROTTLED: {
-    number: 163,
-    retriable: false,
-    meaning: 'too many logins from this address have failed',
-    hint: 'correct the credentials and wait a few seconds',
-  },
-  CONNECTION_QUOTA: {
-    number: 164,
-    retriable: true,
-    meaning: 'the user has reached its connection limit on this broker',
-    hint: 'close unused clients, or raise the limit with set-quota',
-  },
-  AUTH_DISABLED: {
-    number: 165,
-    retriable: false,
-    meaning: 'authentication is off on this broker',
-    hint: 'connect without credentials, or set auth on the brokers',
-  },
-  UNKNOWN_USER: {
-    number: 166,
-    retriable: false,
-    meaning: 'the user does not exist',
-    hint: 'list-users shows the users, and create-user adds one',
-  },
-  USER_EXISTS: {
-    number: 167,
-    retriable: false,
-    meaning: 'a user of this name exists',
-    hint: 'use another name, or set-password to change its password',
   },
 } as const
 

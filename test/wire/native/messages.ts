@@ -38,6 +38,7 @@ import { resizeRanges } from '../../../src/wire/native/resize-ranges.ts'
 import { resumeSearch } from '../../../src/wire/native/resume-search.ts'
 import { scrub } from '../../../src/wire/native/scrub.ts'
 import { setBrokerRole } from '../../../src/wire/native/set-broker-role.ts'
+import { ACCESS_MESSAGES } from './access-messages.ts'
 import { GROUP_LOG_MESSAGES } from './group-log-messages.ts'
 import { OFFSET_MESSAGES } from './offset-messages.ts'
 
@@ -155,6 +156,7 @@ export function redirecting<T extends Redirecting>(item: fc.Arbitrary<T>): fc.Ar
 }
 
 export const MESSAGES: readonly MessageCase[] = [
+  ...ACCESS_MESSAGES,
   ...OFFSET_MESSAGES,
   ...GROUP_LOG_MESSAGES,
   messageCase(
