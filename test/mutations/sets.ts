@@ -15,6 +15,7 @@ import {
   SWIM,
 } from './judges.ts'
 import { KAFKA_MUTATIONS } from './kafka.ts'
+import { KAFKA_GROUP_MUTATIONS } from './kafka-groups.ts'
 import { MEMBERSHIP_MUTATIONS } from './membership.ts'
 import { OFFSETS_MUTATIONS } from './offsets.ts'
 import { RAFT_MUTATIONS } from './raft.ts'
@@ -33,6 +34,7 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   membership: judgedBy(MEMBERSHIP, MEMBERSHIP_MUTATIONS),
   offsets: OFFSETS_MUTATIONS,
   replication: REPLICATION_MUTATIONS,
+  'kafka-groups': KAFKA_GROUP_MUTATIONS,
   elastic: ELASTIC_MUTATIONS,
   groups: judgedBy(GROUPS, GROUP_MUTATIONS),
   kafka: KAFKA_MUTATIONS,
