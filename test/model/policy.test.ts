@@ -13,6 +13,7 @@ const GOOD: TopicPolicy = {
   splitWindowMs: 2048,
   mergeWindowMs: 2048,
   maxRanges: 2048,
+  timestampType: 'log_append',
   leaderRotation: 'round-robin',
 }
 
