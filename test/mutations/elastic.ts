@@ -31,7 +31,7 @@ export const ELASTIC_MUTATIONS: readonly JudgedMutation[] = [
   },
   {
     name: 'a merge that proceeds when one parent failed',
-    judge: ELASTIC,
+    judge: { file: 'test/core/segment/resize.test.js', test: 'one parent has a failed replica' },
     file: 'src/core/segment/resize.js',
     find: 'if (given.failed.length > 0 || given.highWatermark < given.end)',
     replace: "if (given.failed.length > 0 && this.plan.kind === 'split')",

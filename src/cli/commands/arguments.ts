@@ -110,10 +110,11 @@ function foldName(name: string): string {
 
 /** A policy value with its unit; `key` is the camelCase name. */
 export function showPolicyValue(key: string, value: unknown): string {
+  if (typeof value !== 'number') return typeof value === 'string' ? value : 'default'
   if (value === -1) return 'no limit'
-  if (key.endsWith('Ms')) return showDuration(Number(value))
-  if (key.endsWith('Bytes')) return showBytesCount(Number(value))
-  if (key.endsWith('BytesPerSecond')) return `${showBytesCount(Number(value))}/s`
+  if (key.endsWith('Ms')) return showDuration(value)
+  if (key.endsWith('Bytes')) return showBytesCount(value)
+  if (key.endsWith('BytesPerSecond')) return `${showBytesCount(value)}/s`
   return String(value)
 }
 

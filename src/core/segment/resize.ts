@@ -39,7 +39,7 @@ export type ResizeEffect =
 
 interface ResizeOptions {
   readonly plan: ResizePlan
-  readonly candidates: Candidates
+  readonly candidates: Pick<Candidates, 'alive' | 'boot'>
   readonly retryMs: number
   /** The resize aborts if a step makes no progress for this long. */
   readonly timeoutMs: number

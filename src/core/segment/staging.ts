@@ -74,7 +74,7 @@ export class Staging {
 
   /** Returns why the staging must be abandoned, or undefined. */
   abortReason(
-    candidates: Candidates,
+    candidates: Pick<Candidates, 'alive'>,
     bootOf: (node: NodeId) => number | undefined,
   ): string | undefined {
     for (const node of this.members()) {
