@@ -22,7 +22,7 @@ import type { SegmentFiles } from './files.ts'
 import { GroupReader } from './group-reader.ts'
 import { durationsOf, type ReplicationPlan, RUN_MS, type TopicPlan } from './plan.ts'
 import { Reader } from './reader.ts'
-import { leftoverOf, Resizes } from './resizes.ts'
+import { EXPIRING_TOPIC, leftoverOf, Resizes } from './resizes.ts'
 import { missingOf, SegmentChecker } from './segment-checker.ts'
 import type { AimedStep, DataStep, ReplicationStep } from './step.ts'
 import { TopicChurn } from './topic-churn.ts'
@@ -348,7 +348,8 @@ class Run extends Simulation {
     if (this.over) return
     const { all } = this.brokers
     const nodes = all.map(({ nodeId }) => nodeId)
-    const topics = this.known()
+    // Retention may drop segments of the expiring topic while the brokers stop.
+    const topics = this.known().filter(({ name }) => name !== EXPIRING_TOPIC)
     this.disks.mustKeep()
     if (whole) {
       const stopped = all.map((machine) => machine.stop(RUN_MS))
