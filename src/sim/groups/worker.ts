@@ -44,6 +44,8 @@ export class Worker {
     this.consumer = this.client.consumer({
       group: GROUP,
       pattern: /^orders-/,
+      // Leaves finished records uncommitted when a member fails.
+      autoCommitIntervalMs: 5000,
       metadataRefreshMs: 1000,
       ...(this.plan.isStatic && { instanceId: host }),
       onAssigned: (partitions) => this.onAssigned(partitions),
