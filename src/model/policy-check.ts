@@ -4,6 +4,8 @@ import { EastGuardError } from '../base/errors.ts'
 import { BATCH_BYTES_MAX } from './limits.ts'
 import {
   ACKS,
+  CLEANUP_POLICIES,
+  compactionPolicy,
   LEADER_ROTATIONS,
   MIB,
   PARTITIONS_MAX,
@@ -12,7 +14,11 @@ import {
   TIMESTAMP_TYPES,
   type TopicPolicy,
 } from './policy.ts'
-import { policyKeyName as name, REQUIRED_POLICY_PROPERTIES } from './policy-keys.ts'
+import {
+  CLEANUP_POLICY_RULE,
+  policyKeyName as name,
+  REQUIRED_POLICY_PROPERTIES,
+} from './policy-keys.ts'
 
 const REPLICATION_FACTOR_MAX = 7
 
@@ -42,6 +48,8 @@ const BOUNDS: readonly (readonly [NumberKey, Bounds])[] = [
   ['splitBytesPerSecond', { min: 1024, max: Number.MAX_SAFE_INTEGER, unlimited: true }],
   ['splitWindowMs', { min: 1000, max: 24 * 3600 * 1000 }],
   ['mergeWindowMs', { min: 1000, max: Number.MAX_SAFE_INTEGER, unlimited: true }],
+  ['deleteRetentionMs', { min: 0, max: Number.MAX_SAFE_INTEGER }],
+  ['minCompactionLagMs', { min: 0, max: Number.MAX_SAFE_INTEGER }],
   ['maxRanges', { min: 1, max: PARTITIONS_MAX }],
 ]
 
@@ -77,6 +85,15 @@ export function checkPolicy(policy: TopicPolicy): void {
   if (policy.timestampType !== undefined) mustBeOneOf(policy, 'timestampType', TIMESTAMP_TYPES)
   mustBeOneOf(policy, 'rangeMode', RANGE_MODES)
   if (policy.leaderRotation !== undefined) mustBeOneOf(policy, 'leaderRotation', LEADER_ROTATIONS)
+  checkCompaction(policy)
+}
+
+function checkCompaction(policy: TopicPolicy): void {
+  const { cleanupPolicy, minCleanableRatio } = compactionPolicy(policy)
+  if (!CLEANUP_POLICIES.includes(cleanupPolicy))
+    throw invalid(policy, 'cleanupPolicy', CLEANUP_POLICY_RULE)
+  if (!(minCleanableRatio >= 0 && minCleanableRatio <= 1))
+    throw invalid(policy, 'minCleanableRatio', '0 to 1 is allowed')
 }
 
 function mustBeOneOf(

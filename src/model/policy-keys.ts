@@ -4,6 +4,7 @@
 import { EastGuardError } from '../base/errors.ts'
 import {
   ACKS,
+  CLEANUP_POLICIES,
   LEADER_ROTATIONS,
   RANGE_MODES,
   TIERS,
@@ -19,6 +20,26 @@ const number: Reader = (key, text) => {
     throw new EastGuardError('INVALID_POLICY', `${key} is '${text}'; a whole number is needed`)
   }
   return value
+}
+
+const decimal: Reader = (key, text) => {
+  if (text.trim() !== '' && Number.isFinite(Number(text))) return Number(text)
+  throw new EastGuardError('INVALID_POLICY', `${key} is '${text}'; a number such as 0.5 is needed`)
+}
+
+export const CLEANUP_POLICY_RULE = "'delete', 'compact' or 'compact,delete' is needed"
+
+/** Accepts the list in any order, with spaces. Undefined if it is invalid. */
+export function parseCleanupPolicy(text: string): TopicPolicy['cleanupPolicy'] {
+  const items = new Set(text.split(',').map((item) => item.trim().toLowerCase()))
+  const sorted = [...items].sort().join()
+  return CLEANUP_POLICIES.find((policy) => policy === sorted)
+}
+
+const cleanup: Reader = (key, text) => {
+  const policy = parseCleanupPolicy(text)
+  if (policy !== undefined) return policy
+  throw new EastGuardError('INVALID_POLICY', `${key} is '${text}'; ${CLEANUP_POLICY_RULE}`)
 }
 
 function word(allowed: readonly string[]): Reader {
@@ -56,6 +77,10 @@ const KEYS: ReadonlyMap<string, readonly [keyof TopicPolicy, Reader]> = new Map<
   ['max_ranges', ['maxRanges', number]],
   ['timestamp_type', ['timestampType', word(TIMESTAMP_TYPES)]],
   ['leader_rotation', ['leaderRotation', word(LEADER_ROTATIONS)]],
+  ['cleanup_policy', ['cleanupPolicy', cleanup]],
+  ['delete_retention_ms', ['deleteRetentionMs', number]],
+  ['min_compaction_lag_ms', ['minCompactionLagMs', number]],
+  ['min_cleanable_ratio', ['minCleanableRatio', decimal]],
 ])
 
 const NAMES: ReadonlyMap<keyof TopicPolicy, string> = new Map(

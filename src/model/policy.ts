@@ -7,6 +7,7 @@ export const RANGE_MODES = ['auto', 'fixed'] as const
 type RangeMode = (typeof RANGE_MODES)[number]
 export const LEADER_ROTATIONS = ['sticky', 'round-robin'] as const
 export const TIMESTAMP_TYPES = ['create', 'log_append'] as const
+export const CLEANUP_POLICIES = ['delete', 'compact', 'compact,delete'] as const
 export const TIERS = ['low', 'standard', 'critical'] as const
 export type Tier = (typeof TIERS)[number]
 
@@ -44,6 +45,14 @@ export interface TopicPolicy {
   readonly timestampType?: (typeof TIMESTAMP_TYPES)[number]
   /** `round-robin` passes leadership to the next broker at each planned roll. Default: `sticky`. */
   readonly leaderRotation?: (typeof LEADER_ROTATIONS)[number]
+  /** `compact` keeps the newest record of each key. `delete`, the default, applies retention. */
+  readonly cleanupPolicy?: (typeof CLEANUP_POLICIES)[number]
+  /** The minimum time that a tombstone stays after the older values of its key have gone. */
+  readonly deleteRetentionMs?: number
+  /** A segment is not compacted until it has been sealed for this long. */
+  readonly minCompactionLagMs?: number
+  /** The uncompacted share of sealed bytes, from 0 to 1, at which compaction starts. */
+  readonly minCleanableRatio?: number
 }
 
 export const MIB: number = 1024 * 1024
@@ -84,4 +93,29 @@ export function scalingPolicy({
 
 export function scalesByLoad({ rangeMode, splitBytesPerSecond }: TopicPolicy): boolean {
   return rangeMode === 'auto' && splitBytesPerSecond !== -1
+}
+
+export type CompactionPolicy = Required<
+  Pick<
+    TopicPolicy,
+    'cleanupPolicy' | 'deleteRetentionMs' | 'minCompactionLagMs' | 'minCleanableRatio'
+  >
+>
+
+/** The keys that control compaction, with their defaults. */
+export function compactionPolicy({
+  cleanupPolicy = 'delete',
+  deleteRetentionMs = 24 * 3600 * 1000,
+  minCompactionLagMs = 0,
+  minCleanableRatio = 0.5,
+}: Partial<CompactionPolicy>): CompactionPolicy {
+  return { cleanupPolicy, deleteRetentionMs, minCompactionLagMs, minCleanableRatio }
+}
+
+export function isCompacted({ cleanupPolicy = 'delete' }: TopicPolicy): boolean {
+  return cleanupPolicy !== 'delete'
+}
+
+export function hasRetention({ cleanupPolicy }: TopicPolicy): boolean {
+  return cleanupPolicy !== 'compact'
 }

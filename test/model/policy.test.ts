@@ -15,6 +15,10 @@ const GOOD: TopicPolicy = {
   maxRanges: 2048,
   timestampType: 'log_append',
   leaderRotation: 'round-robin',
+  cleanupPolicy: 'compact,delete',
+  deleteRetentionMs: 0,
+  minCompactionLagMs: 1000,
+  minCleanableRatio: 0.25,
 }
 
 describe('a topic policy', () => {

@@ -6,6 +6,7 @@
 import { rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { hasRetention } from '../../model/policy.ts'
 import type { RangeContext } from '../range/context.ts'
 import { deletedSegments } from './deleted-segments.ts'
 
@@ -21,8 +22,10 @@ export function dropsOf(
   bytesOf: (range: number, segment: number) => number,
 ): readonly Drop[] {
   const below = deletedSegments(topic)
-  dropOld(topic, now, below)
-  dropLarge(topic, bytesOf, below)
+  if (hasRetention(topic.policy)) {
+    dropOld(topic, now, below)
+    dropLarge(topic, bytesOf, below)
+  }
   return [...below].map(([range, belowSegment]) => ({ range, belowSegment }))
 }
 
@@ -30,8 +33,8 @@ function dropOld(topic: Topic, now: number, below: Map<number, number>): void {
   const { retentionMs } = topic.policy
   if (retentionMs < 0) return
   for (const range of topic.ranges) {
-    for (const segment of range.segments) {
-      const sealedAt = sealedAtMs(topic, range, segment)
+    for (const [index, segment] of range.segments.entries()) {
+      const sealedAt = sealedAtMs(topic, range, index)
       if (sealedAt === undefined || now - sealedAt < retentionMs) break
       below.set(range.range, Math.max(below.get(range.range) ?? 0, segment.segment + 1))
     }
@@ -39,10 +42,10 @@ function dropOld(topic: Topic, now: number, below: Map<number, number>): void {
 }
 
 /** Undefined while the segment is open. */
-function sealedAtMs(topic: Topic, range: Range, segment: Segment): number | undefined {
+function sealedAtMs(topic: Topic, range: Range, index: number): number | undefined {
+  const segment = range.segments[index] as Segment
   if (segment.state === 'open') return undefined
-  const first = range.segments[0]?.segment ?? 0
-  const successor = range.segments[segment.segment - first + 1]
+  const successor = range.segments[index + 1]
   if (successor !== undefined) return successor.openedAtMs
   for (const child of range.children) {
     const opened = rangeByNumber(topic, child)?.segments[0]?.openedAtMs

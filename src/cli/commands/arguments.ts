@@ -10,7 +10,7 @@ import {
   TIMESTAMP_TYPES,
   type TopicPolicy,
 } from '../../model/policy.ts'
-import { policyKeyName } from '../../model/policy-keys.ts'
+import { parseCleanupPolicy, policyKeyName } from '../../model/policy-keys.ts'
 import { UsageError } from '../failure.ts'
 import { showBytesCount, showDuration } from '../output.ts'
 
@@ -79,6 +79,13 @@ const POLICY_READERS: Readonly<Record<keyof PolicyChanges, Reader>> = {
   maxRanges: COUNT,
   timestampType: oneOf(TIMESTAMP_TYPES),
   leaderRotation: oneOf(LEADER_ROTATIONS),
+  cleanupPolicy: { read: parseCleanupPolicy, form: "'delete', 'compact' or 'compact,delete'" },
+  deleteRetentionMs: DURATION,
+  minCompactionLagMs: DURATION,
+  minCleanableRatio: {
+    read: (text) => (/^\d*\.?\d+$/.test(text) ? Number(text) : undefined),
+    form: 'a number from 0 to 1',
+  },
 }
 
 function oneOf(choices: readonly string[]): Reader {
@@ -105,7 +112,8 @@ const OWN_OPTIONS: ReadonlyMap<string, string> = new Map([
 
 /** Makes retention_ms, Kafka's retention.ms, retention-ms and retentionMs compare equal. */
 function foldName(name: string): string {
-  return name.trim().toLowerCase().replace(/[._-]/g, '')
+  const folded = name.trim().toLowerCase().replace(/[._-]/g, '')
+  return folded === 'mincleanabledirtyratio' ? 'mincleanableratio' : folded
 }
 
 /** A policy value with its unit; `key` is the camelCase name. */

@@ -1,14 +1,14 @@
 // Maps Kafka's topic configs to topic policy and back.
 
 import { EastGuardError, messageOf } from '../../base/errors.ts'
-import type { TopicPolicy } from '../../model/policy.ts'
+import { compactionPolicy, type TopicPolicy } from '../../model/policy.ts'
 import { checkPolicy } from '../../model/policy-check.ts'
-import { policyKeyName } from '../../model/policy-keys.ts'
+import { CLEANUP_POLICY_RULE, parseCleanupPolicy, policyKeyName } from '../../model/policy-keys.ts'
 import type { Session } from './handler.ts'
 
 export const RESOURCE_TYPE = { TOPIC: 2, BROKER: 4 } as const
 export const CONFIG_SOURCE = { TOPIC: 1, STATIC_BROKER: 4, DEFAULT: 5 } as const
-const CONFIG_TYPE = { BOOLEAN: 1, STRING: 2, INT: 3, LONG: 5, LIST: 7 } as const
+const CONFIG_TYPE = { BOOLEAN: 1, STRING: 2, INT: 3, LONG: 5, DOUBLE: 6, LIST: 7 } as const
 
 interface TopicConfig {
   readonly type: number
@@ -29,7 +29,7 @@ function integer(key: keyof TopicPolicy, type: number, perPartition: boolean = f
     type,
     key,
     format(policy) {
-      const value = Number(policy[key])
+      const value = Number({ ...policy, ...compactionPolicy(policy) }[key])
       return String(perPartition && value > 0 ? Math.ceil(value / policy.partitions) : value)
     },
     parse(text, partitions) {
@@ -50,8 +50,17 @@ function fixed(value: string, type: number): TopicConfig {
 
 const CONFIGS: ReadonlyMap<string, TopicConfig> = new Map(
   Object.entries<TopicConfig>({
-    'cleanup.policy': fixed('delete', CONFIG_TYPE.LIST),
+    'cleanup.policy': {
+      type: CONFIG_TYPE.LIST,
+      key: 'cleanupPolicy',
+      format: (policy) => compactionPolicy(policy).cleanupPolicy,
+      parse(text) {
+        const cleanupPolicy = parseCleanupPolicy(text)
+        return cleanupPolicy === undefined ? CLEANUP_POLICY_RULE : { cleanupPolicy }
+      },
+    },
     'compression.type': fixed('producer', CONFIG_TYPE.STRING),
+    'delete.retention.ms': integer('deleteRetentionMs', CONFIG_TYPE.LONG),
     'max.message.bytes': integer('maxMessageBytes', CONFIG_TYPE.INT),
     'message.timestamp.type': {
       type: CONFIG_TYPE.STRING,
@@ -65,6 +74,16 @@ const CONFIGS: ReadonlyMap<string, TopicConfig> = new Map(
           : 'CreateTime or LogAppendTime is needed'
       },
     },
+    'min.cleanable.dirty.ratio': {
+      type: CONFIG_TYPE.DOUBLE,
+      key: 'minCleanableRatio',
+      format: (policy) => String(compactionPolicy(policy).minCleanableRatio),
+      parse: (text) =>
+        text === '' || Number.isNaN(Number(text))
+          ? 'a number is needed'
+          : { minCleanableRatio: Number(text) },
+    },
+    'min.compaction.lag.ms': integer('minCompactionLagMs', CONFIG_TYPE.LONG),
     'min.insync.replicas': integer('minInsyncReplicas', CONFIG_TYPE.INT),
     // Kafka's limit is per partition; the policy's is for the whole topic.
     'retention.bytes': integer('retentionBytes', CONFIG_TYPE.LONG, true),
@@ -77,7 +96,6 @@ const CONFIGS: ReadonlyMap<string, TopicConfig> = new Map(
 
 /** Tuning that changes no guarantee here. Accepted and not stored. */
 const IGNORED: ReadonlySet<string> = new Set([
-  'delete.retention.ms',
   'file.delete.delay.ms',
   'flush.messages',
   'flush.ms',
@@ -87,8 +105,6 @@ const IGNORED: ReadonlySet<string> = new Set([
   'max.compaction.lag.ms',
   'message.downconversion.enable',
   'message.format.version',
-  'min.cleanable.dirty.ratio',
-  'min.compaction.lag.ms',
   'preallocate',
   'segment.index.bytes',
   'segment.jitter.ms',
