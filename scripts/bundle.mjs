@@ -13,7 +13,7 @@ const common = {
 }
 
 await Promise.all([
-  build({ ...common, entryPoints: ['build/src/cli/eastguard.js', 'build/src/cli/eg-cli.js'], outdir: 'build/bin' }),
+  build({ ...common, entryPoints: ['eastguard', 'eg-cli', 'walrus-node', 'walrus-cli'].map((name) => `build/src/cli/${name}.js`), outdir: 'build/bin' }),
   build({ ...common, entryPoints: ['build/src/app/test-cluster/broker-main.js'], outfile: 'build/bin/test-broker.js' }),
   // Bundled because tests start it dozens of times. Not part of the package.
   build({ ...common, entryPoints: ['build/test/support/faulty-broker-main.js'], outdir: 'build/test-bin' }),

@@ -48,6 +48,8 @@ export interface Connection {
 export interface ConnectionHandlers {
   onData(chunk: Uint8Array): void
   onDrain?(): void
+  /** The peer has half-closed a TCP connection. The handler must call `end`; the default does. */
+  onEnd?(): void
   onClose(error?: Error): void
 }
 

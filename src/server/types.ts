@@ -7,6 +7,7 @@ import type { Shards } from '../broker/metadata/shards/shards.ts'
 import type { ShardTiming } from '../broker/metadata/shards/types.ts'
 import type { KafkaSettings } from '../doors/kafka/settings.ts'
 import type { NativeListenerSettings } from '../doors/native/settings.ts'
+import type { WalrusSettings } from '../doors/walrus/session.ts'
 import type { ClusterId, NodeId } from '../model/ids.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Compute } from '../ports/compute.ts'
@@ -63,6 +64,10 @@ export interface ServerSettings
   readonly httpPort: number
   /** Absent: no Kafka listener. */
   readonly kafka?: KafkaSettings
+  /** Absent: no Walrus listener. */
+  readonly walrus?: WalrusSettings
+  /** Absent or 0: the next free number. */
+  readonly nodeNumber?: number
   readonly drainTimeoutMs: number
   /** Default: true. */
   readonly autoBalance?: boolean
@@ -151,6 +156,7 @@ export interface ListenerAddresses {
   readonly client: Address
   /** Undefined if the Kafka listener is off. */
   readonly kafka?: Address | undefined
+  readonly walrus?: Address | undefined
 }
 
 export interface RunningBroker extends ListenerAddresses {

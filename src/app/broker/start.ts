@@ -126,6 +126,16 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
         autoCreateTopics: config.kafkaAutoCreateTopics === 'true',
       },
     }),
+    ...(config.walrusPort >= 0 && {
+      walrus: {
+        host: config.walrusHost,
+        port: config.walrusPort,
+        user: config.walrusUser,
+        initialTopic: config.walrusInitialTopic,
+        maxSegmentEntries: config.walrusMaxSegmentEntries,
+      },
+    }),
+    nodeNumber: config.nodeNumber,
     displayName: config.displayName,
     hostLabel: config.hostLabel,
     defaultReplicationFactor: config.defaultReplicationFactor,

@@ -20,6 +20,10 @@ const CLIENT_VARIABLES: ReadonlySet<string> = new Set([
 /** Variables that are read only with the prefix, because other programs use the bare name. */
 const NEVER_BARE: ReadonlySet<string> = new Set([
   'HOST',
+  'NODE_NUMBER',
+  'WALRUS_HOST',
+  'WALRUS_PORT',
+  'WALRUS_USER',
   'AUTH',
   'ADMIN_PASSWORD_FILE',
   'ADMIN_PASSWORD_USE',

@@ -17,6 +17,7 @@ import { REPLICATION_KEYS } from './keys/replication.ts'
 import { TLS_KEYS } from './keys/tls.ts'
 import { TOPIC_DEFAULT_KEYS } from './keys/topic-defaults.ts'
 import { WAL_KEYS } from './keys/wal.ts'
+import { WALRUS_KEYS } from './keys/walrus.ts'
 
 type Keys = typeof IDENTITY_KEYS &
   typeof PORT_KEYS &
@@ -29,6 +30,7 @@ type Keys = typeof IDENTITY_KEYS &
   typeof MEMORY_KEYS &
   typeof CONNECTION_KEYS &
   typeof KAFKA_KEYS &
+  typeof WALRUS_KEYS &
   typeof MAINTENANCE_KEYS
 
 export const KEYS: Keys = {
@@ -43,5 +45,6 @@ export const KEYS: Keys = {
   ...MEMORY_KEYS,
   ...CONNECTION_KEYS,
   ...KAFKA_KEYS,
+  ...WALRUS_KEYS,
   ...MAINTENANCE_KEYS,
 }

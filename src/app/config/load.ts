@@ -190,6 +190,9 @@ function derive(values: Record<string, ConfigValue>, machineName: string): Resol
     displayName: values['displayName'] ?? machineName.slice(0, NAME_BYTES_MAX),
     hostLabel: values['hostLabel'] ?? machineName.slice(0, NAME_BYTES_MAX),
     advertiseKafkaHost: socketHost((values['advertiseKafkaHost'] as string | undefined) ?? ''),
+    walrusHost: socketHost((values['walrusHost'] as string | undefined) ?? host),
+    walrusUser: values['walrusUser'] ?? '',
+    walrusInitialTopic: values['walrusInitialTopic'] ?? '',
     rackLabel: values['rackLabel'] ?? '',
     adminPasswordFile: values['adminPasswordFile'] ?? '',
     clusterKey: values['clusterKey'] ?? '',
@@ -259,6 +262,7 @@ function relationFaults(config: ResolvedConfig): string[] {
     ['data_port', config.dataPort],
     ['http_port', config.httpPort],
     ['kafka_port', config.kafkaPort],
+    ['walrus_port', config.walrusPort],
   ] as const
   for (const [i, [key, port]] of ports.entries()) {
     for (const [other, same] of ports.slice(i + 1)) {
@@ -303,8 +307,14 @@ export function defaultPolicy(config: ResolvedConfig, replicationFactor: number)
 const LOOPBACK = /^(127\.\d+\.\d+\.\d+|::1|localhost)$/
 
 function warningsOf(config: ResolvedConfig, hasClusterKey: boolean): string[] {
-  if (LOOPBACK.test(config.host)) return []
   const warnings: string[] = []
+  const needsNoLogin = config.auth !== 'required' || config.walrusUser !== ''
+  if (config.walrusPort >= 0 && !LOOPBACK.test(config.walrusHost) && needsNoLogin) {
+    warnings.push(
+      `walrus_host is ${config.walrusHost}: other machines can use the Walrus protocol without a login. Use a firewall or client certificates.`,
+    )
+  }
+  if (LOOPBACK.test(config.host)) return warnings
   if (config.auth !== 'required') {
     warnings.push(
       `host is ${config.host}: other machines can connect, and no authentication is required. Set auth to required, or use a firewall or host 127.0.0.1.`,

@@ -8,6 +8,7 @@ import type {
 } from '../../model/cluster-admin.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { NodeRole } from '../../model/metadata.ts'
+import type { QuorumStatus } from '../../model/raft-status.ts'
 import type { ResizeRequest } from '../../model/resize.ts'
 import type { ScrubStatus } from '../../model/scrub.ts'
 import type { Address } from '../../ports/streams.ts'
@@ -26,6 +27,8 @@ export interface BrokerEndpoint {
 export interface ClusterApi {
   /** All registered brokers, from local state. Cheap enough for routing. */
   brokers(context: RequestContext): readonly BrokerEndpoint[]
+  /** This broker's view of the Raft group of metadata shard 0. */
+  quorum(context: RequestContext): QuorumStatus
   /** Brokers and health. Visits every range, so it is too slow for routing. */
   describe(context: RequestContext): Promise<DescribeClusterResponse>
   /** Ranges led, replicas and bytes of each broker that has not been removed. */

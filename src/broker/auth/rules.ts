@@ -50,6 +50,7 @@ export const CLUSTER_RULES: Rules<ClusterApi> = {
     return { ...cluster, issues }
   },
   brokers: requiresSync(() => []),
+  quorum: requiresSync(() => []),
   resizeRanges: audited(([topic]) => [onTopic('reshape', topic)]),
   usage: requires(() => []),
   setRole: audited(() => [ADMINISTER]),

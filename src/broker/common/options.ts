@@ -3,6 +3,7 @@
 import { SEGMENT_TIMING, type SegmentTiming } from '../../core/segment/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { TopicPolicy } from '../../model/policy.ts'
+import type { QuorumStatus } from '../../model/raft-status.ts'
 import type { MemberState } from '../../model/swim.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Compute } from '../../ports/compute.ts'
@@ -71,6 +72,8 @@ export interface BrokerOptions extends ReplicationOptions {
   others(): readonly PeerInfo[]
   /** The members and leader of each metadata shard. */
   shards(): readonly ShardPlace[]
+  /** Absent if the metadata is not replicated by Raft. */
+  quorum?(): QuorumStatus
   /** The default topic policy for a replication factor. */
   readonly defaultPolicy: (replicationFactor: number) => TopicPolicy
   readonly defaultReplicationFactor: number

@@ -1,14 +1,13 @@
-// Periodic tasks of the system topics: adapting their replication, and expiring offsets.
+// Periodic tasks: adapting replication to the size of the cluster, and expiring offsets.
 
-import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/system-topics.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import { expireOffsets, IDLE_SHARE } from '../offsets/expiry.ts'
 import type { OffsetCoordinator } from '../offsets/offset-coordinator.ts'
-import { replicationChange } from '../system/replication-policy.ts'
 import type { SystemTopics } from '../system/system-topics.ts'
+import { AutoReplication } from './auto-replication.ts'
 import { isAlone } from './maintenance-scheduler.ts'
 
 const REPLICATION_CHECK_MS = 5000
@@ -34,7 +33,8 @@ export class SystemMaintenance {
   }
 
   start(): void {
-    this.repeat('resizing system topics', REPLICATION_CHECK_MS, () => this.adaptReplication())
+    const topics = new AutoReplication(this.deps.metadata, this.deps.options)
+    this.repeat('adapting replication', REPLICATION_CHECK_MS, () => this.adaptReplication(topics))
     const { offsetsRetentionMs } = this.deps.options
     if (offsetsRetentionMs === undefined) return
     const intervalMs = Math.min(EXPIRY_CHECK_MS, offsetsRetentionMs * IDLE_SHARE)
@@ -56,16 +56,12 @@ export class SystemMaintenance {
     this.timers.set(task, timer)
   }
 
-  private async adaptReplication(): Promise<void> {
-    const { metadata, systemTopics, options, ports } = this.deps
-    for (const name of [OFFSETS_TOPIC, ASSIGNMENTS_TOPIC]) {
-      const topic = metadata.state.topicsByName.get(name)
-      if (topic === undefined || !systemTopics.leads(name, 0)) continue
-      const changes = replicationChange(topic, metadata.state.nodes, options)
-      if (changes === undefined) continue
-      const { ok } = await metadata.propose({ kind: 'AlterTopic', topicId: topic.topicId, changes })
-      if (ok)
-        ports.log.info('changed the replication of a system topic', { topic: name, ...changes })
+  private async adaptReplication(topics: AutoReplication): Promise<void> {
+    const { metadata, systemTopics, ports } = this.deps
+    for (const [{ name, topicId }, changes] of topics.due()) {
+      if (!systemTopics.leads(name, 0)) continue
+      const { ok } = await metadata.propose({ kind: 'AlterTopic', topicId, changes })
+      if (ok) ports.log.info('changed the replication of a topic', { topic: name, ...changes })
     }
   }
 

@@ -43,6 +43,10 @@ export function clusterApi(deps: Dependencies): ClusterApi {
         }
       })
     },
+    quorum() {
+      if (options.quorum !== undefined) return options.quorum()
+      throw new EastGuardError('METADATA_UNAVAILABLE', 'this broker has no metadata quorum')
+    },
     async describe() {
       const space = await deps.space()
       const alerts = [...control.troubles(), ...localDamageAlerts(replicaIndex)]

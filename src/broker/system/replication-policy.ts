@@ -1,4 +1,4 @@
-// Adapts a system topic's replication to the size of the cluster.
+// Adapts a topic's replication to the size of the cluster.
 
 import type { PolicyChanges } from '../../core/metadata/commands.ts'
 import { openOf } from '../../core/metadata/lookup.ts'

@@ -12,6 +12,7 @@ import {
 } from '../../app/broker/exit-codes.ts'
 import { startLog } from '../../app/broker/log.ts'
 import { type LocalServerOptions, startLocalServer } from '../../app/broker/start.ts'
+import type { LoadedConfig } from '../../app/config/load.ts'
 import { packageVersion } from '../../app/version.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { addConfigFlags, configFromFlags } from './config-flags.ts'
@@ -26,17 +27,15 @@ export function addServerCommand(program: Command, env: Env, overrides: TestOver
     .description('run a broker; SIGTERM or SIGINT shuts it down gracefully')
     .action(async (options: Readonly<Record<string, unknown>>) => {
       growHeapFreely(process.execArgv)
-      process.exit(await serve(options, env, overrides))
+      process.exit(await serve(configFromFlags(options, env), overrides))
     })
 }
 
 /** Resolves with the exit code. */
-async function serve(
-  options: Readonly<Record<string, unknown>>,
-  env: Env,
-  overrides: TestOverrides,
+export async function serve(
+  { config, clusterKeys, warnings }: LoadedConfig,
+  overrides: TestOverrides = {},
 ): Promise<number> {
-  const { config, clusterKeys, warnings } = configFromFlags(options, env)
   const log = startLog(config.logLevel)
   for (const warning of warnings) log.warn(warning)
   let failed = (_error: Error): void => {}
@@ -64,6 +63,7 @@ async function serve(
     log.info('the broker is ready', {
       version: packageVersion(),
       native: `${client.host}:${client.port}`,
+      ...(broker.walrus && { walrus: `${broker.walrus.host}:${broker.walrus.port}` }),
       http: http === undefined ? 'off' : `${http.host}:${http.port}`,
       dataDir: config.dataDir,
       nodeId: broker.nodeId,

@@ -1,6 +1,6 @@
 // Cluster-wide commands: founding and the broker registry. Only shard 0 receives them.
 
-import type { AddNode, FoundCluster, ResultOf, SetNodeRole } from './commands.ts'
+import type { AddNode, AddNumberedNode, FoundCluster, ResultOf, SetNodeRole } from './commands.ts'
 import { refuse } from './topic.ts'
 import type { MetadataState } from './types.ts'
 
@@ -28,6 +28,27 @@ export function addNode(state: MetadataState, { nodeId }: AddNode): ResultOf<'Ad
     state.nodes.set(nodeId, known)
   }
   return { ok: true, answer: { number: known.number } }
+}
+
+export function addNumberedNode(
+  state: MetadataState,
+  { nodeId, number }: AddNumberedNode,
+): ResultOf<'AddNumberedNode'> {
+  const known = state.nodes.get(nodeId)
+  if (known?.number === number) return { ok: true, answer: {} }
+  if (known !== undefined) {
+    return refuse('METADATA_CONFLICT', `this broker already has the node number ${known.number}`)
+  }
+  for (const [other, node] of state.nodes) {
+    if (node.number !== number) continue
+    return refuse(
+      'METADATA_CONFLICT',
+      `node number ${number} belongs to broker ${other}, and numbers are never reused`,
+    )
+  }
+  state.nodes.set(nodeId, { number, role: 'member' })
+  state.nextNodeNumber = Math.max(state.nextNodeNumber, number + 1)
+  return { ok: true, answer: {} }
 }
 
 export function setNodeRole(

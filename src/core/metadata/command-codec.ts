@@ -16,9 +16,11 @@ import {
 } from './codec/access.ts'
 import {
   readAddNode,
+  readAddNumberedNode,
   readFoundCluster,
   readSetNodeRole,
   writeAddNode,
+  writeAddNumberedNode,
   writeFoundCluster,
   writeSetNodeRole,
 } from './codec/cluster.ts'
@@ -82,6 +84,7 @@ const CODECS: { readonly [K in CommandKind]: Codec<K> } = {
   AllocateProducerIds: { number: 12, write: writeAllocate, read: readAllocate },
   FoundCluster: { number: 13, write: writeFoundCluster, read: readFoundCluster },
   AddNode: { number: 14, write: writeAddNode, read: readAddNode },
+  AddNumberedNode: { number: 50, write: writeAddNumberedNode, read: readAddNumberedNode },
   SetNodeRole: { number: 15, write: writeSetNodeRole, read: readSetNodeRole },
   SettleSegment: { number: 16, version: 2, write: writeSettleSegment, read: readSettleSegment },
   AlterAccess: { number: 30, write: writeAlterAccess, read: readAlterAccess },

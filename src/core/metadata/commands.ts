@@ -165,6 +165,13 @@ export interface AddNode {
   readonly nodeId: NodeId
 }
 
+/** Like AddNode, with a number chosen by the operator. */
+export interface AddNumberedNode {
+  readonly kind: 'AddNumberedNode'
+  readonly nodeId: NodeId
+  readonly number: number
+}
+
 /** Starts or cancels a drain, or removes a broker permanently. */
 export interface SetNodeRole {
   readonly kind: 'SetNodeRole'
@@ -203,6 +210,7 @@ export type Command =
   | AllocateProducerIds
   | FoundCluster
   | AddNode
+  | AddNumberedNode
   | SetNodeRole
   | AlterAccess
   | BootstrapAdmin
@@ -234,6 +242,7 @@ interface Answers {
   BootstrapAdmin: { readonly changed: boolean }
   FoundCluster: object
   AddNode: { readonly number: number }
+  AddNumberedNode: object
   SetNodeRole: { readonly role: NodeRole }
 }
 

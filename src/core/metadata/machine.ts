@@ -5,7 +5,13 @@
 import { assert, unreachable } from '../../base/assert.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { alterAccess, bootstrapAdmin, emptyAccess } from './access.ts'
-import { addNode, FIRST_NODE_NUMBER, foundCluster, setNodeRole } from './cluster.ts'
+import {
+  addNode,
+  addNumberedNode,
+  FIRST_NODE_NUMBER,
+  foundCluster,
+  setNodeRole,
+} from './cluster.ts'
 import type { AllocateProducerIds, Command, Result } from './commands.ts'
 import { mergeRange, splitRange } from './ranges.ts'
 import { dropSegments, setLogStart } from './retention.ts'
@@ -77,6 +83,7 @@ function stepOf(state: MetadataState, command: Command): Step {
   if (command.kind === 'AlterAccess') return { result: alterAccess(state.access, command) }
   if (command.kind === 'BootstrapAdmin') return { result: bootstrapAdmin(state.access, command) }
   if (command.kind === 'AddNode') return { result: addNode(state, command) }
+  if (command.kind === 'AddNumberedNode') return { result: addNumberedNode(state, command) }
   if (command.kind === 'SetNodeRole') return { result: setNodeRole(state, command) }
   const topic = state.topics.get(command.topicId)
   if (topic === undefined) {

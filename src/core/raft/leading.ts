@@ -55,7 +55,7 @@ interface PendingRead {
 
 export class RaftLeader {
   private readonly host: RaftLeaderHost
-  private readonly peers = new Map<NodeId, Progress>()
+  readonly peers: Map<NodeId, Progress> = new Map()
   /** The index of the empty entry that began this term. */
   private readonly termIndex: number
   private round = 0
@@ -180,7 +180,7 @@ export class RaftLeader {
     return voters.length === 1 && voters[0] === this.host.options.id
   }
 
-  private quorumRoundBegan(): number {
+  quorumRoundBegan(): number {
     return this.rounds[0]?.[1] ?? 0
   }
 
@@ -243,6 +243,7 @@ export class RaftLeader {
   onAppendAnswer({ from, round, result }: AppendAnswer): void {
     const progress = this.peers.get(from)
     if (progress === undefined) return
+    progress.answeredAt = this.host.now
     progress.onRoundAnswered(round)
     if (!result.ok) {
       const { log } = this.host

@@ -23,6 +23,8 @@ export class Progress {
   snapshotOffset = 0
   /** The newest heartbeat round that the follower has answered. */
   round = 0
+  /** When the follower last answered an append or a heartbeat. Only for monitoring. */
+  answeredAt: number | undefined
   /** The commit index last sent in an append, capped at that append's last entry. */
   sentCommit = 0
   /** The round in which the last append or snapshot part was sent. */

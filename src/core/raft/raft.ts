@@ -68,7 +68,7 @@ export class Raft implements RaftLeaderHost {
   commit: number
   synced: number
   private vote: NodeId | undefined
-  private leading: RaftLeader | undefined
+  leading: RaftLeader | undefined
   private applied: number
   private electionDue = 0
   /** Time of the last leader contact or of start-up. Votes are refused for a time-out after it. */

@@ -59,7 +59,7 @@ export class TcpConnection implements Connection {
       this.closeSeen = true
       this.notifyClose()
     })
-    socket.on('end', () => this.end())
+    socket.on('end', () => (this.handlers?.onEnd ? this.handlers.onEnd() : this.end()))
   }
 
   handle(handlers: ConnectionHandlers): void {

@@ -6,6 +6,7 @@ import { settleRecovered } from '../../broker/maintenance/recovery.ts'
 import { catalogOf } from '../../broker/metadata/catalog.ts'
 import type { ShardedLog } from '../../broker/metadata/sharded-log.ts'
 import type { BrokerParts } from '../../broker/parts.ts'
+import { CLUSTER_SHARD } from '../../model/shards.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
 import { openLogStore } from '../../storage/log-store.ts'
 import type { LogStore } from '../../storage/types.ts'
@@ -89,6 +90,13 @@ function brokerOptions(
     hostLabel: settings.hostLabel,
     rackLabel: settings.membership?.rackLabel ?? '',
     shards: () => metadata.shards.places(),
+    quorum() {
+      const addresses = new Map(discovery.known().map((peer) => [peer.nodeId, peer.cluster]))
+      const port = discovery.address?.port
+      if (port !== undefined)
+        addresses.set(dataDir.nodeId, advertisedAddress(settings, 'cluster', port))
+      return { raft: metadata.shards.status(CLUSTER_SHARD), addresses }
+    },
     version,
     advertised: advertisedAddress(settings, 'client', bound.client.port),
     advertisedKafka: advertisedKafkaAddress(settings, bound.kafka),

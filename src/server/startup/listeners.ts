@@ -6,6 +6,7 @@
 import type { BrokerApi } from '../../broker/api.ts'
 import { KafkaListener } from '../../doors/kafka/listener.ts'
 import { NativeListener } from '../../doors/native/listener.ts'
+import { WalrusListener } from '../../doors/walrus/listener.ts'
 import type { Address } from '../../ports/streams.ts'
 import type { ShutdownStack } from '../lifecycle/shutdown-stack.ts'
 import type { ListenerAddresses, ServerOptions } from '../types.ts'
@@ -37,6 +38,12 @@ export async function bindListeners(
   return {
     addresses: {
       client: await bind(new NativeListener(ports, settings), settings.clientPort),
+      walrus:
+        settings.walrus &&
+        (await bind(
+          new WalrusListener(ports, { ...settings, ...settings.walrus }),
+          settings.walrus.port,
+        )),
       kafka:
         settings.kafka &&
         (await bind(

@@ -196,11 +196,26 @@ export async function joinMetadata(options: MetadataOptions, log: ShardedLog): P
     })
 }
 
-async function register({ dataDir, cluster }: MetadataOptions, log: ShardedLog): Promise<void> {
+async function register(
+  { dataDir, cluster, settings }: MetadataOptions,
+  log: ShardedLog,
+): Promise<void> {
   const { nodeId } = dataDir
   const { id: clusterId, founder, shards, foundedMs: timeMs } = cluster
   if (founder && log.state.cluster === undefined) {
     await proposeWithRetry(log, { kind: 'FoundCluster', clusterId, shards, timeMs })
+  }
+  const { nodeNumber: number = 0 } = settings
+  if (number > 0 && log.state.nodes.get(nodeId)?.number !== number) {
+    await proposeWithRetry(log, { kind: 'AddNumberedNode', nodeId, number }).catch(
+      (error: unknown) => {
+        if (!(error instanceof EastGuardError) || error.code !== 'METADATA_CONFLICT') throw error
+        throw new EastGuardError(
+          'INVALID_CONFIG',
+          `${error.message}: change node_number (--node-id in walrus-node)`,
+        )
+      },
+    )
   }
   if (!log.state.nodes.has(nodeId)) await proposeWithRetry(log, { kind: 'AddNode', nodeId })
 }

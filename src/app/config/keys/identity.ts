@@ -20,6 +20,14 @@ export const IDENTITY_KEYS = {
     section: 'Identity and addresses',
     what: 'The name or address by which clients and other brokers reach this one.',
   },
+  node_number: {
+    kind: 'integer',
+    default: '0',
+    least: 0,
+    most: 1_000_000_000,
+    section: 'Identity and addresses',
+    what: 'The broker id that Kafka and Walrus clients see. It is fixed when the broker joins and is never reused. 0 takes the next free number.',
+  },
   display_name: {
     kind: 'text',
     default: '',

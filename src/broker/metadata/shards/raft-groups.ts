@@ -4,9 +4,11 @@
 //                                           └─> committed entries ─> state machine ─> FeedSource
 
 import { isMember, isVoter } from '../../../core/raft/members.ts'
+import { raftStatus } from '../../../core/raft/status.ts'
 import type { Effects, MembersChange, RaftOptions } from '../../../core/raft/types.ts'
 import { type NodeId, nodeId } from '../../../model/ids.ts'
 import type { Entry, Members, Message, Refusal } from '../../../model/raft.ts'
+import type { RaftStatus } from '../../../model/raft-status.ts'
 import type { FeedRequest, Propose } from '../../../wire/peer/types.ts'
 import { Checkpoints } from './checkpoints.ts'
 import { FeedSource } from './feed-source.ts'
@@ -152,6 +154,11 @@ export class RaftGroups {
     const raft = this.replicas.get(shard)?.raft
     if (raft?.role !== 'leader') return undefined
     return this.host.copyOf(shard).appliedTerm === raft.term ? raft.term : undefined
+  }
+
+  status(shard: number): RaftStatus | undefined {
+    const raft = this.replicas.get(shard)?.raft
+    return raft && raftStatus(raft, this.now)
   }
 
   /** Whether this broker holds the Raft leader lease, which rules out another leader. */

@@ -17,6 +17,7 @@ import { isMember } from '../../../core/raft/members.ts'
 import type { MembersChange } from '../../../core/raft/types.ts'
 import type { NodeId, TopicId } from '../../../model/ids.ts'
 import type { Entry, Refusal } from '../../../model/raft.ts'
+import type { RaftStatus } from '../../../model/raft-status.ts'
 import type { Timer } from '../../../ports/clock.ts'
 import type {
   PeerMessage,
@@ -214,6 +215,26 @@ export class Shards {
   /** Undefined: this broker has never been a member. */
   view(shard: number): ShardView | undefined {
     return this.groups.view(shard)
+  }
+
+  /** A broker that is not a member reports what it has applied from the feed. */
+  status(shard: number): RaftStatus {
+    const {
+      appliedIndex: index,
+      appliedTerm: term,
+      members = { voters: [], learners: [] },
+    } = this.copyOf(shard)
+    const own = isMember(members, this.options.nodeId) ? this.groups.status(shard) : undefined
+    if (own !== undefined) return own
+    const leader = this.leaderOf(shard)
+    return {
+      role: 'learner',
+      term: leader?.term ?? term,
+      leader: leader?.node,
+      lastIndex: index,
+      applied: { term, index },
+      members,
+    }
   }
 
   /** Committed entries still in the local log, starting at `from`. For invariant checks. */

@@ -1,11 +1,12 @@
 // FoundCluster  16B cluster id, u32 shards, i64 time
 // AddNode       16B node id
 // SetNodeRole   16B node id, u8 role
+// AddNumberedNode  16B node id, u32 number
 
 import type { ByteReader, ByteWriter } from '../../../base/cursor.ts'
 import { readClusterId, readNodeId, writeId } from '../../../model/id-bytes.ts'
 import { NODE_ROLES, type NodeRole } from '../../../model/metadata.ts'
-import type { AddNode, FoundCluster, SetNodeRole } from '../commands.ts'
+import type { AddNode, AddNumberedNode, FoundCluster, SetNodeRole } from '../commands.ts'
 import { malformed } from '../fields.ts'
 
 export function writeFoundCluster(w: ByteWriter, command: FoundCluster): void {
@@ -26,6 +27,14 @@ export function writeAddNode(w: ByteWriter, command: AddNode): void {
 }
 export function readAddNode(r: ByteReader): AddNode {
   return { kind: 'AddNode', nodeId: readNodeId(r) }
+}
+
+export function writeAddNumberedNode(w: ByteWriter, command: AddNumberedNode): void {
+  writeId(w, command.nodeId)
+  w.u32(command.number)
+}
+export function readAddNumberedNode(r: ByteReader): AddNumberedNode {
+  return { kind: 'AddNumberedNode', nodeId: readNodeId(r), number: r.u32() }
 }
 
 export function writeSetNodeRole(w: ByteWriter, command: SetNodeRole): void {

@@ -1,0 +1,40 @@
+// Finds the topics whose replication follows the size of the cluster and needs a change. It scans
+// all topics only when the set of brokers changes.
+
+import type { PolicyChanges } from '../../core/metadata/commands.ts'
+import type { Topic } from '../../core/metadata/types.ts'
+import type { TopicId } from '../../model/ids.ts'
+import { isSystemTopic } from '../../model/topic-name.ts'
+import type { BrokerOptions } from '../common/options.ts'
+import type { MetadataLog } from '../metadata/types.ts'
+import { replicationChange } from '../system/replication-policy.ts'
+
+export class AutoReplication {
+  private readonly metadata: MetadataLog
+  private readonly options: BrokerOptions
+  private readonly unchecked = new Set<TopicId>()
+  private roles = ''
+
+  constructor(metadata: MetadataLog, options: BrokerOptions) {
+    this.metadata = metadata
+    this.options = options
+    metadata.onChange((changed) => {
+      for (const topicId of changed) this.unchecked.add(topicId)
+    })
+  }
+
+  /** Each change is computed when it is taken, so the caller may wait in between. */
+  *due(): Generator<readonly [Topic, PolicyChanges]> {
+    const { metadata, unchecked } = this
+    const roles = Array.from(metadata.state.nodes.values(), ({ role }) => role).join()
+    if (roles !== this.roles) for (const id of metadata.state.topics.keys()) unchecked.add(id)
+    this.roles = roles
+    for (const topicId of unchecked) {
+      const topic = metadata.state.topics.get(topicId)
+      const isAuto = topic && isSystemTopic(topic.name)
+      const changes = isAuto && replicationChange(topic, metadata.state.nodes, this.options)
+      if (changes) yield [topic, changes]
+      else unchecked.delete(topicId)
+    }
+  }
+}

@@ -1,0 +1,72 @@
+// The listener's settings, and the state that the requests of one connection share.
+
+import type { DecompressionBudget } from '../../base/compression/budget.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import { type BrokerApi, type RequestContext, requestContext } from '../../broker/api.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { Compute } from '../../ports/compute.ts'
+import type { Log } from '../../ports/log.ts'
+import type { Random } from '../../ports/random.ts'
+import type { Connection } from '../../ports/streams.ts'
+
+/** Named after the walrus_ keys in docs/reference/config.md. Empty text means not set. */
+export interface WalrusSettings {
+  readonly host: string
+  readonly port: number
+  readonly user: string
+  readonly initialTopic: string
+  readonly maxSegmentEntries: number
+}
+
+export interface ListenerSettings extends WalrusSettings {
+  readonly connectionsMax: number
+  readonly helloTimeoutMs: number
+  readonly frameTimeoutMs: number
+  readonly answerTimeoutMs: number
+}
+
+export interface WalrusPorts {
+  readonly clock: Clock
+  readonly compute: Compute
+  readonly random: Random
+  readonly log: Log
+}
+
+export interface Services {
+  readonly broker: BrokerApi
+  readonly ports: WalrusPorts
+  readonly settings: ListenerSettings
+  readonly decompression: DecompressionBudget
+}
+
+export interface Session extends Services {
+  readonly context: RequestContext
+  /** Set when responses can no longer be delivered. */
+  disconnected: boolean
+  logOut(): void
+}
+
+/**
+ * Logs in as the user named by the client certificate or, without one, as walrus_user. A rejected
+ * certificate never falls back to walrus_user. Throws if the login fails.
+ */
+export function openSession(services: Services, socket?: Connection): Session {
+  const { broker, settings } = services
+  const context: RequestContext = { ...requestContext(socket?.remote), routing: 'forward' }
+  const certificate = socket?.tls?.clientCertificate
+  const login = broker.login.open(context, {
+    listener: 'walrus',
+    encrypted: socket?.tls !== undefined,
+    certificateName: certificate && (certificate.commonName ?? ''),
+    disconnect: () => socket?.destroy(),
+  })
+  if (broker.login.mode !== 'off' && certificate === undefined && settings.user !== '') {
+    login.assume(settings.user)
+  }
+  if (login.isRequired) {
+    const { code, message } = login.reject()
+    const hint = certificate === undefined ? ': use a client certificate, or set walrus_user' : ''
+    throw new EastGuardError(code, message + hint)
+  }
+  return { ...services, context, disconnected: false, logOut: () => login.close() }
+}
