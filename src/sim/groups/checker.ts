@@ -1,5 +1,5 @@
 // Checks what the members of a group observe: one owner per partition, no skipped record, and
-// committed offsets that never move back.
+// committed offsets that never move back [I12].
 
 import type { Watcher } from '../machine.ts'
 

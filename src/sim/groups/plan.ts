@@ -5,7 +5,7 @@ import { brokerHost, type Step } from '../cluster/step.ts'
 
 export const GROUP = 'workers'
 export const BROKERS = 3
-export const SLOTS = 5
+const SLOTS = 5
 export const FAULTS_END_MS = 30_000
 
 /** A slot is a host that runs at most one member at a time. */
