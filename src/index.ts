@@ -25,6 +25,7 @@ export type {
   ForceableEnd,
   KeySpan,
   OffsetAt,
+  Partitioner,
   PartitionOffset,
   PolicyChanges,
   Producer,
@@ -41,6 +42,9 @@ export type {
 export type * from './client/group/api.ts'
 export type * from './client/group-admin-api.ts'
 export { keyHash as xxh32 } from './client/key-hash.ts'
+export type * from './client/pipeline/api.ts'
+export type * from './client/run/api.ts'
+export * from './client/serialization.ts'
 export type { TlsOptions } from './client/tls-options.ts'
 export type { Grant, Identity, Quota, UserInfo, Verdict } from './model/access/types.ts'
 export type { BrokerUsage } from './model/broker-usage.ts'

@@ -238,6 +238,24 @@ export const ERRORS = {
     meaning: 'the acks value is invalid',
     hint: 'use 0, 1 or all',
   },
+  IDEMPOTENCE_REQUIRED: {
+    number: 55,
+    retriable: false,
+    meaning: 'the topic accepts only idempotent writes with acks all',
+    hint: 'turn on idempotence and acks all in the producer',
+  },
+  PARTIAL_DUPLICATE: {
+    number: 56,
+    retriable: false,
+    meaning: 'the first records of a pipeline batch are already stored',
+    hint: 'split the batch and send the parts in order',
+  },
+  TOO_MANY_SOURCES: {
+    number: 57,
+    retriable: false,
+    meaning: 'the partition has no room for the position of another pipeline input partition',
+    hint: 'use a new output topic, with fewer partitions or fewer pipelines',
+  },
   // Reading.
   OFFSET_OUT_OF_RANGE: {
     number: 60,

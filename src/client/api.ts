@@ -19,6 +19,8 @@ import type {
   ResetOffsetsOptions,
   ResetTarget,
 } from './group-admin-api.ts'
+import type { Pipeline, PipelineOptions } from './pipeline/api.ts'
+import type { Deserializers, Serializers } from './serialization.ts'
 import type { TlsOptions } from './tls-options.ts'
 
 /** Options common to all admin calls. */
@@ -68,12 +70,12 @@ type HeadersToSend =
   | ReadonlyMap<string, Data | null>
   | readonly { readonly key: string; readonly value: Data | null }[]
 
-export interface ProducerRecord {
+export interface ProducerRecord<K = Data, V = Data> {
   readonly topic: string
   /** Decides the partition unless `partition` is given. Absent or null: no key. */
-  readonly key?: Data | null | undefined
+  readonly key?: K | null | undefined
   /** Null is stored as null, distinct from an empty value. */
-  readonly value: Data | null
+  readonly value: V | null
   /** An object, a Map or a list. Only a list can repeat a key. */
   readonly headers?: HeadersToSend | undefined
   /** ms since 1970-01-01 UTC. Default: now. */
@@ -96,7 +98,17 @@ export type SendResult =
   /** 'failed': not stored, and safe to send again. 'unknown': it may have been stored. */
   | { readonly status: 'failed' | 'unknown'; readonly error: EastGuardError }
 
+/** Receives the serialized record. Returns its partition, or undefined for the default choice. */
+export type Partitioner = (
+  record: Pick<ConsumerRecord, 'topic' | 'key' | 'value'>,
+  partitions: number,
+) => number | undefined
+
 export interface ProducerOptions {
+  /** From its first send, fences earlier producers of this name. Implies idempotence. */
+  readonly name?: string
+  /** Called for records without a `partition`. */
+  readonly partitioner?: Partitioner
   /**
    * '0': do not wait; '1': wait until the record is durable on the leader; 'all': on every replica.
    * Default: the topic's `acksDefault`.
@@ -191,21 +203,21 @@ export interface RecordHeader {
 }
 
 /** Key, value and headers are views into a larger buffer: copy what you keep for long. */
-export interface ConsumerRecord {
+export interface ConsumerRecord<K = Uint8Array, V = Uint8Array> {
   readonly topic: string
   readonly partition: number
   readonly offset: number
   readonly timestamp: number
-  readonly key: Uint8Array | null
-  readonly value: Uint8Array | null
+  readonly key: K | null
+  readonly value: V | null
   readonly headers: readonly RecordHeader[]
 }
 
 /** The records of one stored batch. A large batch is delivered in several parts. */
-export interface ConsumerBatch {
+export interface ConsumerBatch<K = Uint8Array, V = Uint8Array> {
   readonly topic: string
   readonly partition: number
-  readonly records: readonly ConsumerRecord[]
+  readonly records: readonly ConsumerRecord<K, V>[]
   /** The offset at which to resume after these records. */
   readonly nextOffset: number
   /** The end of the partition when the batch was sent. */
@@ -263,9 +275,19 @@ export interface ClusterInfo {
 }
 
 export interface Client extends AsyncDisposable {
+  producer<K = Data, V = Data>(options: ProducerOptions & Serializers<K, V>): Producer<K, V>
   producer(options?: ProducerOptions): Producer
-  consumer(options: GroupConsumerOptions): GroupConsumer
+  consumer<K = Uint8Array, V = Uint8Array>(
+    options: GroupConsumerOptions & Deserializers<K, V>,
+  ): GroupConsumer<K, V>
+  consumer<K = Uint8Array, V = Uint8Array>(
+    options: ConsumerOptions & Deserializers<K, V>,
+  ): Consumer<K, V>
   consumer(options: ConsumerOptions): Consumer
+  /** Consumes, transforms and produces with each output record stored exactly once. */
+  pipeline<K = Uint8Array, V = Uint8Array, OutK = Data, OutV = Data>(
+    options: PipelineOptions<K, V, OutK, OutV>,
+  ): Pipeline
   admin(): Admin
   /** Manages users, grants and tokens. The options apply to each of its calls. */
   access(options?: CallOptions): Access
@@ -273,7 +295,7 @@ export interface Client extends AsyncDisposable {
   close(): Promise<void>
 }
 
-export interface Producer extends AsyncDisposable {
+export interface Producer<K = Data, V = Data> extends AsyncDisposable {
   /**
    * Resolves when the record is acknowledged according to `acks`. Waits while the buffer is full.
    * Calls may overlap; records of one partition are stored in call order. The record is copied,
@@ -283,13 +305,13 @@ export interface Producer extends AsyncDisposable {
    * ABORTED, CLOSED or a broker error. `detail.maybeStored` is true if the record may have been
    * stored despite the error.
    */
-  send(record: ProducerRecord, options?: SendOptions): Promise<RecordPlace>
+  send(record: ProducerRecord<K, V>, options?: SendOptions): Promise<RecordPlace>
   /**
    * As `send` for each, with one promise for all. Not atomic: rejects with the first failure once
    * every record has settled, and `detail.results` holds a `SendResult` for each record.
    */
   sendBatch(
-    records: readonly ProducerRecord[],
+    records: readonly ProducerRecord<K, V>[],
     options?: SendOptions,
   ): Promise<readonly RecordPlace[]>
   /** Sends all buffered records now. Resolves when each has succeeded or failed. */
@@ -298,9 +320,11 @@ export interface Producer extends AsyncDisposable {
   close(): Promise<void>
 }
 
-export interface Consumer extends AsyncIterable<ConsumerRecord>, AsyncDisposable {
+export interface Consumer<K = Uint8Array, V = Uint8Array>
+  extends AsyncIterable<ConsumerRecord<K, V>>,
+    AsyncDisposable {
   /** Iterates by batch, which is cheaper per record. Do not mix with iteration by record. */
-  batches(): AsyncIterable<ConsumerBatch>
+  batches(): AsyncIterable<ConsumerBatch<K, V>>
   /** Stops fetching and delivering these partitions (default: all) until `resume`. */
   pause(partitions?: readonly number[]): void
   resume(partitions?: readonly number[]): void

@@ -15,6 +15,7 @@ import type {
   ClientOptions,
   Consumer,
   ConsumerOptions,
+  Data,
   Producer,
   ProducerOptions,
 } from './api.ts'
@@ -23,13 +24,17 @@ import { Cluster } from './cluster.ts'
 import { LogConsumer } from './consumer/consumer.ts'
 import { consumerSettings } from './consumer/settings.ts'
 import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
-import { GroupLogConsumer } from './group/group-consumer.ts'
 import { groupSettings } from './group/settings.ts'
 import { loginOf } from './login.ts'
 import { checkOptions, milliseconds, text } from './options.ts'
+import type { Pipeline, PipelineOptions } from './pipeline/api.ts'
+import { ExactlyOncePipeline } from './pipeline/pipeline.ts'
 import type { ClientPorts } from './ports.ts'
 import { BatchingProducer } from './producer/producer.ts'
 import { producerSettings } from './producer/settings.ts'
+import { deserializing } from './record-conversion.ts'
+import { RunningConsumer } from './run/running-consumer.ts'
+import type { Deserializers, Serializers } from './serialization.ts'
 
 const CLIENT_PORT_DEFAULT = 2921
 const SEED_DEFAULT = '127.0.0.1:2921'
@@ -61,7 +66,7 @@ const OPTIONS = z.object({
 
 export class EastGuardClient implements Client {
   private readonly cluster: Cluster
-  private readonly open = new Set<Producer | Consumer | GroupConsumer>()
+  private readonly open = new Set<Producer | Consumer | GroupConsumer | Pipeline>()
   private closing: Promise<void> | undefined
 
   /** Throws INVALID_ARGUMENT. */
@@ -81,6 +86,8 @@ export class EastGuardClient implements Client {
     )
   }
 
+  producer<K = Data, V = Data>(options: ProducerOptions & Serializers<K, V>): Producer<K, V>
+  producer(options?: ProducerOptions): Producer
   producer(options: ProducerOptions = {}): Producer {
     this.checkOpen()
     const settings = producerSettings(options)
@@ -89,16 +96,35 @@ export class EastGuardClient implements Client {
     return producer
   }
 
-  consumer(options: GroupConsumerOptions): GroupConsumer
+  consumer<K = Uint8Array, V = Uint8Array>(
+    options: GroupConsumerOptions & Deserializers<K, V>,
+  ): GroupConsumer<K, V>
+  consumer<K = Uint8Array, V = Uint8Array>(
+    options: ConsumerOptions & Deserializers<K, V>,
+  ): Consumer<K, V>
   consumer(options: ConsumerOptions): Consumer
   consumer(options: ConsumerOptions | GroupConsumerOptions): Consumer | GroupConsumer {
     this.checkOpen()
     const onClosed = (): void => void this.open.delete(consumer)
-    const consumer = namesGroup(options)
-      ? new GroupLogConsumer(this.cluster, groupSettings(options), onClosed)
-      : new LogConsumer(this.cluster, consumerSettings(options), onClosed)
+    const settings = namesGroup(options) ? groupSettings(options) : consumerSettings(options)
+    const isGroup = 'group' in settings
+    const consumer = isGroup
+      ? new RunningConsumer(this.cluster, settings, onClosed)
+      : new LogConsumer(this.cluster, settings, onClosed)
+    Object.assign(consumer, deserializing(consumer, isGroup ? settings.reading : settings))
     this.open.add(consumer)
     return consumer
+  }
+
+  pipeline<K = Uint8Array, V = Uint8Array, OutK = Data, OutV = Data>(
+    options: PipelineOptions<K, V, OutK, OutV>,
+  ): Pipeline {
+    this.checkOpen()
+    const pipeline: Pipeline = new ExactlyOncePipeline(this.cluster, options, () =>
+      this.open.delete(pipeline),
+    )
+    this.open.add(pipeline)
+    return pipeline
   }
 
   admin(): Admin {

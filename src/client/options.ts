@@ -43,6 +43,10 @@ export function text(): z.ZodType<string> {
   return z.string('a string is needed')
 }
 
+export function callback<F>(): z.ZodType<F> {
+  return z.custom<F>((given) => typeof given === 'function', 'a function is needed')
+}
+
 export function flag(): z.ZodType<boolean> {
   return z.boolean('true or false is allowed')
 }

@@ -6,6 +6,7 @@ import {
   ACKS,
   CLEANUP_POLICIES,
   compactionPolicy,
+  IDEMPOTENCE_MODES,
   LEADER_ROTATIONS,
   MIB,
   PARTITIONS_MAX,
@@ -85,6 +86,7 @@ export function checkPolicy(policy: TopicPolicy): void {
   if (policy.timestampType !== undefined) mustBeOneOf(policy, 'timestampType', TIMESTAMP_TYPES)
   mustBeOneOf(policy, 'rangeMode', RANGE_MODES)
   if (policy.leaderRotation !== undefined) mustBeOneOf(policy, 'leaderRotation', LEADER_ROTATIONS)
+  if (policy.idempotence !== undefined) mustBeOneOf(policy, 'idempotence', IDEMPOTENCE_MODES)
   checkCompaction(policy)
 }
 

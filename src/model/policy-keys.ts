@@ -5,6 +5,7 @@ import { EastGuardError } from '../base/errors.ts'
 import {
   ACKS,
   CLEANUP_POLICIES,
+  IDEMPOTENCE_MODES,
   LEADER_ROTATIONS,
   RANGE_MODES,
   TIERS,
@@ -77,6 +78,7 @@ const KEYS: ReadonlyMap<string, readonly [keyof TopicPolicy, Reader]> = new Map<
   ['max_ranges', ['maxRanges', number]],
   ['timestamp_type', ['timestampType', word(TIMESTAMP_TYPES)]],
   ['leader_rotation', ['leaderRotation', word(LEADER_ROTATIONS)]],
+  ['idempotence', ['idempotence', word(IDEMPOTENCE_MODES)]],
   ['cleanup_policy', ['cleanupPolicy', cleanup]],
   ['delete_retention_ms', ['deleteRetentionMs', number]],
   ['min_compaction_lag_ms', ['minCompactionLagMs', number]],

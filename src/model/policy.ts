@@ -5,6 +5,7 @@ export const ACKS = ['0', '1', 'all'] as const
 export type Acks = (typeof ACKS)[number]
 export const RANGE_MODES = ['auto', 'fixed'] as const
 type RangeMode = (typeof RANGE_MODES)[number]
+export const IDEMPOTENCE_MODES = ['optional', 'required'] as const
 export const LEADER_ROTATIONS = ['sticky', 'round-robin'] as const
 export const TIMESTAMP_TYPES = ['create', 'log_append'] as const
 export const CLEANUP_POLICIES = ['delete', 'compact', 'compact,delete'] as const
@@ -45,6 +46,8 @@ export interface TopicPolicy {
   readonly timestampType?: (typeof TIMESTAMP_TYPES)[number]
   /** `round-robin` passes leadership to the next broker at each planned roll. Default: `sticky`. */
   readonly leaderRotation?: (typeof LEADER_ROTATIONS)[number]
+  /** `required` refuses writes that are not idempotent with acks all. Default: `optional`. */
+  readonly idempotence?: (typeof IDEMPOTENCE_MODES)[number]
   /** `compact` keeps the newest record of each key. `delete`, the default, applies retention. */
   readonly cleanupPolicy?: (typeof CLEANUP_POLICIES)[number]
   /** The minimum time that a tombstone stays after the older values of its key have gone. */

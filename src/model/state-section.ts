@@ -26,10 +26,12 @@ export interface StateSection {
 }
 
 export interface SectionType<S extends StateSection = StateSection> {
-  /** Stored on disk and never reused: 1 is committed offsets, 2 is group membership. */
+  /** Stored on disk and never reused: 1 committed offsets, 2 group membership, 3 pipelines. */
   readonly id: number
   /** The format that `encode` writes. `decode` receives this version or an older one. */
   readonly version: number
+  /** Whether a batch concerns the section. Default: every batch does. */
+  readonly appliesTo?: (batch: Uint8Array) => boolean
   create(): S
   /** Throws Truncated. */
   decode(r: ByteReader, version: number): Steps<S>

@@ -137,6 +137,10 @@ export class FakeClient implements Client {
     throw new EastGuardError('AUTH_DISABLED', 'authentication is off on this broker')
   }
 
+  pipeline(): never {
+    throw new Error('the CLI runs no pipelines')
+  }
+
   admin(): Admin {
     const find = (name: string): TopicView => {
       const topic = this.topics.get(name)

@@ -14,6 +14,7 @@ const GOOD: TopicPolicy = {
   mergeWindowMs: 2048,
   maxRanges: 2048,
   timestampType: 'log_append',
+  idempotence: 'required',
   leaderRotation: 'round-robin',
   cleanupPolicy: 'compact,delete',
   deleteRetentionMs: 0,

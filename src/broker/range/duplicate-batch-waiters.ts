@@ -3,6 +3,7 @@
 // entry waits for that entry's outcome.
 
 import { unreachable } from '../../base/assert.ts'
+import { ERRORS } from '../../base/errors.ts'
 import type { RangeState } from '../../core/producers/range-state.ts'
 import type { ProduceSink } from '../common/sinks.ts'
 
@@ -47,6 +48,13 @@ export class DuplicateBatchWaiters {
         return
       case 'PRODUCER_FENCED':
         sink.refused(slot, verdict, 'the producer was fenced by a newer epoch')
+        return
+      case 'CORRUPT_BATCH':
+        sink.refused(slot, verdict, 'the pipeline batch has no valid source position')
+        return
+      case 'PARTIAL_DUPLICATE':
+      case 'TOO_MANY_SOURCES':
+        sink.refused(slot, verdict, ERRORS[verdict].meaning)
         return
       default:
         unreachable(verdict)

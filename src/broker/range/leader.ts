@@ -14,15 +14,17 @@
 import { backoffDelayMs } from '../../core/segment/broker-backoff.ts'
 import { SegmentLeader } from '../../core/segment/leader.ts'
 import type { EndReason } from '../../core/segment/types.ts'
-import { NO_PRODUCER, placeBatch, producerId, recordCount } from '../../model/batch/header.ts'
+import { placeBatch, recordCount } from '../../model/batch/header.ts'
 import { setLogAppendTime, validateProducedBatch } from '../../model/batch/validate.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../model/entry.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { IN_FLIGHT_BYTES_MAX } from '../../model/limits.ts'
+import { isPipelineBatch } from '../../model/source-span.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import { ACKS_ALL, type ProduceSink } from '../common/sinks.ts'
 import type { RangeContext } from './context.ts'
 import { DuplicateBatchWaiters } from './duplicate-batch-waiters.ts'
+import { idempotenceFault } from './idempotence-check.ts'
 import { PendingRoll } from './pending-roll.ts'
 import { ProduceQueue, type QueuedProduce } from './produce-queue.ts'
 import type { Fault, RangeReplica, RangeRole } from './range-replica.ts'
@@ -123,7 +125,9 @@ export class RangeLeader implements RangeRole {
     sink: ProduceSink,
     slot: number,
   ): void {
-    const fault = validateProducedBatch(batch, this.copy.topic.policy.maxMessageBytes)
+    const fault =
+      validateProducedBatch(batch, this.copy.topic.policy.maxMessageBytes) ??
+      idempotenceFault(this.copy.topic.policy, batch, acks === ACKS_ALL)
     if (fault !== undefined) {
       sink.refused(slot, fault.code, fault.message)
       return
@@ -159,12 +163,12 @@ export class RangeLeader implements RangeRole {
       return true
     }
     if (!context.leased(copy.key)) return false
-    if (producerId(batch) !== NO_PRODUCER) {
-      const verdict = state.check(partition, batch, sink.allowsAnyFirstSequence?.(slot))
-      if (verdict !== 'accept') {
-        this.retries.answer(verdict, state, this.logTime(), sink, slot)
-        return true
-      }
+    const verdict = isPipelineBatch(batch)
+      ? state.sources.check(partition, batch, copy.topic.policy.partitions, state)
+      : state.check(partition, batch, sink.allowsAnyFirstSequence?.(slot))
+    if (verdict !== 'accept') {
+      this.retries.answer(verdict, state, this.logTime(), sink, slot)
+      return true
     }
     if (copy.pending.bytes > IN_FLIGHT_BYTES_MAX) return false
     const room = context.store.room(batch.length + ENVELOPE_BYTES)

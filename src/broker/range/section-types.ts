@@ -3,6 +3,7 @@
 import { GROUPS_SECTION } from '../../core/group/group-table.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { OFFSETS_SECTION } from '../../core/offsets/offset-store.ts'
+import { SOURCES_SECTION } from '../../core/producers/source-positions.ts'
 import type { SectionType } from '../../model/state-section.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/system-topics.ts'
 
@@ -12,5 +13,5 @@ const BY_TOPIC = new Map<string, readonly SectionType[]>([
 ])
 
 export function sectionTypesOf(topic: Topic): readonly SectionType[] {
-  return BY_TOPIC.get(topic.name) ?? []
+  return BY_TOPIC.get(topic.name) ?? [SOURCES_SECTION]
 }

@@ -5,6 +5,7 @@ import { durationAmbiguity, parseDuration, parseSize } from '../../app/config/un
 import type { PolicyChanges } from '../../client/api.ts'
 import {
   ACKS,
+  IDEMPOTENCE_MODES,
   LEADER_ROTATIONS,
   TIERS,
   TIMESTAMP_TYPES,
@@ -79,6 +80,7 @@ const POLICY_READERS: Readonly<Record<keyof PolicyChanges, Reader>> = {
   maxRanges: COUNT,
   timestampType: oneOf(TIMESTAMP_TYPES),
   leaderRotation: oneOf(LEADER_ROTATIONS),
+  idempotence: oneOf(IDEMPOTENCE_MODES),
   cleanupPolicy: { read: parseCleanupPolicy, form: "'delete', 'compact' or 'compact,delete'" },
   deleteRetentionMs: DURATION,
   minCompactionLagMs: DURATION,

@@ -5,8 +5,9 @@ import type { TopicId } from '../../model/ids.ts'
 import { MIB } from '../../model/policy.ts'
 import type { ConsumeFrom, ConsumerOptions, KeySpan } from '../api.ts'
 import { checkOptions, flag, milliseconds, oneOf, whole } from '../options.ts'
+import { type AnyDeserializers, DESERIALIZER_OPTIONS } from '../record-conversion.ts'
 
-export interface ConsumerSettings {
+export interface ConsumerSettings extends AnyDeserializers {
   readonly topic: string
   /** Set by a group consumer, whose offsets must not be applied to a recreated topic. */
   readonly topicId?: TopicId
@@ -32,6 +33,7 @@ const offset = whole(0, Number.MAX_SAFE_INTEGER)
 const end = z.enum(['earliest', 'latest'])
 
 const OPTIONS = z.object({
+  ...DESERIALIZER_OPTIONS,
   topic: z.string('a topic is needed').min(1, 'a topic is needed'),
   partitions: z
     .array(whole(0, HASH_MAX), 'a list of partitions is needed')

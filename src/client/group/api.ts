@@ -1,6 +1,7 @@
 // The public types of group consumers, documented in docs/consumer-groups.md.
 
 import type { ConsumerBatch, ConsumerOptions, ConsumerRecord, OffsetAt } from '../api.ts'
+import type { RunOptions } from '../run/api.ts'
 
 export interface TopicPartition {
   readonly topic: string
@@ -74,9 +75,13 @@ export interface DeferredRecords {
 }
 
 /** Joins at the first `next()`. A record or batch is finished when the next one is requested. */
-export interface GroupConsumer extends AsyncIterable<ConsumerRecord>, AsyncDisposable {
+export interface GroupConsumer<K = Uint8Array, V = Uint8Array>
+  extends AsyncIterable<ConsumerRecord<K, V>>,
+    AsyncDisposable {
   /** Iterates by batch, which is cheaper per record. */
-  batches(): AsyncIterable<ConsumerBatch>
+  batches(): AsyncIterable<ConsumerBatch<K, V>>
+  /** Calls a handler instead of iterating. Resolves when the consumer has closed. */
+  run(options: RunOptions<K, V>): Promise<void>
   /**
    * Keeps the record or batch just delivered unfinished while the iteration continues. Deferred
    * records may finish in any order; commits stop at the first unfinished one of each partition.

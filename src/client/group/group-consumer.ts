@@ -8,6 +8,7 @@ import { type Abortable, unwatchAbort, watchAbort } from '../aborts.ts'
 import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
 import { objectArgument, optionalList, topicArgument, wholeArgument } from '../arguments.ts'
 import type { Cluster } from '../cluster.ts'
+import type { KeyedQueue } from '../run/keyed-queue.ts'
 import { aborted, deadlineIn } from '../timing.ts'
 import type { DeferredRecords, GroupConsumer, TopicPartition, TopicPartitionOffset } from './api.ts'
 import { Member } from './member.ts'
@@ -27,10 +28,10 @@ const END: Result<never> = { done: true, value: undefined }
 /** Prefetched records need no IO, so the loop yields this often to let heartbeats run. */
 const YIELD_MS = 20
 
-export class GroupLogConsumer implements GroupConsumer, Abortable {
-  private readonly cluster: Cluster
+export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
+  protected readonly cluster: Cluster
   private readonly clock: Clock
-  private readonly settings: GroupSettings
+  protected readonly settings: GroupSettings
   private readonly onClosed: () => void
   private readonly member: Member
   /** By `nameOf`. */
@@ -44,12 +45,14 @@ export class GroupLogConsumer implements GroupConsumer, Abortable {
   private pausedAll = false
   /** Exceptions to `pausedAll`, by `nameOf`. They outlast rebalances. */
   private readonly paused = new Map<string, boolean>()
-  private started = false
+  protected started = false
+  /** The work of `run`. `stopAtEnd` and `idleTimeoutMs` wait for it. */
+  protected tasks: KeyedQueue | undefined
   private waiting = false
   private yieldAtMs = 0
   private wake: (() => void) | undefined
   private failure: { readonly error: unknown } | undefined
-  private closing: Promise<void> | undefined
+  protected closing: Promise<void> | undefined
   private readonly host: ReaderHost = {
     isPaused: (owned) => this.paused.get(nameOf(owned)) ?? this.pausedAll,
     prefetchBytes: () => Math.ceil(this.settings.reading.prefetchBytes / this.member.topicCount),
@@ -144,7 +147,7 @@ export class GroupLogConsumer implements GroupConsumer, Abortable {
     this.fail(aborted(signal, `consuming in group '${this.settings.group}'`))
   }
 
-  private fail(error: unknown): void {
+  protected fail(error: unknown): void {
     if (this.closing === undefined) this.failure = { error }
     else
       this.cluster.ports.log.warn('a group consumer failed while closing', {
@@ -159,6 +162,7 @@ export class GroupLogConsumer implements GroupConsumer, Abortable {
     if (signal !== undefined) unwatchAbort(signal, this)
     this.closing ??= this.member.close(stay).then(this.onClosed)
     this.wake?.()
+    this.tasks?.wake()
     return this.closing
   }
 
@@ -207,7 +211,9 @@ export class GroupLogConsumer implements GroupConsumer, Abortable {
         this.delivered = ready.owned
         return { done: false, value: take(ready) }
       }
-      if (this.atEnd()) void this.shutDown(false)
+      if (this.tasks?.isEmpty === false && (nowMs >= idleAtMs || this.atEnd()))
+        await Promise.race([this.tasks.changed(), this.waitForChange(Infinity)])
+      else if (this.atEnd()) void this.shutDown(false)
       else if (nowMs >= idleAtMs) this.onIdle(nowMs)
       else await this.waitForChange(idleAtMs - nowMs)
     }

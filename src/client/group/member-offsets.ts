@@ -47,10 +47,18 @@ export class MemberOffsets {
         owned.incarnation = claimed.incarnation
         owned.committed = claimed.offsets[i]?.offset ?? NO_OFFSET
         owned.position = owned.committed
+        owned.metadata =
+          this.settings.commitMetadata?.(owned, claimed.offsets[i]?.metadata ?? '') ?? ''
       }
       const unread = partitions.filter(({ committed }) => committed === NO_OFFSET)
       for (const some of groupBy(unread, (owned) => JSON.stringify(this.startOf(owned))))
         await this.findStart(some, deadline)
+      if (this.settings.commitMetadata !== undefined)
+        await this.send(
+          partitions.map((owned) => ({ owned, offset: owned.position })),
+          false,
+          deadline,
+        )
     }
   }
 
@@ -104,12 +112,12 @@ export class MemberOffsets {
     const { group } = this.settings
     const incarnation = commits[0]?.owned.incarnation ?? 0
     for (const some of inRequests(commits)) {
-      const offsets = some.map(({ owned: { topicId, partition, epoch }, offset }) => ({
+      const offsets = some.map(({ owned: { topicId, partition, epoch, metadata }, offset }) => ({
         topicId,
         partition,
         epoch,
         offset,
-        metadata: '',
+        metadata,
       }))
       try {
         await commitOffsets(this.cluster, { group, incarnation, rewind, offsets }, deadline)

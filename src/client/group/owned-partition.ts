@@ -20,6 +20,8 @@ export class OwnedPartition implements PartitionEpoch {
   /** The offset of the next record to deliver. */
   position = 0
   committed = 0
+  /** Stored with every commit. */
+  metadata = ''
   seeks = 0
   /** `seeks` at the latest commit. Only the first commit after a seek may move the offset back. */
   committedSeeks = 0

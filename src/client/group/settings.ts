@@ -12,8 +12,10 @@ import { checkGroupName } from '../../model/group-name.ts'
 import { checkTopicName } from '../../model/topic-name.ts'
 import type { OffsetAt } from '../api.ts'
 import { type ConsumerSettings, consumerSettings } from '../consumer/settings.ts'
-import { checkOptions, flag, milliseconds, text, whole } from '../options.ts'
+import { callback, checkOptions, flag, milliseconds, text, whole } from '../options.ts'
+import type { AnyDeserializers } from '../record-conversion.ts'
 import type { GroupConsumerOptions } from './api.ts'
+import type { OwnedPartition } from './owned-partition.ts'
 
 export interface GroupSettings {
   readonly group: string
@@ -27,6 +29,8 @@ export interface GroupSettings {
   readonly instanceId: string
   readonly onAssigned?: GroupConsumerOptions['onAssigned']
   readonly onRevoked?: GroupConsumerOptions['onRevoked']
+  /** Set by a pipeline. The result is committed before the first delivery, and kept from then on. */
+  readonly commitMetadata?: (owned: OwnedPartition, stored: string) => string
   /** The options that stand-alone consumers have too. */
   readonly reading: Omit<ConsumerSettings, 'topic' | 'from'>
 }
@@ -36,15 +40,13 @@ const READING = [
   'onOffsetOutOfRange',
   'onUnreadable',
   'signal',
+  'keyDeserializer',
+  'valueDeserializer',
   'stopAtEnd',
   'idleTimeoutMs',
   'unavailableTimeoutMs',
 ] as const
 const TOPICS = `a list of 1 to ${MEMBER_TOPICS_MAX} topic names is needed`
-
-function callback<F>(): z.ZodType<F> {
-  return z.custom<F>((given) => typeof given === 'function', 'a function is needed')
-}
 
 const OPTIONS = z.object({
   ...Object.fromEntries(READING.map((name) => [name, z.unknown().optional()])),
@@ -79,7 +81,7 @@ const OPTIONS = z.object({
 })
 
 /** Throws INVALID_ARGUMENT, INVALID_GROUP_NAME or INVALID_TOPIC_NAME. */
-export function groupSettings(options: GroupConsumerOptions): GroupSettings {
+export function groupSettings(options: GroupConsumerOptions & AnyDeserializers): GroupSettings {
   const { topic, topics, pattern, ...settings } = checkOptions('a group consumer', OPTIONS, options)
   checkGroupName(settings.group)
   if ([topic, topics, pattern].filter((given) => given !== undefined).length !== 1)

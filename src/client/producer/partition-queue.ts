@@ -22,7 +22,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { ProducerBatch, ProducerIdentity } from './batch.ts'
 
 const SEQUENCES = 2 ** 31
-const EPOCH_MAX = 0x7fff
+export const EPOCH_MAX = 0x7fff
 /** A batch fails if it still hits a sequence gap after this many epoch bumps. */
 const RESTARTS_MAX = 3
 
@@ -34,6 +34,7 @@ const NOT_STORED_CODES: ReadonlySet<string> = new Set([
   'BATCH_TOO_LARGE',
   'CORRUPT_BATCH',
   'FRAME_TOO_LARGE',
+  'IDEMPOTENCE_REQUIRED',
   'INVALID_ACKS',
   'MALFORMED_REQUEST',
   'NOT_READY',
@@ -53,6 +54,8 @@ export interface PartitionQueueOptions {
   readonly topic: string
   readonly partition: number
   readonly idempotent: boolean
+  /** A named producer must register a new epoch, or it would share one with its successor. */
+  readonly named?: boolean
   /** Maximum batches in flight. */
   readonly window: number
   /** A batch has its outcome and leaves the queue. Called once for each. */
@@ -273,7 +276,7 @@ export class PartitionQueue {
     const { identity } = this
     if (identity !== undefined) {
       this.identity =
-        identity.epoch < EPOCH_MAX
+        identity.epoch < EPOCH_MAX && this.options.named !== true
           ? { producerId: identity.producerId, epoch: identity.epoch + 1 }
           : undefined
     }

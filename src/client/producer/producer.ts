@@ -11,11 +11,11 @@ import { xxh32 } from '../../base/checksum.ts'
 import { Deque } from '../../base/deque.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { BatchBuilder } from '../../model/batch/encode.ts'
-import { partitionOf } from '../../model/partitioner.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Producer, ProducerRecord, RecordPlace, SendOptions } from '../api.ts'
 import { signalOption } from '../call-options.ts'
 import type { Cluster } from '../cluster.ts'
+import { serializeRecord } from '../record-conversion.ts'
 import type { TopicRoute } from '../route.ts'
 import { aborted, deadlineIn } from '../timing.ts'
 import { ProducerBatch } from './batch.ts'
@@ -23,6 +23,7 @@ import { deliveryTimeout, tooLarge } from './errors.ts'
 import { Generations } from './generations.ts'
 import { Linger } from './linger.ts'
 import { LookupWarning } from './lookup-warning.ts'
+import { choosePartition } from './partitioning.ts'
 import {
   PendingSend,
   PendingSendBatch,
@@ -32,7 +33,7 @@ import {
 import { capture, encodeRecord, recordSize, recordsArgument } from './record.ts'
 import { type Lane, Sender } from './sender.ts'
 import { BATCH_OVERHEAD_BYTES, type ProducerSettings } from './settings.ts'
-import { laneOf, type Topic, topicOf } from './topic.ts'
+import { idempotenceError, laneOf, type Topic, topicOf } from './topic.ts'
 
 /** Maximum records waiting for buffer space. */
 const WAITING_MAX = 1_000_000
@@ -78,10 +79,14 @@ export class BatchingProducer implements Producer {
     const { clock } = cluster.ports
     this.linger = new Linger(clock, (lane, batch) => this.makeDue(lane, batch))
     this.lookupWarning = new LookupWarning(cluster)
-    this.sender = new Sender(cluster, {
-      closeBatch: (lane) => this.closeBatch(lane),
-      topicGone: (topic, error) => this.topicGone(topic as Topic, error),
-    })
+    this.sender = new Sender(
+      cluster,
+      {
+        closeBatch: (lane) => this.closeBatch(lane),
+        topicGone: (topic, error) => this.topicGone(topic as Topic, error),
+      },
+      settings.name,
+    )
   }
 
   send(record: ProducerRecord, options?: SendOptions): Promise<RecordPlace> {
@@ -141,7 +146,7 @@ export class BatchingProducer implements Producer {
     try {
       if (this.closing !== undefined) throw new EastGuardError('CLOSED', 'the producer is closed')
       if (signal?.aborted === true) throw aborted(signal, 'send')
-      bytes = encodeRecord(record, this.cluster.ports.clock)
+      bytes = encodeRecord(serializeRecord(record, this.settings), this.cluster.ports.clock)
       sizeBytes = recordSize(bytes)
       this.checkSize(sizeBytes)
     } catch (error) {
@@ -289,8 +294,12 @@ export class BatchingProducer implements Producer {
       return
     }
     const partition =
-      chosen ??
-      (key === null ? topic.sticky % policy.partitions : partitionOf(key, policy.partitions))
+      idempotenceError(topic) ??
+      choosePartition(record, policy.partitions, topic.sticky, this.settings.partitioner)
+    if (typeof partition !== 'number') {
+      this.fail(outgoing, sizeBytes, partition)
+      return
+    }
     const lane = laneOf(topic, partition, this.cluster, this.onSettled)
     let batch = lane.queue.open ?? this.openBatch(lane)
     if (!put(batch, record, sizeMax)) {

@@ -25,6 +25,7 @@ import { deadlineIn } from '../timing.ts'
 import type { ProducerBatch, ProducerIdentity } from './batch.ts'
 import { type InFlightRequest, InFlightRequests, type Part } from './in-flight-requests.ts'
 import type { PartitionQueue } from './partition-queue.ts'
+import { ProducerName } from './producer-name.ts'
 import { follow, hasMoved, type Redirected, type Target, targetOf } from './target.ts'
 
 /** The sender's state for one topic. */
@@ -85,8 +86,10 @@ export class Sender {
   /** The last error of the producer id request. */
   private producerIdError: EastGuardError | undefined
   private readonly flights: InFlightRequests
+  private readonly name: ProducerName | undefined
 
-  constructor(cluster: Cluster, hooks: SenderHooks) {
+  constructor(cluster: Cluster, hooks: SenderHooks, name?: string) {
+    this.name = name === undefined ? undefined : new ProducerName(cluster, name)
     this.cluster = cluster
     this.hooks = hooks
     this.flights = new InFlightRequests(cluster.ports.clock, {
@@ -124,7 +127,7 @@ export class Sender {
         this.add(drafts, lane, batch)
         more.push(lane)
       }
-      for (const draft of drafts) this.send(draft)
+      for (const draft of drafts) this.sendUnlessFenced(draft)
       lanes = more
     }
   }
@@ -132,8 +135,9 @@ export class Sender {
   private takeFrom(lane: Lane): ProducerBatch | undefined {
     const { queue } = lane
     if (queue.open?.due === true && queue.hasCapacity) this.hooks.closeBatch(lane)
+    const batch = queue.take()
     if (queue.needsIdentity) this.identify(lane)
-    return queue.take()
+    return batch
   }
 
   private add(drafts: Draft[], lane: Lane, batch: ProducerBatch): void {
@@ -154,6 +158,20 @@ export class Sender {
     }
     draft.parts.push({ lane, batch, segment, moved: false })
     draft.bytes += size
+  }
+
+  private sendUnlessFenced(draft: Draft): void {
+    if (this.name === undefined) return this.send(draft)
+    this.name.confirm().then(
+      () => this.send(draft),
+      (cause: unknown) => {
+        const error =
+          cause instanceof EastGuardError
+            ? cause
+            : new EastGuardError('INTERNAL', "could not check the producer's name", { cause })
+        this.onFailure(draft, error, false)
+      },
+    )
   }
 
   private send(draft: Draft): void {
@@ -323,9 +341,13 @@ export class Sender {
 
   private identify(lane: Lane): void {
     if (lane.identifying) return
+    // Registering takes the name, so an idle lane must not do it.
+    if (this.name !== undefined && (lane.queue.empty || lane.queue.backingOff)) return
     lane.identifying = true
     // Lanes share one producer id. A lane that is fenced or out of epochs requests a new one.
-    if (this.identity === undefined || lane.identifiedBefore) {
+    if (this.name !== undefined) {
+      this.identity = this.name.identity(lane.topic.route.view.topicId, lane.identifiedBefore)
+    } else if (this.identity === undefined || lane.identifiedBefore) {
       const deadline = deadlineIn(this.cluster.ports.clock, this.cluster.settings.requestTimeoutMs)
       const what = 'getting a producer id'
       const note = (error: EastGuardError): void => {

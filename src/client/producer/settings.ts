@@ -6,10 +6,13 @@ import { EastGuardError } from '../../base/errors.ts'
 import { BATCH_HEADER_BYTES } from '../../model/batch/header.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { ACKS, type Acks, MIB } from '../../model/policy.ts'
-import type { ProducerOptions } from '../api.ts'
-import { checkOptions, flag, milliseconds, oneOf, whole } from '../options.ts'
+import type { Partitioner, ProducerOptions } from '../api.ts'
+import { callback, checkOptions, flag, milliseconds, oneOf, text, whole } from '../options.ts'
+import { type AnySerializers, SERIALIZER_OPTIONS } from '../record-conversion.ts'
 
-export interface ProducerSettings {
+export interface ProducerSettings extends AnySerializers {
+  readonly name?: string | undefined
+  readonly partitioner?: Partitioner | undefined
   /** Undefined: use each topic's default. */
   readonly acks?: Acks | undefined
   readonly codec: Codec
@@ -38,6 +41,14 @@ const OPTIONS = z.object({
   idempotent: flag().optional(),
   bufferBytes: whole(1, Number.MAX_SAFE_INTEGER).default(32 * MIB),
   deliveryTimeoutMs: milliseconds(1).default(120_000),
+  name: text()
+    .refine(
+      (name) => /^[^\p{Cc}\p{Cs}]{1,250}$/u.test(name),
+      '1 to 250 printable characters are allowed',
+    )
+    .optional(),
+  partitioner: callback<Partitioner>().optional(),
+  ...SERIALIZER_OPTIONS,
 })
 
 /** Throws INVALID_ARGUMENT. */
@@ -46,7 +57,10 @@ export function producerSettings(options: ProducerOptions): ProducerSettings {
   if (settings.idempotent === true && settings.acks !== undefined && settings.acks !== 'all') {
     throw invalid(`idempotent needs acks 'all', not '${settings.acks}'`)
   }
-  return settings
+  if (settings.name === undefined) return settings
+  if (settings.idempotent === false || (settings.acks ?? 'all') !== 'all')
+    throw invalid("a named producer needs idempotence and acks 'all'")
+  return { ...settings, acks: 'all' }
 }
 
 function invalid(message: string): EastGuardError {

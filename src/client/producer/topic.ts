@@ -1,6 +1,7 @@
 // A producer's per-topic state: the acks setting and a lane (sender.ts) for each partition in use.
 
 import { Backoff } from '../../base/backoff.ts'
+import { EastGuardError } from '../../base/errors.ts'
 import { PRODUCER_WINDOW } from '../../model/limits.ts'
 import type { Cluster } from '../cluster.ts'
 import type { ClientPorts } from '../ports.ts'
@@ -13,6 +14,7 @@ import type { ProducerSettings } from './settings.ts'
 
 export interface Topic extends ProducerTopic {
   readonly idempotent: boolean
+  readonly named: boolean
   /** Indexed by partition and created on first use. */
   readonly lanes: (Lane | undefined)[]
   /** The sticky partition for records without a key. Advances when its batch is closed. */
@@ -21,11 +23,12 @@ export interface Topic extends ProducerTopic {
 
 export function topicOf(route: TopicRoute, settings: ProducerSettings, ports: ClientPorts): Topic {
   const { name, policy } = route.view
-  const acks = settings.acks ?? policy.acksDefault
+  const acks = settings.acks ?? (policy.idempotence === 'required' ? 'all' : policy.acksDefault)
   return {
     route,
     acks,
     idempotent: acks === 'all' && settings.idempotent !== false,
+    named: settings.name !== undefined,
     refreshing: undefined,
     gone: false,
     stallReporter: new StallReporter(ports.clock, ports.log, name, 'written'),
@@ -50,6 +53,7 @@ export function laneOf(
       topic: name,
       partition,
       idempotent: topic.idempotent,
+      named: topic.named,
       window: windowOf(topic),
       settled,
     }),
@@ -65,6 +69,16 @@ export function laneOf(
   }
   topic.lanes[partition] = lane
   return lane
+}
+
+/** Checked by the client too, because with acks '0' the broker cannot report it. */
+export function idempotenceError({ route, idempotent }: Topic): EastGuardError | undefined {
+  const { name, policy } = route.view
+  if (idempotent || policy.idempotence !== 'required') return undefined
+  return new EastGuardError(
+    'IDEMPOTENCE_REQUIRED',
+    `topic '${name}' accepts only idempotent writes with acks 'all'`,
+  )
 }
 
 function windowOf(topic: Topic): number {

@@ -34,6 +34,7 @@ import {
 } from '../../model/state-section.ts'
 import { mix, type Producer, ProducerTable, WINDOW_STRIDE } from './producer-table.ts'
 import { Sections } from './sections.ts'
+import { SourceChecker } from './source-positions.ts'
 import type { Verdict } from './types.ts'
 
 const VERSION = 1
@@ -60,7 +61,7 @@ interface Pending {
   timeMs: number
   /** Undefined: not idempotent. */
   producer: Producer | undefined
-  /** Kept only if the range has sections. */
+  /** Kept only if it concerns a section. */
   source: Entry | undefined
 }
 
@@ -73,6 +74,7 @@ export class RangeState {
   private readonly producers: ProducerTable
   readonly expiryMs: number
   readonly sections: Sections
+  readonly sources: SourceChecker
   private greatestExpired = NO_PRODUCER
   private greatestTime = 0
   /** The greatest log time of a committed entry. */
@@ -94,6 +96,7 @@ export class RangeState {
     types: readonly SectionType[] = [],
   ) {
     this.sections = new Sections(types)
+    this.sources = new SourceChecker(this.sections)
     this.firstPartition = firstPartition
     this.endPartition = firstPartition + firstOffsets.length
     this.next = Float64Array.from(firstOffsets)
@@ -159,7 +162,10 @@ export class RangeState {
     slot.records = records
     slot.timeMs = entry.logTimeMs
     slot.producer = undefined
-    if (this.sections.types.length > 0) slot.source = entry
+    if (this.sections.appliesTo(batch)) {
+      slot.source = entry
+      this.sources.onAppended(entry)
+    }
     const id = producerId(batch)
     if (id >= 0) {
       const epoch = producerEpoch(batch)
@@ -210,7 +216,10 @@ export class RangeState {
     const { producers } = this
     if (entry.producer !== undefined) producers.commit(entry.producer, time)
     entry.producer = undefined
-    if (entry.source !== undefined) this.sections.apply(entry.source)
+    if (entry.source !== undefined) {
+      this.sections.apply(entry.source)
+      this.sources.onCommitted(entry.source)
+    }
     entry.source = undefined
     this.greatestExpired = producers.expire(time - this.expiryMs, this.greatestExpired)
   }

@@ -31,8 +31,14 @@ export class Sections {
     return (this.byType.get(type)?.get(partition) as S | undefined) ?? type.create()
   }
 
+  appliesTo(batch: Uint8Array): boolean {
+    for (const type of this.types) if (type.appliesTo?.(batch) !== false) return true
+    return false
+  }
+
   apply(entry: Entry): void {
     for (const [type, sections] of this.byType) {
+      if (type.appliesTo?.(entry.batch) === false) continue
       const section = sections.get(entry.partition) ?? type.create()
       sections.set(entry.partition, section)
       const rejection = section.apply(entry)

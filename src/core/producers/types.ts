@@ -15,5 +15,11 @@ export type Verdict =
   | 'pending'
   | Extract<
       ErrorCode,
-      'DUPLICATE_SEQUENCE' | 'OUT_OF_ORDER_SEQUENCE' | 'UNKNOWN_PRODUCER_ID' | 'PRODUCER_FENCED'
+      | 'DUPLICATE_SEQUENCE'
+      | 'OUT_OF_ORDER_SEQUENCE'
+      | 'UNKNOWN_PRODUCER_ID'
+      | 'PRODUCER_FENCED'
+      | 'CORRUPT_BATCH'
+      | 'PARTIAL_DUPLICATE'
+      | 'TOO_MANY_SOURCES'
     >

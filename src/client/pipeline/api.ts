@@ -1,0 +1,41 @@
+// The public types of exactly-once pipelines, documented in docs/exactly-once.md.
+
+import type { ConsumerRecord, Data, Partitioner, ProducerRecord } from '../api.ts'
+import type { GroupConsumerOptions } from '../group/api.ts'
+import type { HandlerContext, RetryOptions } from '../run/api.ts'
+import type { Deserializers, Serializers } from '../serialization.ts'
+
+export type OutputRecord<K = Data, V = Data> = Omit<ProducerRecord<K, V>, 'topic'>
+
+export type TransformResult<K = Data, V = Data> =
+  | OutputRecord<K, V>
+  | readonly OutputRecord<K, V>[]
+  | null
+  | undefined
+
+export interface PipelineOptions<K = Uint8Array, V = Uint8Array, OutK = Data, OutV = Data> {
+  /** The group consumer to read with. Its group name identifies the pipeline. */
+  readonly input: Omit<GroupConsumerOptions, 'autoCommit'> & Deserializers<K, V>
+  readonly output: { readonly topic: string; readonly partitioner?: Partitioner } & Serializers<
+    OutK,
+    OutV
+  >
+  /**
+   * May be called more than once for a record. Each call must return the same number of records,
+   * in the same order and for the same partitions.
+   */
+  readonly transform: (
+    record: ConsumerRecord<K, V>,
+    context: HandlerContext,
+  ) => NoInfer<TransformResult<OutK, OutV> | Promise<TransformResult<OutK, OutV>>>
+  /** Input partitions processed at the same time. Default 16. */
+  readonly concurrency?: number
+  /** Retries of `transform`. Default: none. */
+  readonly retry?: RetryOptions
+}
+
+export interface Pipeline extends AsyncDisposable {
+  /** Resolves after `close`, or with `stopAtEnd` at the end. Rejects if a record fails. */
+  run(): Promise<void>
+  close(): Promise<void>
+}

@@ -1,0 +1,35 @@
+// The public types of `consumer.run`, documented in docs/processing.md.
+
+import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
+
+export interface HandlerContext {
+  /** Starts at 1. */
+  readonly attempt: number
+  /** Fires when the partition is revoked, lost or moved by `seek`, or the consumer closes. */
+  readonly signal: AbortSignal
+}
+
+export interface RetryOptions {
+  /** Calls of the handler, including the first. Default 3; Infinity is allowed. */
+  readonly attempts?: number
+  /** Doubles after each failure, with jitter. Default 100 ms. */
+  readonly backoffMs?: number
+  /** Default 10,000 ms. */
+  readonly backoffMaxMs?: number
+  /** Return false for an error that a retry cannot fix. */
+  readonly isRetriable?: (error: unknown) => boolean
+}
+
+/** Give exactly one of `eachRecord` and `eachBatch`. */
+export interface RunOptions<K = Uint8Array, V = Uint8Array> {
+  /** Records with the same partition and key are handled one at a time, in order. */
+  readonly eachRecord?: (record: ConsumerRecord<K, V>, context: HandlerContext) => unknown
+  /** Batches of one partition are handled one at a time, in order. */
+  readonly eachBatch?: (batch: ConsumerBatch<K, V>, context: HandlerContext) => unknown
+  /** Maximum handler calls in progress. Default 1. */
+  readonly concurrency?: number
+  /** Default: no retries. */
+  readonly retry?: RetryOptions | undefined
+  /** An existing topic for records that fail their last attempt. Default: `run` rejects. */
+  readonly deadLetterTopic?: string
+}

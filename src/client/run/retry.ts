@@ -1,0 +1,33 @@
+// Calls an application's handler until it succeeds or runs out of attempts.
+
+import { Backoff } from '../../base/backoff.ts'
+import type { DeferredRecords } from '../group/api.ts'
+import type { ClientPorts } from '../ports.ts'
+import { pause } from '../timing.ts'
+import type { HandlerContext } from './api.ts'
+import type { RetrySettings } from './settings.ts'
+
+const LEASE_POLL_MS = 50
+
+/** Rejects with the handler's last error, or with ABORTED if the partition is taken away. */
+export async function withRetries<T>(
+  { clock, random, log }: ClientPorts,
+  retry: RetrySettings,
+  deferred: DeferredRecords,
+  handler: (context: HandlerContext) => T,
+): Promise<Awaited<T>> {
+  const { signal } = deferred
+  let backoff: Backoff | undefined
+  for (let attempt = 1; ; attempt++) {
+    // A lapsed lease is either renewed, or ends the session and fires the signal.
+    while (!deferred.active) await pause(clock, LEASE_POLL_MS, signal)
+    try {
+      return await handler({ attempt, signal })
+    } catch (err) {
+      if (signal.aborted || attempt >= retry.attempts || !retry.isRetriable(err)) throw err
+      log.warn('a record handler failed; retrying', { attempt, err })
+    }
+    backoff ??= new Backoff(random, retry.backoffMs, retry.backoffMaxMs)
+    await pause(clock, backoff.next(), signal)
+  }
+}

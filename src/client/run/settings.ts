@@ -1,0 +1,79 @@
+// The options of `consumer.run` with their defaults filled in and their bounds checked.
+
+import * as z from 'zod'
+import { EastGuardError } from '../../base/errors.ts'
+import { checkTopicName } from '../../model/topic-name.ts'
+import { callback, checkOptions, milliseconds, text, whole } from '../options.ts'
+import type { RetryOptions, RunOptions } from './api.ts'
+
+export type RetrySettings = Required<RetryOptions>
+
+export interface RunSettings {
+  readonly eachRecord?: RunOptions<unknown, unknown>['eachRecord']
+  readonly eachBatch?: RunOptions<unknown, unknown>['eachBatch']
+  readonly concurrency: number
+  readonly retry: RetrySettings
+  readonly deadLetterTopic?: string | undefined
+}
+
+export const CONCURRENCY_MAX = 10_000
+
+const RETRY = z.object({
+  attempts: z
+    .preprocess(
+      (given) => (given === Infinity ? Number.MAX_SAFE_INTEGER : given),
+      whole(1, Number.MAX_SAFE_INTEGER),
+    )
+    .default(3),
+  backoffMs: milliseconds(1).default(100),
+  backoffMaxMs: milliseconds(1).default(10_000),
+  isRetriable: callback<RetrySettings['isRetriable']>().optional(),
+})
+
+const OPTIONS = z.object({
+  eachRecord: callback<RunSettings['eachRecord']>().optional(),
+  eachBatch: callback<RunSettings['eachBatch']>().optional(),
+  concurrency: whole(1, CONCURRENCY_MAX).default(1),
+  retry: z.unknown().optional(),
+  deadLetterTopic: text().optional(),
+})
+
+export function retrySettings(given: unknown): RetrySettings {
+  const { isRetriable = () => true, ...retry } = checkOptions(
+    'retry',
+    RETRY,
+    given ?? { attempts: 1 },
+  )
+  return { ...retry, backoffMaxMs: Math.max(retry.backoffMs, retry.backoffMaxMs), isRetriable }
+}
+
+/** Throws INVALID_ARGUMENT or INVALID_TOPIC_NAME. */
+export function runSettings(
+  options: unknown,
+  subscription: readonly string[] | RegExp,
+): RunSettings {
+  const settings = checkOptions('run', OPTIONS, options)
+  if ((settings.eachRecord === undefined) === (settings.eachBatch === undefined))
+    throw new EastGuardError(
+      'INVALID_ARGUMENT',
+      'run needs exactly one of eachRecord and eachBatch',
+    )
+  if (settings.deadLetterTopic !== undefined)
+    checkDestination('deadLetterTopic', settings.deadLetterTopic, subscription)
+  return { ...settings, retry: retrySettings(settings.retry) }
+}
+
+export function checkDestination(
+  option: string,
+  topic: string,
+  subscription: readonly string[] | RegExp,
+): void {
+  checkTopicName(topic)
+  if (
+    subscription instanceof RegExp ? topic.search(subscription) >= 0 : subscription.includes(topic)
+  )
+    throw new EastGuardError(
+      'INVALID_ARGUMENT',
+      `${option} '${topic}' is also consumed, so its records would loop`,
+    )
+}
