@@ -2,6 +2,7 @@
 
 import { CLUSTER_MUTATIONS, SHARDS_MUTATIONS } from './cluster.ts'
 import { ELASTIC_MUTATIONS } from './elastic.ts'
+import { EXACTLY_ONCE_MUTATIONS } from './exactly-once.ts'
 import { GROUP_MUTATIONS } from './groups.ts'
 import {
   CLUSTER,
@@ -36,6 +37,7 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   replication: REPLICATION_MUTATIONS,
   'kafka-groups': KAFKA_GROUP_MUTATIONS,
   elastic: ELASTIC_MUTATIONS,
+  'exactly-once': EXACTLY_ONCE_MUTATIONS,
   groups: judgedBy(GROUPS, GROUP_MUTATIONS),
   kafka: KAFKA_MUTATIONS,
   'broker/metadata/shards': judgedBy(SHARDS, SHARDS_MUTATIONS),

@@ -1,0 +1,37 @@
+// Planted bugs in pipelines and named producers.
+
+import type { JudgedMutation } from './storage.ts'
+
+const POSITIONS = 'src/core/producers/source-positions.js'
+const TESTS = 'test/groups/exactly-once.test.js'
+
+export const EXACTLY_ONCE_MUTATIONS: readonly JudgedMutation[] = [
+  {
+    name: "store a former owner's output",
+    file: POSITIONS,
+    find: 'if (isAfter(span.first, stored))',
+    replace: 'if (true)',
+    judge: { file: TESTS, test: 'a paused pipeline' },
+  },
+  {
+    name: 'drop a batch that is only partly stored',
+    file: POSITIONS,
+    find: 'if (isAfter(span.last, stored))',
+    replace: 'if (false)',
+    judge: { file: TESTS, test: 'first part is already stored' },
+  },
+  {
+    name: 'replay into added partitions',
+    file: 'src/client/pipeline/pipeline.js',
+    find: 'pinnedId === view.topicId',
+    replace: 'false',
+    judge: { file: TESTS, test: 'added partitions' },
+  },
+  {
+    name: "send without checking the producer's name",
+    file: 'src/client/producer/sender.js',
+    find: 'this.sendUnlessFenced(draft)',
+    replace: 'this.send(draft)',
+    judge: { file: TESTS, test: 'fences its predecessor' },
+  },
+]
