@@ -5,7 +5,7 @@
 MINUTES ?= 30
 
 help: ## list these targets
-	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 14
+	@grep -E '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 20
 
 lint: build ## check types, formatting, lint rules and dead code
 	npm run -s format
@@ -37,9 +37,27 @@ run: ## start a clean local broker and prove that it works
 stop: ## stop it
 	bash run_cluster.sh stop
 
+.PHONY: cluster-up cluster-bootstrap cluster-down cluster-test-logs
+
+cluster-up: build ## start three Walrus nodes on ports 9091-9093
+	bash scripts/walrus-cluster.sh up
+
+cluster-bootstrap: ## wait until they are ready
+	bash scripts/walrus-cluster.sh bootstrap
+
+cluster-down: ## stop them
+	bash scripts/walrus-cluster.sh down
+
+cluster-test-logs: build ## test Walrus nodes; also -rollover, -resilience, -recovery, -stress, -multi-topic
+	node --enable-source-maps --test-reporter=spec build/test/cluster/walrus.test.js
+
+$(addprefix cluster-test-,rollover resilience recovery stress multi-topic): cluster-test-%: build
+	node --enable-source-maps --test-reporter=spec --test-name-pattern='^$*:' build/test/cluster/walrus.soak.js
+
 bench: build ## all benchmarks; one of them: npm run bench -- append
 	npm run -s bench -- all
 
 clean: ## remove what was built and the local broker's data
 	bash run_cluster.sh clean
-	rm -rf build coverage
+	bash scripts/walrus-cluster.sh down >/dev/null
+	rm -rf build coverage .walrus_cluster

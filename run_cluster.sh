@@ -12,6 +12,7 @@
 # Broker N uses broker 1's ports plus 10 * (N - 1). Set broker 1's with EASTGUARD_CLIENT_PORT,
 # EASTGUARD_CLUSTER_PORT, EASTGUARD_DATA_PORT and EASTGUARD_HTTP_PORT when creating the cluster.
 # Kafka ports are 9092, 9192, 9292 and so on; EASTGUARD_KAFKA_PORT sets the first, or 'off'.
+# Walrus ports are 9091, 9191, 9291 and so on; EASTGUARD_WALRUS_PORT sets the first, or 'off'.
 # Needs bash and Node.js 20.19 or later with npm.
 
 set -euo pipefail
@@ -23,10 +24,12 @@ cluster_port="${EASTGUARD_CLUSTER_PORT:-2922}"
 data_port="${EASTGUARD_DATA_PORT:-2923}"
 http_port="${EASTGUARD_HTTP_PORT:-2924}"
 kafka_port="${EASTGUARD_KAFKA_PORT:-9092}"
+walrus_port="${EASTGUARD_WALRUS_PORT:-9091}"
 # An existing cluster keeps its ports, regardless of the environment.
 ports_file="$dir/ports"
-if (($# > 0)) && [[ -f "$ports_file" ]]; then read -r client_port cluster_port data_port http_port saved_kafka_port <"$ports_file"; fi
+if (($# > 0)) && [[ -f "$ports_file" ]]; then read -r client_port cluster_port data_port http_port saved_kafka_port saved_walrus_port <"$ports_file"; fi
 kafka_port="${saved_kafka_port:-$kafka_port}"
+walrus_port="${saved_walrus_port:-$walrus_port}"
 # Older ports files have no data port.
 if [[ -z "$http_port" ]]; then http_port="$data_port" data_port=$((client_port + 2)); fi
 # Brokers reject unknown EASTGUARD_ variables, and only this script uses this one.
@@ -150,6 +153,17 @@ choose_kafka_port() {
   printf '%s' "$port"
 }
 
+# Prints broker $1's Walrus port, or 'off' if it is in use.
+choose_walrus_port() {
+  if [[ ! "$walrus_port" =~ ^[1-9][0-9]*$ ]]; then printf '%s' "$walrus_port" && return; fi
+  local port=$((walrus_port + 100 * ($1 - 1)))
+  if [[ -n "$(ports_in_use "$port" 0 0 0)" ]]; then
+    say "notice: port $port is in use, so broker $1 does not serve Walrus clients" >&2
+    port=off
+  fi
+  printf '%s' "$port"
+}
+
 kafka_hint() {
   local n port list=""
   for n in $(running); do
@@ -169,18 +183,19 @@ seeds_for() {
 }
 
 launch() {
-  local n="$1" seeds prefix=()
+  local n="$1" walrus seeds prefix=()
   mkdir -p "$dir/broker-$n"
-  printf '%s %s %s %s %s\n' "$client_port" "$cluster_port" "$data_port" "$http_port" "$kafka_port" >"$ports_file"
+  printf '%s %s %s %s %s %s\n' "$client_port" "$cluster_port" "$data_port" "$http_port" "$kafka_port" "$walrus_port" >"$ports_file"
   seeds="$(seeds_for "$n")"
   choose_kafka_port "$n" >"$dir/broker-$n.kafka"
+  walrus="$(choose_walrus_port "$n")"
   # Use a new session so that Ctrl-C in this terminal does not reach the broker.
   if command -v setsid >/dev/null 2>&1; then prefix=(setsid); fi
   (
     cd "$dir"
     exec ${prefix[@]+"${prefix[@]}"} node "$server" server --data-dir "$dir/broker-$n" \
       --client-port "$(client_of "$n")" --cluster-port "$(cluster_of "$n")" --data-port "$(data_of "$n")" --http-port "$(http_of "$n")" \
-      --kafka-port "$(<"$dir/broker-$n.kafka")" \
+      --kafka-port "$(<"$dir/broker-$n.kafka")" --walrus-port "$walrus" \
       --display-name "broker-$n" --host-label "broker-$n" --join-seed-nodes "$seeds" \
       </dev/null >>"$(log_of "$n")" 2>&1
   ) &

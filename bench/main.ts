@@ -1,4 +1,4 @@
-// npm run bench -- append|tiny|replicated|platform|failover|elastic|sharing|tail|catchup|metadata|sdk|tls|auth|all [--brokers N] [--seconds N] [--dir D] [--json]
+// npm run bench -- append|tiny|replicated|platform|failover|elastic|sharing|tail|catchup|metadata|sdk|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
 
@@ -14,6 +14,7 @@ import { sdk } from './cases/sdk.ts'
 import { sharing } from './cases/sharing.ts'
 import { tail } from './cases/tail.ts'
 import { auth, tls } from './cases/tls.ts'
+import { walrus } from './cases/walrus.ts'
 import { print, type Result } from './report.ts'
 
 const CASES: Readonly<
@@ -31,6 +32,7 @@ const CASES: Readonly<
   metadata,
   sdk,
   tls,
+  walrus,
   auth,
 }
 

@@ -66,6 +66,7 @@ function shell(text: string, env: Readonly<Record<string, string>> = {}): Promis
         EASTGUARD_CLUSTER_PORT: cluster,
         EASTGUARD_DATA_PORT: data,
         EASTGUARD_HTTP_PORT: http,
+        EASTGUARD_WALRUS_PORT: '0',
         // Few, so that nothing takes long.
         EASTGUARD_METADATA_SHARDS: '16',
         ...env,

@@ -93,6 +93,7 @@ function script(words: string, env: Readonly<Record<string, string>> = {}): Prom
         EASTGUARD_CLUSTER_PORT: String(port + 1),
         EASTGUARD_DATA_PORT: String(port + 2),
         EASTGUARD_HTTP_PORT: String(port + 3),
+        EASTGUARD_WALRUS_PORT: '0',
         ...env,
       },
     }

@@ -27,6 +27,8 @@ export const IDENTITY_KEYS = {
     most: 1_000_000_000,
     section: 'Identity and addresses',
     what: 'The broker id that Kafka and Walrus clients see. It is fixed when the broker joins and is never reused. 0 takes the next free number.',
+    raising: 'also raises the numbers that later brokers get automatically',
+    lowering: 'may pick a number that is taken, and the broker then does not start',
   },
   display_name: {
     kind: 'text',
