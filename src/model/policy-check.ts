@@ -11,6 +11,7 @@ import {
   MIB,
   PARTITIONS_MAX,
   RANGE_MODES,
+  REPLICATION_MODES,
   TIERS,
   TIMESTAMP_TYPES,
   type TopicPolicy,
@@ -43,6 +44,7 @@ const BOUNDS: readonly (readonly [NumberKey, Bounds])[] = [
   ['retentionBytes', { min: MIB, max: Number.MAX_SAFE_INTEGER, unlimited: true }],
   ['segmentBytes', { min: 64 * 1024, max: 16 * 1024 * MIB }],
   ['segmentEntries', { min: 1, max: 100_000_000 }],
+  ['segmentRecords', { min: 1, max: Number.MAX_SAFE_INTEGER }],
   ['segmentMs', { min: 1000, max: 365 * 24 * 3600 * 1000 }],
   ['maxMessageBytes', { min: 1024, max: BATCH_BYTES_MAX }],
   ['producerIdExpiryMs', { min: 1000, max: 365 * 24 * 3600 * 1000 }],
@@ -86,6 +88,8 @@ export function checkPolicy(policy: TopicPolicy): void {
   if (policy.timestampType !== undefined) mustBeOneOf(policy, 'timestampType', TIMESTAMP_TYPES)
   mustBeOneOf(policy, 'rangeMode', RANGE_MODES)
   if (policy.leaderRotation !== undefined) mustBeOneOf(policy, 'leaderRotation', LEADER_ROTATIONS)
+  if (policy.replicationMode !== undefined)
+    mustBeOneOf(policy, 'replicationMode', REPLICATION_MODES)
   if (policy.idempotence !== undefined) mustBeOneOf(policy, 'idempotence', IDEMPOTENCE_MODES)
   checkCompaction(policy)
 }

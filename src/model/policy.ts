@@ -7,6 +7,7 @@ export const RANGE_MODES = ['auto', 'fixed'] as const
 type RangeMode = (typeof RANGE_MODES)[number]
 export const IDEMPOTENCE_MODES = ['optional', 'required'] as const
 export const LEADER_ROTATIONS = ['sticky', 'round-robin'] as const
+export const REPLICATION_MODES = ['fixed', 'auto'] as const
 export const TIMESTAMP_TYPES = ['create', 'log_append'] as const
 export const CLEANUP_POLICIES = ['delete', 'compact', 'compact,delete'] as const
 export const TIERS = ['low', 'standard', 'critical'] as const
@@ -46,6 +47,10 @@ export interface TopicPolicy {
   readonly timestampType?: (typeof TIMESTAMP_TYPES)[number]
   /** `round-robin` passes leadership to the next broker at each planned roll. Default: `sticky`. */
   readonly leaderRotation?: (typeof LEADER_ROTATIONS)[number]
+  /** A segment rolls once it holds this many records of one partition. */
+  readonly segmentRecords?: number
+  /** With `auto`, the replication factor follows the cluster's size, up to the default. */
+  readonly replicationMode?: (typeof REPLICATION_MODES)[number]
   /** `required` refuses writes that are not idempotent with acks all. Default: `optional`. */
   readonly idempotence?: (typeof IDEMPOTENCE_MODES)[number]
   /** `compact` keeps the newest record of each key. `delete`, the default, applies retention. */

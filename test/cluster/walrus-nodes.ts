@@ -78,15 +78,21 @@ export class WalrusNodes {
   /** Waits until node `id` sees `alive` brokers, replicated metadata and a leader for every range. */
   async available(id: number = 1, alive: number = 3): Promise<void> {
     const sdk = this.sdk(id)
-    await until('the cluster', async () => {
-      const { brokers, issues, shards, shardsLed } = await sdk.admin().describeCluster()
-      const full = brokers.filter((broker) => broker.state === 'alive' && broker.shards === shards)
-      return (
-        full.length === alive &&
-        shardsLed === shards &&
-        issues.every(({ kind }) => alive < 3 && kind !== 'unavailable')
-      )
-    }).finally(() => sdk.close())
+    try {
+      await until('the cluster', async () => {
+        const { brokers, issues, shards, shardsLed } = await sdk.admin().describeCluster()
+        const full = brokers.filter(
+          (broker) => broker.state === 'alive' && broker.shards === shards,
+        )
+        return (
+          full.length === alive &&
+          shardsLed === shards &&
+          issues.every(({ kind }) => alive < 3 && kind !== 'unavailable')
+        )
+      })
+    } finally {
+      await sdk.close()
+    }
   }
 
   async send(id: number, ...commands: string[]): Promise<string[]> {

@@ -16,6 +16,8 @@ const GOOD: TopicPolicy = {
   timestampType: 'log_append',
   idempotence: 'required',
   leaderRotation: 'round-robin',
+  segmentRecords: 2048,
+  replicationMode: 'auto',
   cleanupPolicy: 'compact,delete',
   deleteRetentionMs: 0,
   minCompactionLagMs: 1000,

@@ -31,7 +31,7 @@ export class AutoReplication {
     this.roles = roles
     for (const topicId of unchecked) {
       const topic = metadata.state.topics.get(topicId)
-      const isAuto = topic && isSystemTopic(topic.name)
+      const isAuto = topic && (isSystemTopic(topic.name) || topic.policy.replicationMode === 'auto')
       const changes = isAuto && replicationChange(topic, metadata.state.nodes, this.options)
       if (changes) yield [topic, changes]
       else unchecked.delete(topicId)

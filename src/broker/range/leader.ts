@@ -199,7 +199,7 @@ export class RangeLeader implements RangeRole {
     context.totals.bytes += batch.length
     context.partitionMeter.record(copy, partition, batch.length)
     copy.context.replicaIndex.writes.record(copy.key, batch.length)
-    if (this.isFull(log, now)) this.roll('full')
+    if (this.isFull(log, now) || this.reachesRecordLimit(entry, now)) this.roll('full')
     return true
   }
 
@@ -212,6 +212,14 @@ export class RangeLeader implements RangeRole {
     const { open, topic } = this.copy
     const { minInsyncReplicas } = topic.policy
     return `${this.copy.name} has ${open.replicas.length} replicas, min_insync_replicas is ${minInsyncReplicas}`
+  }
+
+  private reachesRecordLimit(entry: Entry, now: number): boolean {
+    const limit = this.copy.topic.policy.segmentRecords
+    if (limit === undefined || now < this.rollAfterMs) return false
+    const { open, range } = this.copy
+    const first = open.firstOffsets[entry.partition - range.firstPartition] ?? 0
+    return entry.baseOffset + entry.recordCount - first >= limit
   }
 
   private isFull(log: SegmentLog, now: number): boolean {

@@ -29,6 +29,7 @@ const BATCH_SEGMENT_SHARE = 0.01
 const POLICY: Partial<TopicPolicy> = {
   partitions: 1,
   leaderRotation: 'round-robin',
+  replicationMode: 'auto',
   retentionMs: -1,
   retentionBytes: -1,
   segmentBytes: 16 * 1024 * MIB,
@@ -75,7 +76,7 @@ export async function register(session: Session, name: string, deadline: Deadlin
   }
   const existing = await findTopic(session, name, deadline)
   if (existing !== undefined) return checkPartitions(existing)
-  const policy = { ...POLICY, segmentEntries: settings.maxSegmentEntries }
+  const policy = { ...POLICY, segmentRecords: settings.maxSegmentEntries }
   const request = { name, policy, creationToken: '', ifNotExists: true }
   try {
     await deadline.retry(METADATA_LEADER, () => broker.topics.create(context, request))
@@ -136,7 +137,7 @@ interface PayloadGroup {
 /** Packs the first requests into as many batches as one forwarded call carries. */
 function groupPayloads(requests: readonly WalrusRequest[], policy: TopicPolicy): PayloadGroup[] {
   const bytesMax = Math.min(BATCH_BYTES, policy.maxMessageBytes)
-  const recordsMax = (policy.segmentEntries ?? Infinity) * BATCH_SEGMENT_SHARE
+  const recordsMax = (policy.segmentRecords ?? Infinity) * BATCH_SEGMENT_SHARE
   const groups: PayloadGroup[] = []
   for (const { payload } of requests) {
     const bytes = recordBytesMax(null, payload)

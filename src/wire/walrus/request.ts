@@ -24,14 +24,15 @@ export function parseRequest(body: Uint8Array | undefined): WalrusRequest | stri
   }
   let end = text.length
   while (WHITE_SPACE.test(text.charAt(end - 1))) end--
-  const [command, topic, rest] = text.slice(0, end).split(' ', 3)
+  const [command, topic, rest, more] = text.slice(0, end).split(' ', 4)
   if (command === 'METRICS') return { command, topic: '', payload: EMPTY }
   if (command !== 'PUT' && command !== 'GET' && command !== 'REGISTER' && command !== 'STATE') {
     return 'unknown command'
   }
   if (topic === undefined) return `${command} requires a topic`
   if (command !== 'PUT') return { command, topic, payload: EMPTY }
-  if (rest === undefined) return 'PUT requires a payload'
+  // `PUT  x`, with two spaces, has only one argument.
+  if ((topic === '' ? more : rest) === undefined) return 'PUT requires a payload'
   const trimmedBytes = end === text.length ? 0 : utf8(text.slice(end)).length
   const start = body.indexOf(SPACE, command.length + 1) + 1
   return { command, topic, payload: body.subarray(start, body.length - trimmedBytes) }

@@ -85,10 +85,11 @@ test('a client certificate decides the user, without falling back to walrus_user
     })
     t.after(() => cluster.stop())
     const sdk = new EastGuard({ ...options, seeds: cluster.seeds })
-    await sdk
-      .access()
-      .createUser('app', PASSWORD)
-      .finally(() => sdk.close())
+    try {
+      await sdk.access().createUser('app', PASSWORD)
+    } finally {
+      await sdk.close()
+    }
     const send = async (command: string, name?: string): Promise<string> => {
       const own = name === undefined ? undefined : await issue({ name, issuer })
       const streams = clientStreams({ ...options.tls, cert: own?.cert, key: own?.key })
