@@ -14,6 +14,7 @@ export type {
   ClientLog,
   ClientOptions,
   ClusterInfo,
+  CompactOptions,
   ConsumeFrom,
   Consumer,
   ConsumerBatch,
@@ -45,9 +46,11 @@ export { keyHash as xxh32 } from './client/key-hash.ts'
 export type * from './client/pipeline/api.ts'
 export type * from './client/run/api.ts'
 export * from './client/serialization.ts'
+export type * from './client/table-api.ts'
 export type { TlsOptions } from './client/tls-options.ts'
 export type { Grant, Identity, Quota, UserInfo, Verdict } from './model/access/types.ts'
 export type { BrokerUsage } from './model/broker-usage.ts'
+export type { CompactionProgress } from './model/compaction.ts'
 export type { BrokerView, NodeRole, RangeView, SegmentView, TopicView } from './model/metadata.ts'
 export type { GroupKind, GroupMember, GroupSummary } from './model/offsets.ts'
 export type { Acks, Tier, TopicPolicy } from './model/policy.ts'

@@ -196,6 +196,12 @@ export const ERRORS = {
     meaning: 'the batch uses an unsupported format, codec or attribute',
     hint: 'send record batches v2 with a known codec and no transaction',
   },
+  KEY_REQUIRED: {
+    number: 53,
+    retriable: false,
+    meaning: 'a record for a compacted topic has no key',
+    hint: 'give every record a key',
+  },
   NOT_ENOUGH_REPLICAS: {
     number: 43,
     retriable: true,

@@ -6,6 +6,7 @@ import type { ShardAt } from '../wire/peer/segments.ts'
 import { TopicService } from './admin/topic-service.ts'
 import type { BrokerApi } from './api.ts'
 import type { BrokerOptions } from './common/options.ts'
+import { Compactor } from './compaction/compactor.ts'
 import { makeContext } from './context.ts'
 import { LocalReplicas } from './control/local-replicas.ts'
 import { DataPlane } from './data-plane.ts'
@@ -29,6 +30,7 @@ import { Channels } from './replication/channels.ts'
 import { Router } from './routing/router.ts'
 import { type Services, secureApi } from './secure-api.ts'
 import { clusterApi } from './service/cluster.ts'
+import { compactionRequester } from './service/compact.ts'
 import { recordDeleter } from './service/delete-records.ts'
 import { GroupService } from './service/groups.ts'
 import { LocalPartitions } from './service/local-partitions.ts'
@@ -62,6 +64,7 @@ export class Broker {
   private readonly staleWatch: StaleReplicaMonitor
   private readonly data: DataPlane
   private readonly repairs: SegmentRepairer
+  private readonly compactor: Compactor
   private readonly scrubber: Scrubber
   private readonly maintenance: MaintenanceScheduler
   private readonly systemMaintenance: SystemMaintenance
@@ -124,8 +127,12 @@ export class Broker {
       this.runtimes.add(new TopicRuntime(this.context, topic, true))
       this.repairs.onTopicChanged(topic, undefined)
     }
+    this.compactor = new Compactor(options, parts, context, runtimes, this.data.calls)
     this.unlisten = parts.metadata.onChange((changed) => {
-      for (const topicId of changed) this.lifecycle.onTopicChanged(topicId)
+      for (const topicId of changed) {
+        this.lifecycle.onTopicChanged(topicId)
+        this.compactor.onTopicChanged(topicId)
+      }
     })
     this.scrubber = new Scrubber(context, options, parts.ports, () => repairs.fetched)
     this.maintenance = new MaintenanceScheduler(context, options, runtimes, parts.wallClocks)
@@ -168,6 +175,7 @@ export class Broker {
         topics,
         store,
         scrubber,
+        compact: compactionRequester(topics, records, this.data.calls),
         deleteRecords: recordDeleter(topics, records, parts.metadata),
         pendingDrop: (topicId) => this.lifecycle.dropping.get(topicId),
       }),
@@ -201,6 +209,7 @@ export class Broker {
     if (this.stopped) return
     this.stopped = true
     this.unlisten()
+    this.compactor.stop()
     this.kafkaGroups.stop()
     this.systemMaintenance.stop()
     // The tasks awaited below may be waiting for a segment to be sealed.

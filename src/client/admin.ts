@@ -4,6 +4,7 @@ import { toHex } from '../base/bytes.ts'
 import { EastGuardError } from '../base/errors.ts'
 import type { BrokerUsage } from '../model/broker-usage.ts'
 import { FORCE_END_DRY_RUN } from '../model/cluster-admin.ts'
+import type { CompactionProgress } from '../model/compaction.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { NodeRole, RangeView, TopicView } from '../model/metadata.ts'
 import type { GroupSummary } from '../model/offsets.ts'
@@ -34,6 +35,7 @@ import type {
   Admin,
   CallOptions,
   ClusterInfo,
+  CompactOptions,
   CreatedTopic,
   CreateTopicOptions,
   ForceableEnd,
@@ -54,6 +56,7 @@ import {
 } from './arguments.ts'
 import { signalOption, timeoutOption } from './call-options.ts'
 import type { Cluster } from './cluster.ts'
+import { compactAndWait } from './compact.ts'
 import { deleteRecordsBefore } from './delete-records.ts'
 import { deleteGroup, describeGroup, resetOffsets } from './group-admin.ts'
 import type {
@@ -350,6 +353,12 @@ export class ClusterAdmin implements Admin {
     const count = route.view.policy.partitions
     const partitions = chosen ?? Array.from({ length: count }, (_, i) => i)
     return offsetsAt(this.cluster, route, partitions, position, deadline)
+  }
+
+  async compactTopic(topic: string, options: CompactOptions = {}): Promise<CompactionProgress> {
+    const given = optionalObject('the options argument of compactTopic', options)
+    checkNames('compactTopic', given, [...CALL_OPTIONS, 'onProgress'])
+    return compactAndWait(this.cluster, topicArgument(topic), given, () => this.deadlineOf(given))
   }
 
   async deleteRecords(

@@ -4,6 +4,7 @@
 import type { Codec } from '../base/codec.ts'
 import type { EastGuardError } from '../base/errors.ts'
 import type { BrokerUsage } from '../model/broker-usage.ts'
+import type { CompactionProgress } from '../model/compaction.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { BrokerView, NodeRole, RangeIssue, RangeView, TopicView } from '../model/metadata.ts'
 import type { GroupSummary } from '../model/offsets.ts'
@@ -21,6 +22,7 @@ import type {
 } from './group-admin-api.ts'
 import type { Pipeline, PipelineOptions } from './pipeline/api.ts'
 import type { Deserializers, Serializers } from './serialization.ts'
+import type { Table, TableOptions } from './table-api.ts'
 import type { TlsOptions } from './tls-options.ts'
 
 /** Options common to all admin calls. */
@@ -224,6 +226,10 @@ export interface ConsumerBatch<K = Uint8Array, V = Uint8Array> {
   readonly highWatermark: number
 }
 
+export interface CompactOptions extends CallOptions {
+  readonly onProgress?: (progress: CompactionProgress) => void
+}
+
 export type PolicyChanges = Partial<Omit<TopicPolicy, 'partitions' | 'ranges' | 'rangeMode'>>
 
 export interface CreateTopicOptions extends CallOptions {
@@ -288,6 +294,8 @@ export interface Client extends AsyncDisposable {
   pipeline<K = Uint8Array, V = Uint8Array, OutK = Data, OutV = Data>(
     options: PipelineOptions<K, V, OutK, OutV>,
   ): Pipeline
+  /** A live view of the newest value of each key. */
+  table(topic: string, options?: TableOptions): Table
   admin(): Admin
   /** Manages users, grants and tokens. The options apply to each of its calls. */
   access(options?: CallOptions): Access
@@ -358,6 +366,8 @@ export interface Admin {
   /** Rejects with UNKNOWN_TOPIC, TOPIC_PROTECTED. */
   deleteTopic(name: string, options?: CallOptions): Promise<void>
   alterTopic(name: string, changes: PolicyChanges, options?: CallOptions): Promise<TopicView>
+  /** Compacts everything written so far, except what `minCompactionLagMs` protects, and waits. */
+  compactTopic(topic: string, options?: CompactOptions): Promise<CompactionProgress>
   /** Deletes the records before an offset, a time or the end. Returns the new start offsets. */
   deleteRecords(
     topic: string,

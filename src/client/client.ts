@@ -35,6 +35,8 @@ import { producerSettings } from './producer/settings.ts'
 import { deserializing } from './record-conversion.ts'
 import { RunningConsumer } from './run/running-consumer.ts'
 import type { Deserializers, Serializers } from './serialization.ts'
+import { TopicTable } from './table.ts'
+import type { Table, TableOptions } from './table-api.ts'
 
 const CLIENT_PORT_DEFAULT = 2921
 const SEED_DEFAULT = '127.0.0.1:2921'
@@ -66,7 +68,7 @@ const OPTIONS = z.object({
 
 export class EastGuardClient implements Client {
   private readonly cluster: Cluster
-  private readonly open = new Set<Producer | Consumer | GroupConsumer | Pipeline>()
+  private readonly open = new Set<Producer | Table | Consumer | GroupConsumer | Pipeline>()
   private closing: Promise<void> | undefined
 
   /** Throws INVALID_ARGUMENT. */
@@ -125,6 +127,13 @@ export class EastGuardClient implements Client {
     )
     this.open.add(pipeline)
     return pipeline
+  }
+
+  table(topic: string, options: TableOptions = {}): Table {
+    this.checkOpen()
+    const table: Table = new TopicTable(this.cluster, topic, options, () => this.open.delete(table))
+    this.open.add(table)
+    return table
   }
 
   admin(): Admin {

@@ -30,6 +30,7 @@ export interface Entry {
   readonly entryNumber: number
   readonly partition: number
   readonly baseOffset: number
+  /** The number of offsets covered. A compacted batch has fewer records. */
   readonly recordCount: number
   readonly logTimeMs: number
   readonly highWatermark: number

@@ -11,6 +11,20 @@ export interface SegmentKey {
   readonly segment: number
 }
 
+/** Generation g is stored as segment GENERATION_BASE + g, which no range reaches by rolling. */
+export const GENERATION_BASE: number = 10 ** 15
+
+/** The number in a segment's key. Each generation has its own, so two can never be confused. */
+export function storageNumber({
+  segment,
+  generation,
+}: {
+  readonly segment: number
+  readonly generation?: number
+}): number {
+  return generation === undefined ? segment : GENERATION_BASE + generation
+}
+
 /** The opposite of `keyText`. */
 export function parseKeyText(text: string): SegmentKey {
   const [id = '', range, segment] = text.split('/')

@@ -50,6 +50,7 @@ export interface ServerSettings
       | 'retentionCheckMs'
       | 'offsetsRetentionMs'
       | 'scrub'
+      | 'compaction'
       | 'producerIdExpiryMs'
     > {
   readonly host: string

@@ -133,6 +133,10 @@ export class FakeClient implements Client {
     throw new EastGuardError('END_NOT_FORCED', 'its end can be found without that')
   }
 
+  table(): never {
+    throw new Error('the fake client has no tables')
+  }
+
   access(): never {
     throw new EastGuardError('AUTH_DISABLED', 'authentication is off on this broker')
   }
@@ -171,6 +175,7 @@ export class FakeClient implements Client {
         const topic = find(name)
         return { ...topic, policy: { ...topic.policy, partitions } }
       },
+      compactTopic: () => Promise.reject(new Error('the fake client cannot compact')),
       deleteRecords: () => Promise.reject(new Error('the fake client cannot delete records')),
       describeTopic: async (name) => find(name),
       describeReplicas: async (topic) => this.replicaViews(topic),

@@ -142,6 +142,10 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
     autoBalance: config.autoBalance === 'on',
     offsetsRetentionMs: config.offsetsRetentionMs,
     retentionCheckMs: config.retentionCheckMs,
+    compaction: {
+      memoryBytes: config.compactionMemoryBytes,
+      bytesPerSecond: config.compactionBytesPerSecond,
+    },
     scrub: { intervalMs: config.scrubIntervalMs, bytesPerSecond: config.scrubBytesPerSecond },
     producerIdExpiryMs: config.producerIdExpiryMs,
     drainTimeoutMs: config.drainTimeoutMs,

@@ -2,12 +2,13 @@
 
 import type { Topic } from '../../core/metadata/types.ts'
 import type { SegmentView, TopicView } from '../../model/metadata.ts'
+import { storageNumber } from '../../model/segment-key.ts'
 import type { LogStore } from '../../storage/types.ts'
 
 export function withLocalSizes(topic: Topic, store: Pick<LogStore, 'find'>): TopicView {
   const { topicId } = topic
   const held = (range: number, view: SegmentView): SegmentView => {
-    const log = store.find({ topicId, range, segment: view.segment })
+    const log = store.find({ topicId, range, segment: storageNumber(view) })
     return log === undefined || log.damage !== undefined || log.verifier.fault !== undefined
       ? view
       : { ...view, held: { entries: log.durableEnd, bytes: log.bytes } }

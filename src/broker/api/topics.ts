@@ -1,5 +1,6 @@
 // The topic administration calls of BrokerApi.
 
+import type { CompactionStatus } from '../../model/compaction.ts'
 import type { TopicView } from '../../model/metadata.ts'
 import type { TopicPolicy } from '../../model/policy.ts'
 import type { TopicRef } from '../metadata/types.ts'
@@ -35,6 +36,12 @@ export interface TopicsApi {
     ref: TopicRef,
     before: readonly { readonly partition: number; readonly offset: number | 'latest' }[],
   ): Promise<readonly { readonly partition: number; readonly offset: number }[]>
+  /** Starts compaction if `endOffsets` is empty. Repeat with the returned ones until it is done. */
+  compact(
+    context: RequestContext,
+    ref: TopicRef,
+    endOffsets: readonly number[],
+  ): Promise<CompactionStatus>
   /** A linearizable read, including the sizes of the segments stored on this broker. */
   describe(context: RequestContext, ref: TopicRef): Promise<TopicView>
   /** For routing: falls back to local metadata if the shard leader does not respond promptly. */

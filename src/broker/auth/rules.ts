@@ -23,6 +23,7 @@ export const TOPIC_RULES: Rules<TopicsApi> = {
   deleteRecords: audited(([ref]) => [onTopic('delete', ref)]),
   // The current tier decides, so lowering it needs a grant that names the topic.
   alter: audited(([ref]) => [onTopic('reshape', ref)]),
+  compact: requires(([ref]) => [onTopic('reshape', ref)]),
   addPartitions: audited(([ref]) => [onTopic('reshape', ref)]),
   describe: requires(([ref]) => [onTopic('describe', ref)]),
   route: requires(([ref]) => [onTopic('describe', ref)]),

@@ -82,6 +82,10 @@ export interface BrokerOptions extends ReplicationOptions {
   readonly offsetsRetentionMs?: number | undefined
   /** Absent: no background scrub, and no rate limit for requested ones. */
   readonly scrub?: { readonly intervalMs: number; readonly bytesPerSecond: number } | undefined
+  /** Absent: a small key map and no rate limit. */
+  readonly compaction?:
+    | { readonly memoryBytes: number; readonly bytesPerSecond: number }
+    | undefined
   readonly producerIdExpiryMs: number
   /** This node's boot count, including the current boot. */
   readonly boot: number

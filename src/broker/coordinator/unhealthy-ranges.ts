@@ -3,6 +3,7 @@
 
 import type { Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { storageNumber } from '../../model/segment-key.ts'
 
 export interface ClusterStatus {
   alive(node: NodeId): boolean
@@ -53,7 +54,9 @@ export function findUnhealthySegments(
   const unhealthy: { range: number; segment: number }[] = []
   const wanted = Math.min(topic.policy.replicationFactor, facts.healthy)
   for (const { range, segments } of topic.ranges) {
-    for (const { segment, state, replicas, digest } of segments) {
+    for (const one of segments) {
+      const { state, replicas, digest } = one
+      const segment = storageNumber(one)
       if (state !== 'sealed') continue
       const short = replicas.length !== topic.policy.replicationFactor && wanted > replicas.length
       const many = replicas.length > topic.policy.replicationFactor

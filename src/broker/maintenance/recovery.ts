@@ -2,7 +2,7 @@
 // high watermarks and writes missing seals.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
+import { isObsolete, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment-key.ts'
@@ -25,7 +25,7 @@ export async function finishDeletions(
   const dropped: SegmentKey[] = []
   for (const key of store.keys()) {
     const topic = metadata.state.topics.get(key.topicId)
-    if (topic !== undefined && includes(key.topicId) && isDropped(topic, key)) dropped.push(key)
+    if (topic !== undefined && includes(key.topicId) && isObsolete(topic, key)) dropped.push(key)
   }
   for (const topicId of await store.topics()) {
     if (metadata.state.topics.has(topicId) || metadata.isDeferred(topicId) || !includes(topicId))
@@ -34,15 +34,6 @@ export async function finishDeletions(
     await store.dropTopic(topicId)
   }
   if (dropped.length > 0) await store.dropSegments(dropped)
-}
-
-/** True only if the metadata proves the drop. A segment that it does not list yet is kept. */
-function isDropped(topic: Topic, key: SegmentKey): boolean {
-  if (key.range >= topic.nextRange) return false
-  const range = rangeByNumber(topic, key.range)
-  if (range === undefined) return true
-  const first = range.segments[0]
-  return first !== undefined && key.segment < first.segment
 }
 
 /**

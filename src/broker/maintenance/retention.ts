@@ -42,7 +42,7 @@ function dropOld(topic: Topic, now: number, below: Map<number, number>): void {
 }
 
 /** Undefined while the segment is open. */
-function sealedAtMs(topic: Topic, range: Range, index: number): number | undefined {
+export function sealedAtMs(topic: Topic, range: Range, index: number): number | undefined {
   const segment = range.segments[index] as Segment
   if (segment.state === 'open') return undefined
   const successor = range.segments[index + 1]

@@ -6,11 +6,11 @@
 // deleted only after a linearizable metadata read.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { openOf, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
+import { isObsolete, openOf, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import { lastSegment } from '../../core/metadata/topic.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { keyText, type SegmentKey } from '../../model/segment-key.ts'
+import { keyText, type SegmentKey, storageNumber } from '../../model/segment-key.ts'
 import { DiskError } from '../../ports/disk.ts'
 import { changedSegments } from '../metadata/changed-segments.ts'
 import type { RangeContext } from '../range/context.ts'
@@ -123,14 +123,13 @@ export class StorageGarbageCollector {
   private mayBeNeeded(topic: Topic, key: SegmentKey, token: string): boolean {
     const range = rangeByNumber(topic, key.range)
     if (range === undefined) return key.range >= topic.nextRange
-    const first = range.segments[0]?.segment ?? 0
     const segment = segmentByNumber(range, key.segment)
-    if (segment === undefined) return key.segment >= first
+    if (segment === undefined) return !isObsolete(topic, key)
     // While the segment is open, a roll that refers to this tail may still commit.
     return segment.state === 'open' || segment.tail?.token === token
   }
 
-  /** Deletes the local copies of segments that retention has dropped. */
+  /** Deletes the local copies of segments that retention or compaction has removed. */
   private removeExpired(topic: Topic, before: Topic): void {
     const { topicId } = topic
     const fell = before.ranges.some((old) => {
@@ -138,12 +137,8 @@ export class StorageGarbageCollector {
       if (now === old) return false
       return now === undefined || (now.segments[0]?.segment ?? 0) > (old.segments[0]?.segment ?? 0)
     })
-    if (!fell) return
-    const dropped = this.context.store.keys(topicId).filter((key) => {
-      if (key.range >= topic.nextRange) return false
-      const range = rangeByNumber(topic, key.range)
-      return range === undefined || key.segment < (range.segments[0]?.segment ?? 0)
-    })
+    if (!fell && topic.compaction === before.compaction) return
+    const dropped = this.context.store.keys(topicId).filter((key) => isObsolete(topic, key))
     if (dropped.length > 0)
       this.logFailure(this.context.store.dropSegments(dropped), 'dropped segments')
   }
@@ -151,7 +146,7 @@ export class StorageGarbageCollector {
   /** Deletes the local copy of a sealed segment that is verified on other brokers only. */
   private removeIfReassigned(topic: Topic, { range }: Range, segment: Segment): void {
     const { topicId } = topic
-    const key = { topicId, range, segment: segment.segment }
+    const key = { topicId, range, segment: storageNumber(segment) }
     if (!this.isElsewhere(segment) || this.context.store.find(key) === undefined) return
     const text = keyText(key)
     if (this.removing.has(text)) return

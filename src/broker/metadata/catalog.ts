@@ -1,5 +1,6 @@
 import type { MetadataView } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { storageNumber } from '../../model/segment-key.ts'
 import type { Catalog, CatalogSegment } from '../../storage/types.ts'
 
 /** The log store's view of the metadata: the segments assigned to `node`. */
@@ -13,9 +14,10 @@ export function catalogOf(state: MetadataView, node: NodeId): Catalog {
 function* segmentsOf(state: MetadataView, node: NodeId): Generator<CatalogSegment> {
   for (const { topicId, ranges } of state.topics.values()) {
     for (const { range, segments } of ranges) {
-      for (const { segment, endEntry, replicas } of segments) {
+      for (const segment of segments) {
+        const { endEntry, replicas } = segment
         if (!replicas.includes(node)) continue
-        const key = { topicId, range, segment }
+        const key = { topicId, range, segment: storageNumber(segment) }
         const elsewhere = replicas.length > 1
         yield endEntry === undefined ? { key, elsewhere } : { key, endEntry, elsewhere }
       }

@@ -3,6 +3,7 @@
 
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
+import { storageNumber } from '../../model/segment-key.ts'
 
 interface SegmentOfRange {
   readonly range: Range
@@ -18,7 +19,7 @@ export function* changedSegments(
     const old = before === undefined ? undefined : rangeByNumber(before, range.range)
     if (old === range) continue
     for (const segment of range.segments) {
-      if (old !== undefined && segmentByNumber(old, segment.segment) === segment) continue
+      if (old !== undefined && segmentByNumber(old, storageNumber(segment)) === segment) continue
       yield { range, segment }
     }
   }

@@ -4,6 +4,7 @@ import { rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { MetadataView, Range, Segment, Topic } from '../../core/metadata/types.ts'
 import { RangeState } from '../../core/producers/range-state.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { storageNumber } from '../../model/segment-key.ts'
 import type { SegmentFacts } from '../../storage/repair/types.ts'
 
 /** Segments whose only replica is on `node`. Others can be restored from a peer. */
@@ -14,7 +15,7 @@ export function segmentFacts(state: MetadataView, node: NodeId): readonly Segmen
       for (const [at, segment] of range.segments.entries()) {
         if (segment.replicas.length > 1 || !segment.replicas.includes(node)) continue
         found.push({
-          key: { topicId: topic.topicId, range: range.range, segment: segment.segment },
+          key: { topicId: topic.topicId, range: range.range, segment: storageNumber(segment) },
           topicName: topic.name,
           firstPartition: range.firstPartition,
           firstOffsets: segment.firstOffsets,

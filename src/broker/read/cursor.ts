@@ -15,7 +15,9 @@ import {
 import type { Range, Segment } from '../../core/metadata/types.ts'
 import { isHole } from '../../model/batch/hole.ts'
 import type { Entry } from '../../model/entry.ts'
+import { isCompacted } from '../../model/policy.ts'
 import { redirectError } from '../../model/redirect.ts'
+import { GENERATION_BASE, storageNumber } from '../../model/segment-key.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { Watcher } from '../common/sinks.ts'
 import type { RangeContext } from '../range/context.ts'
@@ -24,12 +26,13 @@ import type { RangeReplica } from '../range/range-replica.ts'
 import { isPastForcedEnd } from '../range/segment-sealer.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { FileReads, ReadAccount } from './file-reads.ts'
+import { refreshMetadata } from './metadata-freshness.ts'
 import type { PartitionReader } from './partition-reader.ts'
 import { isStale } from './staleness.ts'
 
 export type CursorDeps = Pick<
   RangeContext,
-  'damaged' | 'leased' | 'metadata' | 'nodeId' | 'reachable' | 'store'
+  'clock' | 'damaged' | 'leased' | 'metadata' | 'nodeId' | 'reachable' | 'store'
 >
 
 const NOTHING: readonly Entry[] = []
@@ -170,16 +173,39 @@ export class Cursor implements PartitionReader {
       if (broken !== undefined) throw broken
       return NOTHING
     }
+    const refreshing = this.refreshGenerations()
+    return refreshing === undefined
+      ? this.read(maxBytes)
+      : refreshing.then(() => this.next(maxBytes))
+  }
+
+  /** A live replica of the open segment is in touch with the cluster and needs no barrier. */
+  private refreshGenerations(): Promise<void> | undefined {
+    const { runtime } = this
+    if (!isCompacted(runtime.topic.policy) || this.tailError === undefined) return undefined
+    return refreshMetadata(this.context, runtime)?.catch(() => {
+      throw this.redirectToReplicas(
+        segmentAt(runtime.topic, this.partition, this.offset)?.segment ?? this.openSegment(),
+      )
+    })
+  }
+
+  private read(maxBytes: number): readonly Entry[] | Promise<readonly Entry[]> {
     if (this.log !== undefined) {
       const entries = this.log.readCached(this.partition, this.offset, maxBytes)
       if (entries === undefined) return this.readFile(this.log, maxBytes)
-      if (entries.length > 0) return entries
+      if (entries.length > 0) return this.fromCache(this.log, entries)
     }
     this.log = this.locate()
     const entries = this.log.readCached(this.partition, this.offset, maxBytes)
     if (entries === undefined) return this.readFile(this.log, maxBytes)
     if (entries.length === 0) throw this.missing(this.log)
-    return entries
+    return this.fromCache(this.log, entries)
+  }
+
+  /** Only compaction puts holes in the cache. */
+  private fromCache({ key }: SegmentLog, entries: readonly Entry[]): readonly Entry[] {
+    return key.segment < GENERATION_BASE ? entries : this.withoutHoles(entries)
   }
 
   seek(offset: number): void {
@@ -283,7 +309,7 @@ export class Cursor implements PartitionReader {
   logOf({ range }: Range, wanted: Segment): SegmentLog | undefined {
     const { topicId, name } = this.runtime.topic
     const { segment, endEntry, replicas } = wanted
-    const log = this.context.store.find({ topicId, range, segment })
+    const log = this.context.store.find({ topicId, range, segment: storageNumber(wanted) })
     const whole =
       endEntry === undefined ||
       ((log?.highWatermark ?? 0) >= endEntry &&

@@ -1,7 +1,7 @@
 // Offset lookup (ListOffsets): earliest, latest, or the first record at or after a timestamp. A
 // search by time finds the batch by its maximum timestamp, then decodes it to find the record.
 
-import { segmentsOf } from '../../core/metadata/lookup.ts'
+import { type SegmentOfPartition, segmentsOf } from '../../core/metadata/lookup.ts'
 import { maxTimestamp } from '../../model/batch/header.ts'
 import { NO_REDIRECT, redirectError } from '../../model/redirect.ts'
 import type { SegmentLog } from '../../storage/types.ts'
@@ -38,8 +38,9 @@ export async function offsetByTime(
     const message = `this broker has no metadata for segment ${fromSegment} yet`
     throw redirectError('NOT_REPLICA', message, NO_REDIRECT)
   }
+  const resumeAt = resumeSegment(segments, fromSegment)
   for (const { range, segment, firstOffset, endOffset } of segments) {
-    if (segment.segment < fromSegment || endOffset === firstOffset) continue
+    if (segment.segment < resumeAt || endOffset === firstOffset) continue
     // The log start offset can advance during the search.
     if (endOffset !== undefined && endOffset <= cursor.logStart) continue
     const log = cursor.logOf(range, segment)
@@ -58,6 +59,12 @@ export async function offsetByTime(
   if (broken !== undefined) throw broken
   // No match. Return the high watermark from before the search; a newer one could skip a match.
   return { offset: known, timestamp: -1 }
+}
+
+/** Compaction may have combined the segment with earlier ones since the search reached it. */
+function resumeSegment(segments: readonly SegmentOfPartition[], fromSegment: number): number {
+  const covering = segments.findLast(({ segment }) => segment.segment <= fromSegment)?.segment
+  return covering?.generation === undefined ? fromSegment : covering.segment
 }
 
 async function firstInSegment(

@@ -3,7 +3,7 @@
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { SCRUB_OUTCOMES, type ScrubFinding, type ScrubStatus } from '../../model/scrub.ts'
-import type { SegmentKey } from '../../model/segment-key.ts'
+import { type SegmentKey, storageNumber } from '../../model/segment-key.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { DamageTracker } from './damage-tracker.ts'
@@ -75,7 +75,7 @@ export class ScrubPass {
       const keys = ranges.flatMap(({ range, segments }) =>
         segments
           .filter(({ replicas }) => replicas.includes(nodeId))
-          .map(({ segment }) => ({ topicId, range, segment })),
+          .map((segment) => ({ topicId, range, segment: storageNumber(segment) })),
       )
       for (const key of keys) {
         targets.push({ topic: name, key })

@@ -11,7 +11,7 @@ import type { Segment, Topic } from '../../core/metadata/types.ts'
 import type { Entry } from '../../model/entry.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { InspectAnswer } from '../../model/segment-ends.ts'
-import { keyText, type SegmentKey } from '../../model/segment-key.ts'
+import { keyText, type SegmentKey, storageNumber } from '../../model/segment-key.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { LogFields } from '../../ports/log.ts'
 import type { SegmentLog } from '../../storage/types.ts'
@@ -67,7 +67,7 @@ export class SegmentRepairer {
     const { topicId } = topic
     for (const { range, segment } of changedSegments(topic, before)) {
       if (segment.endEntry === undefined) continue
-      this.checkSegment({ topicId, range: range.range, segment: segment.segment }, segment)
+      this.checkSegment({ topicId, range: range.range, segment: storageNumber(segment) }, segment)
     }
   }
 
@@ -100,6 +100,8 @@ export class SegmentRepairer {
       if (!seals.has(key)) seals.seal(key, log, endEntry)
       return
     }
+    // An output that was recovered before its compaction committed has no high watermark yet.
+    if (segment.generation !== undefined && isComplete(log, endEntry)) log?.advance(endEntry)
     if (isComplete(log, endEntry) || this.sources(segment).length === 0) return
     const text = keyText(key)
     if (this.jobs.has(text)) return

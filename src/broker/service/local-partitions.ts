@@ -9,7 +9,9 @@ import { reachable } from '../admin/describe-cluster.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { ProduceSink } from '../common/sinks.ts'
+import { KeyChecker } from '../compaction/key-check.ts'
 import type { MetadataLog } from '../metadata/types.ts'
+import type { RangeLeader } from '../range/leader.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { Cursor, type CursorDeps } from '../read/cursor.ts'
@@ -30,9 +32,13 @@ interface Dependencies {
 export class LocalPartitions {
   private readonly deps: Dependencies
   private readonly decompression = new DecompressionBudget()
+  private readonly keys: KeyChecker
 
   constructor(deps: Dependencies) {
     this.deps = deps
+    this.keys = new KeyChecker(deps.ports, this.decompression, () => {
+      if (!deps.isStopped()) deps.context.store.commit()
+    })
   }
 
   /** See RecordsApi.produce. */
@@ -65,7 +71,37 @@ export class LocalPartitions {
       sink.refused(slot, error.code, error.message, redirectIn(error))
       return
     }
+    if (this.keys.applies(runtime.topic, partition)) {
+      this.produceKeyed(
+        runtime,
+        partition,
+        batch,
+        leastKeyHash,
+        greatestKeyHash,
+        acks,
+        timeoutMs,
+        sink,
+        slot,
+      )
+      return
+    }
     leader.produce(partition, batch, leastKeyHash, greatestKeyHash, acks, timeoutMs, sink, slot)
+  }
+
+  private produceKeyed(
+    runtime: TopicRuntime,
+    ...request: Parameters<RangeLeader['produce']>
+  ): void {
+    const [partition, batch, , , , , sink, slot] = request
+    this.keys.check(runtime.topic, partition, batch, (fault) => {
+      if (fault !== undefined) return sink.refused(slot, fault.code, fault.message)
+      // Leadership may have moved during the check.
+      const leader =
+        runtime.deleted || this.deps.isStopped() ? undefined : runtime.leaderOf(partition)
+      if (leader !== undefined) return leader.produce(...request)
+      const error = this.routingError(runtime, partition)
+      sink.refused(slot, error.code, error.message, redirectIn(error))
+    })
   }
 
   /** Opens a reader whose file reads are charged to `client`. */

@@ -12,6 +12,7 @@ interface Dependencies {
   readonly topics: TopicService
   readonly store: LogStore
   readonly deleteRecords: TopicsApi['deleteRecords']
+  readonly compact: TopicsApi['compact']
   readonly scrubber: Scrubber
   /** The removal of a deleted topic's local files, if it has not completed. */
   readonly pendingDrop: (topicId: TopicId) => Promise<void> | undefined
@@ -21,6 +22,7 @@ export function topicsApi({
   topics,
   store,
   deleteRecords,
+  compact,
   scrubber,
   pendingDrop,
 }: Dependencies): TopicsApi {
@@ -42,6 +44,7 @@ export function topicsApi({
     },
     addPartitions: (_context, ref, total) => topics.addPartitions(ref, total),
     deleteRecords,
+    compact,
     async describe(_context, ref) {
       const topic = await topics.findFresh(ref)
       await scrubber.files.check(topic)

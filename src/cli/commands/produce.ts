@@ -22,6 +22,7 @@ const LINE_BYTES_MAX: number = 64 * MIB
 
 interface ProduceOptions {
   readonly keyField?: number
+  readonly tombstone?: true
   readonly delimiter: string
   readonly file?: string
   readonly partition?: number
@@ -36,6 +37,7 @@ export function addProduceCommand(program: Command, context: () => CommandContex
     .argument('<topic>')
     .option('--key-field <N>', 'the key is the N-th field of the line, from 1', wholeNumber(1))
     .option('--delimiter <C>', 'field separator', '\t')
+    .option('--tombstone', 'write null values; the key is the whole line, or its --key-field')
     .option('--file <path>', 'read this file instead of standard input')
     .option('--partition <P>', 'write to this partition', wholeNumber(0))
     .addOption(new Option('--codec <codec>', 'compression').choices(CODECS).default('none'))
@@ -57,7 +59,7 @@ async function produce(
   options: ProduceOptions,
 ): Promise<void> {
   const { out, client, signal, call } = context
-  const { keyField, delimiter, partition } = options
+  const { keyField, delimiter, partition, tombstone } = options
   const keys = keyField === undefined ? undefined : new KeyField(keyField, delimiter, out)
   const input = inputOf(context, options.file)
   // Fail fast on an unreachable cluster or unknown topic; the producer would keep retrying.
@@ -80,9 +82,14 @@ async function produce(
       const records: ProducerRecord[] = []
       for (const line of lines) {
         if (++lineNumber === 1) warnAboutFormat(out, line)
-        const key = keys === undefined ? null : keys.keyOf(line, lineNumber)
+        const key =
+          keys === undefined
+            ? tombstone
+              ? wholeLineKey(line)
+              : null
+            : keys.keyOf(line, lineNumber)
         if (key === undefined) continue
-        records.push({ topic, key, value: line, partition })
+        records.push({ topic, key, value: tombstone ? null : line, partition })
         bytes += line.length + 1
       }
       if (records.length > 0) await feeder.send(records)
@@ -107,6 +114,12 @@ async function produce(
   const seconds = (performance.now() - started) / 1000
   if (out.json) await out.document({ topic, records: feeder.stored, bytes, seconds })
   else out.note(`${plural(feeder.stored, 'record')} stored in ${seconds.toFixed(1)} s`)
+}
+
+/** Drops the CR of a CRLF line end. Undefined for an empty line. */
+function wholeLineKey(line: Uint8Array): Uint8Array | undefined {
+  const key = line.at(-1) === 0x0d ? line.subarray(0, -1) : line
+  return key.length > 0 ? key : undefined
 }
 
 function inputOf({ stdin }: CommandContext, file: string | undefined): Readable {

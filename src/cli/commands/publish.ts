@@ -4,9 +4,11 @@ import { type Command, Option } from 'commander'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { ACKS, type Acks } from '../../model/policy.ts'
 import type { CommandContext } from '../context.ts'
+import { UsageError } from '../failure.ts'
 
 interface PublishOptions {
   readonly acks?: Acks
+  readonly tombstone?: true
 }
 
 /** Longer than a fail-over, but short enough for interactive use. */
@@ -18,23 +20,36 @@ export function addPublishCommand(program: Command, context: () => CommandContex
     .description('write one record and wait until it is stored')
     .argument('<topic>')
     .argument('<key>', "decides the partition; '' writes a record without a key")
-    .argument('<message>')
+    .argument('[message]')
+    .option('--tombstone', 'write a null value, which deletes the key from a compacted topic')
     .addOption(new Option('--acks <acks>', "default: the topic's").choices(ACKS))
-    .action(async (topic: string, key: string, value: string, options: PublishOptions) => {
-      const { out, client, signal, call } = context()
-      // Fail fast on an unreachable cluster or unknown topic; the producer would keep retrying.
-      await client.admin().describeTopic(topic, call)
-      await using producer = client.producer({
-        lingerMs: 0,
-        maxBatchBytes: BATCH_BYTES_MAX,
-        deliveryTimeoutMs: DELIVERY_TIMEOUT_MS,
-        ...(options.acks === undefined ? {} : { acks: options.acks }),
-      })
-      const place = await producer.send({ topic, key: key === '' ? null : key, value }, { signal })
-      if (out.json) {
-        const { partition, offset, timestamp } = place
-        await out.document({ topic, partition, offset, timestamp_ms: timestamp })
-      } else if (place.offset < 0) await out.line(`sent to partition ${place.partition}`)
-      else await out.line(`stored in partition ${place.partition} at offset ${place.offset}`)
-    })
+    .action(
+      async (topic: string, key: string, message: string | undefined, options: PublishOptions) => {
+        const value = message ?? null
+        if (options.tombstone && (value !== null || key === ''))
+          throw new UsageError('--tombstone needs a key and no message')
+        if (!options.tombstone && value === null)
+          throw new UsageError(
+            "missing required argument 'message'; to delete the key, add --tombstone",
+          )
+        const { out, client, signal, call } = context()
+        // Fail fast on an unreachable cluster or unknown topic; the producer would keep retrying.
+        await client.admin().describeTopic(topic, call)
+        await using producer = client.producer({
+          lingerMs: 0,
+          maxBatchBytes: BATCH_BYTES_MAX,
+          deliveryTimeoutMs: DELIVERY_TIMEOUT_MS,
+          ...(options.acks === undefined ? {} : { acks: options.acks }),
+        })
+        const place = await producer.send(
+          { topic, key: key === '' ? null : key, value },
+          { signal },
+        )
+        if (out.json) {
+          const { partition, offset, timestamp } = place
+          await out.document({ topic, partition, offset, timestamp_ms: timestamp })
+        } else if (place.offset < 0) await out.line(`sent to partition ${place.partition}`)
+        else await out.line(`stored in partition ${place.partition} at offset ${place.offset}`)
+      },
+    )
 }

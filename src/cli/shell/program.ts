@@ -3,6 +3,7 @@
 
 import type { Command } from 'commander'
 import { addClusterCommands } from '../commands/cluster.ts'
+import { addCompactCommand } from '../commands/compact.ts'
 import { addConsumeCommand } from '../commands/consume.ts'
 import { addDeleteRecordsCommand } from '../commands/delete-records.ts'
 import { addForceEndCommand } from '../commands/force-end.ts'
@@ -51,6 +52,7 @@ export function buildProgram(
   addGroupCommands(program, give)
   addClusterCommands(program, give)
   addDeleteRecordsCommand(program, give)
+  addCompactCommand(program, give)
   addForceEndCommand(program, give)
   addScrubCommand(program, give)
   addPublishCommand(program, give)

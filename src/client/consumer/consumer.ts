@@ -174,7 +174,10 @@ export class LogConsumer implements Consumer {
       const last = records.at(-1)
       const whole = unpacking === undefined || unpacking.done
       if (whole) this.opened = undefined
-      const nextOffset = whole || last === undefined ? taken.nextOffset : last.offset + 1
+      // A compacted batch can extend past the offset to stop at.
+      const batchEnd =
+        unpacking === undefined ? taken.nextOffset : Math.min(taken.nextOffset, from.end)
+      const nextOffset = whole || last === undefined ? batchEnd : last.offset + 1
       if (records.length > 0) return { from, epoch, records, nextOffset, highWatermark }
       if (whole) from.position = nextOffset
     }

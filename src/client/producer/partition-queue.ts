@@ -48,6 +48,7 @@ const NOT_STORED_CODES: ReadonlySet<string> = new Set([
   'UNKNOWN_PRODUCER_ID',
   'UNKNOWN_TOPIC',
   'UNSUPPORTED_BATCH',
+  'KEY_REQUIRED',
 ])
 
 export interface PartitionQueueOptions {

@@ -24,6 +24,14 @@ import {
   writeFoundCluster,
   writeSetNodeRole,
 } from './codec/cluster.ts'
+import {
+  readAbortCompaction,
+  readBeginCompaction,
+  readCommitCompaction,
+  writeAbortCompaction,
+  writeBeginCompaction,
+  writeCommitCompaction,
+} from './codec/compaction.ts'
 import { readMergeRange, readSplitRange, writeMergeRange, writeSplitRange } from './codec/ranges.ts'
 import {
   readDropSegments,
@@ -87,6 +95,9 @@ const CODECS: { readonly [K in CommandKind]: Codec<K> } = {
   AddNumberedNode: { number: 50, write: writeAddNumberedNode, read: readAddNumberedNode },
   SetNodeRole: { number: 15, write: writeSetNodeRole, read: readSetNodeRole },
   SettleSegment: { number: 16, version: 2, write: writeSettleSegment, read: readSettleSegment },
+  BeginCompaction: { number: 24, write: writeBeginCompaction, read: readBeginCompaction },
+  CommitCompaction: { number: 25, write: writeCommitCompaction, read: readCommitCompaction },
+  AbortCompaction: { number: 26, write: writeAbortCompaction, read: readAbortCompaction },
   AlterAccess: { number: 30, write: writeAlterAccess, read: readAlterAccess },
   BootstrapAdmin: { number: 31, write: writeBootstrapAdmin, read: readBootstrapAdmin },
 }

@@ -6,6 +6,7 @@ import type { AccessChange, ScramCredential } from '../../model/access/types.ts'
 import type { ClusterId, NodeId, TopicId } from '../../model/ids.ts'
 import type { NodeRole } from '../../model/metadata.ts'
 import type { TopicPolicy } from '../../model/policy.ts'
+import type { AbortCompaction, BeginCompaction, CommitCompaction } from './compaction-commands.ts'
 import type { Placement, Topic } from './types.ts'
 
 export interface CreateTopic {
@@ -207,6 +208,9 @@ export type Command =
   | ReassignSegment
   | DropSegments
   | SetLogStart
+  | BeginCompaction
+  | CommitCompaction
+  | AbortCompaction
   | AllocateProducerIds
   | FoundCluster
   | AddNode
@@ -240,6 +244,9 @@ interface Answers {
   AllocateProducerIds: { readonly first: number; readonly count: number }
   AlterAccess: { readonly changed: boolean }
   BootstrapAdmin: { readonly changed: boolean }
+  BeginCompaction: { readonly topic: Topic; readonly generation: number }
+  CommitCompaction: object
+  AbortCompaction: object
   FoundCluster: object
   AddNode: { readonly number: number }
   AddNumberedNode: object

@@ -23,7 +23,7 @@ function tilingFault(topic: Topic): string | undefined {
     : `the active ranges end at ${at} of ${topic.policy.partitions}`
 }
 
-function topicFault(topic: Topic): string | undefined {
+export function topicFault(topic: Topic): string | undefined {
   if (topic.logStartOffsets.length !== topic.policy.partitions) {
     return `${topic.logStartOffsets.length} log starts for ${topic.policy.partitions} partitions`
   }
@@ -63,7 +63,7 @@ function segmentFault(
   const before = segments[index - 1]
   const name = `segment ${one.segment}`
   if (one.segment < 1) return `${name}: numbers begin at 1`
-  if (before !== undefined && one.segment !== before.segment + 1)
+  if (before !== undefined && !follows(one, before))
     return `${name}: the previous segment is missing`
   if (one.state !== (sealed ? 'sealed' : 'open')) return `${name}: it is ${one.state}`
   if (sealed !== (one.endEntry !== undefined)) return `${name}: its end does not match its state`
@@ -73,6 +73,12 @@ function segmentFault(
   if (fault !== undefined) return `${name}: ${fault}`
   const back = one.firstOffsets.some((o, i) => o < (before?.firstOffsets[i] ?? 0))
   return back ? `${name}: a first offset decreases` : undefined
+}
+
+/** Compacted segments come first, and each may stand for several numbers. */
+function follows(one: Segment, before: Segment): boolean {
+  if (before.generation !== undefined) return one.segment > before.segment
+  return one.generation === undefined && one.segment === before.segment + 1
 }
 
 function settlementFault({ endEntry, digest, tail }: Segment): string | undefined {

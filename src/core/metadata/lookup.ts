@@ -1,6 +1,7 @@
 // Metadata lookups: a partition's active range and the segment that holds an offset. An offset
 // before a range's first segment is looked up in its parent range [I11].
 
+import { GENERATION_BASE, type SegmentKey, storageNumber } from '../../model/segment-key.ts'
 import type { Range, Segment, Topic } from './types.ts'
 
 /** A segment from one partition's point of view. */
@@ -28,10 +29,35 @@ export function activeRange(topic: Topic, partition: number): Range | undefined 
   return found !== undefined && partition < found.endPartition ? found : undefined
 }
 
+/** Finds a segment by the number in its key (see `storageNumber`). */
 export function segmentByNumber(range: Range, number: number): Segment | undefined {
-  // Numbers are dense within a range.
-  const first = range.segments[0]?.segment ?? 0
-  return range.segments[number - first]
+  const { segments } = range
+  if (number >= GENERATION_BASE) return segments.find((one) => storageNumber(one) === number)
+  // Compacted segments come first. The numbers of the others are consecutive.
+  const found = segments[segments.length - 1 - ((segments.at(-1)?.segment ?? 0) - number)]
+  return found?.generation === undefined ? found : undefined
+}
+
+/**
+ * Whether the metadata proves that retention or compaction has removed the segment for good. False
+ * for one that it does not list yet.
+ */
+export function isObsolete(topic: Topic, key: SegmentKey): boolean {
+  if (key.range >= topic.nextRange) return false
+  const range = rangeByNumber(topic, key.range)
+  if (range === undefined) return true
+  if (key.segment < GENERATION_BASE) {
+    const first = range.segments.find(({ generation }) => generation === undefined)
+    return first === undefined || key.segment < first.segment
+  }
+  const generation = key.segment - GENERATION_BASE
+  const { nextGeneration = 0, jobs = [] } = topic.compaction ?? {}
+  const isPending = jobs.some(
+    (job) => generation >= job.generation && generation < job.generation + job.outputs,
+  )
+  return (
+    generation < nextGeneration && !isPending && segmentByNumber(range, key.segment) === undefined
+  )
 }
 
 /** The open segment of an active range. */

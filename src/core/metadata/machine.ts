@@ -13,6 +13,7 @@ import {
   setNodeRole,
 } from './cluster.ts'
 import type { AllocateProducerIds, Command, Result } from './commands.ts'
+import { abortCompaction, beginCompaction, commitCompaction } from './compaction.ts'
 import { mergeRange, splitRange } from './ranges.ts'
 import { dropSegments, setLogStart } from './retention.ts'
 import { cancelEnd, reassignSegment, rollSegment, settleSegment } from './segments.ts'
@@ -113,6 +114,12 @@ function stepOf(state: MetadataState, command: Command): Step {
       return dropSegments(topic, command)
     case 'SetLogStart':
       return setLogStart(topic, command)
+    case 'BeginCompaction':
+      return beginCompaction(topic, command)
+    case 'CommitCompaction':
+      return commitCompaction(topic, command)
+    case 'AbortCompaction':
+      return abortCompaction(topic, command)
     default:
       return unreachable(command)
   }

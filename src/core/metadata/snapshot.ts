@@ -10,7 +10,8 @@
 //       u32 number, u32 first partition, u32 end partition, u32s parents, u32s children, u32 segments, then each:
 //         i64 number, i64 end entry (-1: open), replicas, first offsets, i64 opened at, u32 attempt, token,
 //         digest of the state, [from version 3: digest of the entries, bool tail, then i64 from, holders, token],
-//         [from version 4: bool size, then i64 bytes]
+//         [from version 4: bool size, then i64 bytes], [from version 5: bool, then i64 generation]
+//     [from version 5: bool, then the compaction state, see codec/compaction.ts]
 //
 // Topics are written in creation order, so equal states have equal bytes. Decoding checks the
 // invariants. Older versions are still read: 4 has a positional policy, 3 has no sizes, and 2 has
@@ -27,6 +28,7 @@ import {
 } from '../../model/id-bytes.ts'
 import { readAccess, writeAccess } from './codec/access.ts'
 import { readNodeRole, writeNodeRole } from './codec/cluster.ts'
+import { readCompactionState, writeCompactionState } from './codec/compaction.ts'
 import { readPolicy, readPositionalPolicy, writePolicy } from './codec/policy.ts'
 import {
   malformed,
@@ -114,6 +116,8 @@ function writeTopic(w: ByteWriter, topic: Topic): void {
   writeOffsets(w, topic.logStartOffsets)
   w.u32(topic.ranges.length)
   for (const range of topic.ranges) writeRange(w, range)
+  w.bool(topic.compaction !== undefined)
+  if (topic.compaction !== undefined) writeCompactionState(w, topic.compaction)
 }
 function readTopic(r: ByteReader, snapshot: number): Topic {
   const topicId = readTopicId(r)
@@ -136,6 +140,7 @@ function readTopic(r: ByteReader, snapshot: number): Topic {
     nextRange,
     logStartOffsets,
     creationToken,
+    ...(snapshot >= 5 && r.bool() && { compaction: readCompactionState(r) }),
   }
 }
 
@@ -164,6 +169,8 @@ function writeSegment(w: ByteWriter, segment: Segment): void {
   w.text(segment.digest).bool(segment.tail !== undefined)
   if (segment.tail !== undefined) writeTail(w, segment.tail)
   writeSize(w, segment.bytes)
+  w.bool(segment.generation !== undefined)
+  if (segment.generation !== undefined) w.i64(segment.generation)
 }
 function readSegment(r: ByteReader, snapshot: number): Segment {
   const segment = r.u53()
@@ -180,6 +187,7 @@ function readSegment(r: ByteReader, snapshot: number): Segment {
     digest: snapshot >= 3 ? r.text() : '',
     tail: snapshot >= 3 && r.bool() ? readTail(r) : undefined,
     ...(snapshot >= 4 && readSize(r)),
+    ...(snapshot >= 5 && r.bool() && { generation: r.u53() }),
   }
   return endEntry === OPEN ? { ...rest, state: 'open' } : { ...rest, state: 'sealed', endEntry }
 }

@@ -9,6 +9,7 @@
 // open, and is removed when retention drops its last segment.
 
 import type { User } from '../../model/access/types.ts'
+import type { CompactionState } from '../../model/compaction.ts'
 import type { ClusterId, NodeId, TopicId } from '../../model/ids.ts'
 import type { NodeRole, RangeView, SegmentView, TopicView } from '../../model/metadata.ts'
 
@@ -29,6 +30,8 @@ export interface Segment extends SegmentView {
   readonly digest: string
   /** Size of the entries including envelopes, if recorded when the segment was settled. */
   readonly bytes?: number
+  /** Set if compaction wrote the segment. Unique in the topic. */
+  readonly generation?: number
   /** Set while the replicas of an unsettled segment may lack its last entries. */
   readonly tail: Tail | undefined
 }
@@ -53,6 +56,8 @@ export interface Topic extends TopicView {
   readonly nextRange: number
   /** Idempotency token of the create request; empty if none. */
   readonly creationToken: string
+  /** Absent until the first compaction. */
+  readonly compaction?: CompactionState
 }
 
 /** Cluster properties that are fixed at founding. */

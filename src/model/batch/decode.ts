@@ -44,9 +44,9 @@ export interface StoredRecord {
 
 const NO_HEADERS: readonly RecordHeader[] = []
 
-/** The offset after the batch's last. */
+/** The offset after the batch's last, including records that compaction has removed. */
 export function batchEndOffset(batch: Uint8Array): number {
-  return baseOffset(batch) + recordCount(batch)
+  return baseOffset(batch) + getI32(batch, LAST_OFFSET_DELTA_AT) + 1
 }
 
 /** The records as they are stored, compressed when the batch's codec is not none. */

@@ -104,6 +104,7 @@ function brokerOptions(
     defaultReplicationFactor: settings.defaultReplicationFactor,
     offsetsRetentionMs: settings.offsetsRetentionMs,
     retentionCheckMs: settings.retentionCheckMs,
+    compaction: settings.compaction,
     scrub: settings.scrub,
     producerIdExpiryMs: settings.producerIdExpiryMs,
     heldBytesMax: settings.unflushedBytesMax,

@@ -1,6 +1,7 @@
 // Segment file inspection: reports the file's identity, blocks, first fault and digest.
 
 import { toHex } from '../../base/bytes.ts'
+import { recordCount } from '../../model/batch/header.ts'
 import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../../model/entry.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { isBad, readBlock } from './check.ts'
@@ -73,7 +74,7 @@ async function inspectBlocks(
       break
     }
     for (const entry of read.entries) {
-      records += entry.recordCount
+      records += recordCount(entry.batch)
       entryBytes += ENVELOPE_BYTES + entry.batch.length
       hash?.add(entry)
     }

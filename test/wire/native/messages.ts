@@ -3,6 +3,7 @@
 
 import fc from 'fast-check'
 import { ERRORS, type ErrorCode } from '../../../src/base/errors.ts'
+import { COMPACTION_PHASES } from '../../../src/model/compaction.ts'
 import type { NodeId, TopicId } from '../../../src/model/ids.ts'
 import {
   ISSUE_KINDS,
@@ -18,6 +19,7 @@ import { MEMBER_STATES } from '../../../src/model/swim.ts'
 import { addPartitions } from '../../../src/wire/native/add-partitions.ts'
 import { allocateProducerId } from '../../../src/wire/native/allocate-producer-id.ts'
 import { alterTopic } from '../../../src/wire/native/alter-topic.ts'
+import { compactTopic } from '../../../src/wire/native/compact-topic.ts'
 import { consume } from '../../../src/wire/native/consume.ts'
 import { consumeClose, consumeCredit } from '../../../src/wire/native/consume-credit.ts'
 import { createTopic } from '../../../src/wire/native/create-topic.ts'
@@ -415,6 +417,18 @@ export const MESSAGES: readonly MessageCase[] = [
         { maxLength: 4 },
       ),
       silent: fc.array(nodeId, { maxLength: 4 }),
+    }),
+  ),
+  messageCase(
+    'COMPACT_TOPIC',
+    compactTopic,
+    fc.record({ topicId, endOffsets: fc.array(i64) }),
+    fc.record({
+      phase: fc.constantFrom(...COMPACTION_PHASES),
+      bytesRead: i64,
+      bytesTotal: i64,
+      sealedBytes: i64,
+      endOffsets: fc.array(i64),
     }),
   ),
   messageCase(

@@ -3,6 +3,7 @@
 import { EastGuardError } from '../../../base/errors.ts'
 import type { BrokerApi, OffsetQuery, RequestContext } from '../../../broker/api.ts'
 import { allocateProducerId } from '../../../wire/native/allocate-producer-id.ts'
+import { compactTopic } from '../../../wire/native/compact-topic.ts'
 import { deleteRecords } from '../../../wire/native/delete-records.ts'
 import {
   AT_EARLIEST,
@@ -20,6 +21,9 @@ export const RECORD_HANDLERS: readonly HandlerEntry[] = [
   handler(deleteRecords, async (api, context, { topicId, partitions }) => ({
     partitions: await api.topics.deleteRecords(context, { topicId }, partitions),
   })),
+  handler(compactTopic, (api, context, { topicId, endOffsets }) =>
+    api.topics.compact(context, { topicId }, endOffsets),
+  ),
   handler(allocateProducerId, async (api, context) => ({
     producerId: await api.records.allocateProducerId(context),
     epoch: 0,

@@ -1,0 +1,261 @@
+// Schedules this broker's compaction jobs, one at a time. A job belongs to the leader of its first
+// partition.
+
+import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
+import { lastSegment } from '../../core/metadata/topic.ts'
+import type { Topic } from '../../core/metadata/types.ts'
+import { type CompactionProgress, overlap, type PartitionSpan } from '../../model/compaction.ts'
+import type { TopicId } from '../../model/ids.ts'
+import { isCompacted, MIB } from '../../model/policy.ts'
+import type { Timer } from '../../ports/clock.ts'
+import type { Counter } from '../../ports/metrics.ts'
+import { toEastGuardError } from '../common/errors.ts'
+import type { BrokerOptions } from '../common/options.ts'
+import { isAlone } from '../maintenance/maintenance-scheduler.ts'
+import type { BrokerParts } from '../parts.ts'
+import type { RangeContext } from '../range/context.ts'
+import type { TopicRuntimes } from '../range/topic-runtimes.ts'
+import { ScrubPacer } from '../repair/scrub-pacer.ts'
+import type { PeerCalls } from '../routing/peer-calls.ts'
+import { Job, type JobDeps } from './job.ts'
+import { type CompactionRequest, IS_COMPACTING, REQUEST, STATUS_MS } from './methods.ts'
+import {
+  firstDirtyOffset,
+  hasPendingWork,
+  inputsOf,
+  isDirty,
+  openReplicasOf,
+  type Plan,
+  planJobs,
+  totalBytes,
+} from './plan.ts'
+import { CompactionReplica } from './replica.ts'
+
+const DEFAULTS = { memoryBytes: 4 * MIB, bytesPerSecond: Number.POSITIVE_INFINITY }
+const RETRY_MS = 1000
+const RETRY_AFTER_ALERT_MS = 300_000
+/** Failures that need an operator. The others pass with a fail-over or a new plan. */
+const ALERTS: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
+  'STORAGE_FULL',
+  'DECODE_FAILED',
+  'DAMAGED',
+  'DISK_FAILED',
+  'INTERNAL',
+])
+
+interface Failure {
+  readonly error: EastGuardError
+  readonly retryAtMs: number
+}
+
+interface Tracked {
+  requested: readonly number[]
+  /** By the job's first partition. */
+  readonly failures: Map<number, Failure>
+}
+
+export class Compactor {
+  private readonly deps: JobDeps
+  private readonly options: BrokerOptions
+  private readonly runtimes: TopicRuntimes
+  private readonly topics = new Map<TopicId, Tracked>()
+  private readonly queue = new Set<TopicId>()
+  private readonly completed: Counter
+  private draining = false
+  private job: Job | undefined
+  private timer: Timer | undefined
+
+  constructor(
+    options: BrokerOptions,
+    parts: BrokerParts,
+    context: RangeContext,
+    runtimes: TopicRuntimes,
+    calls: PeerCalls,
+  ) {
+    const { memoryBytes, bytesPerSecond } = options.compaction ?? DEFAULTS
+    const { clock, metrics } = parts.ports
+    const pacer = new ScrubPacer(clock, bytesPerSecond)
+    const replica = new CompactionReplica(context, calls, pacer)
+    this.deps = { ...parts, calls, pacer, replica, memoryBytes }
+    this.options = options
+    this.runtimes = runtimes
+    this.completed = metrics.counter('eastguard_compactions_total', 'Completed compaction jobs')
+    metrics.gauge(
+      'eastguard_compactions_failing',
+      'Compaction jobs that need an operator',
+      () => [...this.topics.values()].flatMap(alertsOf).length,
+    )
+    calls.register(IS_COMPACTING, (topicId) => this.job?.plan.topic.topicId === topicId)
+    calls.register(REQUEST, (request) => this.onRequest(request))
+    for (const topicId of parts.metadata.state.topics.keys()) this.onTopicChanged(topicId)
+  }
+
+  onTopicChanged(topicId: TopicId): void {
+    const topic = this.topic(topicId)
+    const hasJobs = (topic?.compaction?.jobs.length ?? 0) > 0
+    if (topic === undefined || !(isCompacted(topic.policy) || hasJobs)) this.topics.delete(topicId)
+    else if (!this.topics.has(topicId)) {
+      this.topics.set(topicId, { requested: [], failures: new Map() })
+      this.schedule()
+    }
+  }
+
+  stop(): void {
+    this.timer?.cancel()
+    this.deps.pacer.stop()
+  }
+
+  private topic(topicId: TopicId): Topic | undefined {
+    return this.deps.metadata.state.topics.get(topicId)
+  }
+
+  private leads(topic: Topic, span: PartitionSpan): boolean {
+    return openReplicasOf(topic, span)[0] === this.options.nodeId
+  }
+
+  private plans(topic: Topic | undefined, assumeSettled?: boolean): Plan[] {
+    if (topic === undefined || !isCompacted(topic.policy)) return []
+    const nowMs = this.deps.wallClocks.earliest(isAlone(this.deps.metadata, this.options))
+    return planJobs(topic, nowMs, assumeSettled)
+  }
+
+  private schedule(): void {
+    this.timer ??= this.deps.ports.clock.after(this.options.retentionCheckMs, () => {
+      this.timer = undefined
+      for (const topicId of this.topics.keys()) this.queue.add(topicId)
+      void this.drain()
+      if (this.topics.size > 0) this.schedule()
+    })
+  }
+
+  private async drain(): Promise<void> {
+    if (this.draining) return
+    this.draining = true
+    const { pacer, ports } = this.deps
+    for (const topicId of this.queue) {
+      await pacer.sleep(0)
+      if (pacer.stopped) return
+      this.queue.delete(topicId)
+      await this.check(topicId).catch((err: unknown) => {
+        ports.log.info('a compaction check failed and will be repeated', { topicId, err })
+      })
+    }
+    this.draining = false
+  }
+
+  private async check(topicId: TopicId): Promise<void> {
+    await this.abortOrphans(topicId)
+    const tracked = this.topics.get(topicId)
+    if (tracked === undefined) return
+    const { requested, failures } = tracked
+    const due = this.plans(this.topic(topicId)).filter(
+      (plan) => this.leads(plan.topic, plan) && (isDirty(plan) || hasPendingWork(plan, requested)),
+    )
+    for (const partition of failures.keys()) {
+      if (!due.some((plan) => plan.firstPartition === partition)) failures.delete(partition)
+    }
+    for (const plan of due) {
+      const { retryAtMs = 0 } = failures.get(plan.firstPartition) ?? {}
+      const isTaken = plan.topic.compaction?.jobs.some((job) => overlap(job, plan)) ?? false
+      if (isTaken || this.deps.ports.clock.monotonic() < retryAtMs) continue
+      await this.run(plan, tracked)
+      if (this.deps.pacer.stopped) return
+      await this.abortOrphans(topicId)
+    }
+  }
+
+  /** Aborts jobs that have failed or lost their broker, which deletes their outputs. */
+  private async abortOrphans(topicId: TopicId): Promise<void> {
+    const { calls, metadata } = this.deps
+    const topic = this.topic(topicId)
+    if (topic?.compaction === undefined) return
+    for (const job of topic.compaction.jobs) {
+      if (job.owner !== calls.nodeId && !this.leads(topic, job)) continue
+      if (await calls.call(job.owner, IS_COMPACTING, topicId, STATUS_MS).catch(() => false))
+        continue
+      await metadata.propose({ kind: 'AbortCompaction', topicId, generation: job.generation })
+    }
+  }
+
+  private async run(plan: Plan, { failures }: Tracked): Promise<void> {
+    const { log, clock } = this.deps.ports
+    const { topic, firstPartition, endPartition } = plan
+    const fields = { topic: topic.name, firstPartition, endPartition }
+    this.job = new Job(this.deps, plan)
+    try {
+      await this.job.run()
+      failures.delete(firstPartition)
+      this.completed.add(1)
+      this.queue.add(topic.topicId)
+      log.info('compacted segments', {
+        ...fields,
+        bytesBefore: totalBytes(inputsOf(plan)),
+        bytesAfter: this.job.bytesWritten,
+      })
+    } catch (thrown) {
+      if (this.deps.pacer.stopped) return
+      const error = toEastGuardError(thrown)
+      const isAlert = needsOperator(error)
+      if (isAlert)
+        log.error('compaction failed; the old segments are kept', { ...fields, err: error })
+      else if (failures.get(firstPartition)?.error.code !== error.code) {
+        log.info('compaction was postponed', { ...fields, why: error.message })
+      }
+      const retryAtMs = clock.monotonic() + (isAlert ? RETRY_AFTER_ALERT_MS : RETRY_MS)
+      failures.set(firstPartition, { error, retryAtMs })
+    } finally {
+      this.job = undefined
+    }
+  }
+
+  private onRequest({
+    topicId,
+    endOffsets,
+    first,
+  }: CompactionRequest): Omit<CompactionProgress, 'sealedBytes'> {
+    const topic = this.topic(topicId)
+    const tracked = this.topics.get(topicId)
+    const idle = { bytesRead: 0, bytesTotal: 0 }
+    if (topic === undefined || tracked === undefined) return { phase: 'waiting', ...idle }
+    if (first) tracked.failures.clear()
+    const [alert] = alertsOf(tracked)
+    if (alert !== undefined) {
+      throw new EastGuardError(
+        alert.code,
+        `compaction of topic ${topic.name} failed: ${alert.message}`,
+        { hint: alert.hint },
+      )
+    }
+    tracked.requested = endOffsets
+    const unrolled = topic.active.filter((range) =>
+      lastSegment(range).firstOffsets.some(
+        (offset, i) => offset < (endOffsets[range.firstPartition + i] ?? 0),
+      ),
+    )
+    for (const { firstPartition } of unrolled) {
+      const leader = this.runtimes.get(topicId)?.leaderOf(firstPartition)
+      if (leader?.segment?.mayAppend === true && leader.copy.end > 0) leader.roll('old')
+    }
+    this.queue.add(topicId)
+    void this.drain()
+    const isPending =
+      unrolled.length > 0 ||
+      this.plans(topic, true).some((plan) => hasPendingWork(plan, endOffsets))
+    if (!isPending) {
+      const isClean = endOffsets.every(
+        (end, partition) => firstDirtyOffset(topic, partition) >= end,
+      )
+      return { phase: isClean ? 'done' : 'deferred', ...idle }
+    }
+    if (this.job?.plan.topic.topicId !== topicId) return { phase: 'waiting', ...idle }
+    return { phase: 'compacting', bytesRead: this.job.bytesRead, bytesTotal: this.job.bytesTotal }
+  }
+}
+
+export function needsOperator({ code }: EastGuardError): boolean {
+  return ALERTS.has(code)
+}
+
+function alertsOf({ failures }: Tracked): EastGuardError[] {
+  return [...failures.values()].map(({ error }) => error).filter(needsOperator)
+}

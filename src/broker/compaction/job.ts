@@ -1,0 +1,240 @@
+// Runs one plan: reserves generation numbers, writes the outputs and commits the switch.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { checkpointOf, replicasNeeded } from '../../core/metadata/compaction.ts'
+import type { CompactedSegment, Replacement } from '../../core/metadata/compaction-commands.ts'
+import { type SegmentOfPartition, segmentsOf } from '../../core/metadata/lookup.ts'
+import { type CleanerCheckpoint, partitionsOf } from '../../model/compaction.ts'
+import type { Entry } from '../../model/entry.ts'
+import type { NodeId } from '../../model/ids.ts'
+import { isCompacted } from '../../model/policy.ts'
+import { storageNumber } from '../../model/segment-key.ts'
+import { entriesBytes } from '../../wire/data/entries.ts'
+import type { BrokerParts } from '../parts.ts'
+import type { ScrubPacer } from '../repair/scrub-pacer.ts'
+import type { PeerCalls } from '../routing/peer-calls.ts'
+import { PartitionCleaner } from './cleaner.ts'
+import { KeyMap, seededHash } from './key-map.ts'
+import { CALL_MS, type InputPosition, READ_INPUT } from './methods.ts'
+import { OutputWriter } from './output.ts'
+import {
+  firstDirtyOffset,
+  firstFrom,
+  inputsOf,
+  openReplicasOf,
+  outputCount,
+  type Plan,
+  type RangePlan,
+  tombstoneHorizon,
+  totalBytes,
+} from './plan.ts'
+import type { CompactionReplica } from './replica.ts'
+
+const BATCH_BYTES = 64 * 1024
+
+export interface JobDeps extends Pick<BrokerParts, 'metadata' | 'ports' | 'wallClocks'> {
+  readonly calls: PeerCalls
+  readonly pacer: ScrubPacer
+  readonly replica: CompactionReplica
+  readonly memoryBytes: number
+}
+
+type Chain = readonly SegmentOfPartition[]
+
+export class Job {
+  readonly plan: Plan
+  readonly bytesTotal: number
+  bytesRead = 0
+  bytesWritten = 0
+  private readonly deps: JobDeps
+  private readonly cleaned = new Map<
+    number,
+    Pick<PartitionCleaner, 'cleanOffset' | 'keptTombstone'>
+  >()
+  private readonly failedSources = new Set<NodeId>()
+  private generation = 0
+  private nextOutput = 0
+
+  constructor(deps: JobDeps, plan: Plan) {
+    this.deps = deps
+    this.plan = plan
+    const inputs = inputsOf(plan)
+    // New segments are read twice.
+    this.bytesTotal = totalBytes([
+      ...inputs,
+      ...inputs.filter((one) => one.generation === undefined),
+    ])
+  }
+
+  /** After a failure, the caller aborts the job in the metadata. */
+  async run(): Promise<void> {
+    const { metadata, memoryBytes, ports, wallClocks } = this.deps
+    const { plan } = this
+    await this.begin()
+    const keys = new KeyMap(memoryBytes, seededHash(Math.floor(ports.random.float() * 2 ** 31)))
+    const replacements: Replacement[] = []
+    for (const one of plan.ranges) {
+      const inputs = one.inputs.map(({ segment }) => segment)
+      replacements.push({ range: one.range.range, inputs, outputs: await this.rewrite(one, keys) })
+    }
+    const nowMs = wallClocks.latest()
+    const result = await metadata.propose({
+      kind: 'CommitCompaction',
+      topicId: plan.topic.topicId,
+      generation: this.generation,
+      replacements,
+      checkpoints: partitionsOf(plan).map((partition) => this.checkpoint(partition, nowMs)),
+    })
+    if (!result.ok) throw new EastGuardError(result.code, result.message)
+  }
+
+  private async begin(): Promise<void> {
+    const { plan, deps } = this
+    const { topic, firstPartition, endPartition } = plan
+    const needed = replicasNeeded(topic, inputsOf(plan))
+    if (plan.ranges.some(({ range }) => openReplicasOf(topic, range).length < needed)) {
+      throw new EastGuardError('NOT_ENOUGH_REPLICAS', `compaction needs ${needed} live replicas`)
+    }
+    const result = await deps.metadata.propose({
+      kind: 'BeginCompaction',
+      topicId: topic.topicId,
+      firstPartition,
+      endPartition,
+      outputs: outputCount(plan),
+      owner: deps.calls.nodeId,
+    })
+    if (!result.ok) throw new EastGuardError(result.code, result.message)
+    this.generation = result.answer.generation
+    // Another job may have committed since the plan was made.
+    const { ranges } = result.answer.topic
+    const isCurrent = plan.ranges.every(({ range, inputs }) => {
+      const segments = ranges.find((one) => one.range === range.range)?.segments
+      return inputs.every(({ digest }, i) => segments?.[i]?.digest === digest)
+    })
+    if (!isCurrent) throw new EastGuardError('METADATA_CONFLICT', 'the segments have changed')
+  }
+
+  private async rewrite({ range, outputs }: RangePlan, keys: KeyMap): Promise<CompactedSegment[]> {
+    const { topic } = this.plan
+    const last = outputs.at(-1)
+    if (last === undefined) return []
+    const targets = outputs.map(({ segment, belowSegment }) => {
+      const generation = this.generation + this.nextOutput++
+      const fields = { segment, generation, firstOffsets: [] as number[], openedAtMs: 0 }
+      const key = { topicId: topic.topicId, range: range.range, segment: storageNumber(fields) }
+      return {
+        fields,
+        belowSegment,
+        writer: new OutputWriter(this.deps.calls, key, segment, openReplicasOf(topic, range)),
+      }
+    })
+    for (const partition of partitionsOf(range)) {
+      await this.pause(0)
+      const chain = segmentsOf(topic, partition)
+      const cleaner = this.cleaner(partition, chain, keys)
+      await cleaner.mapKeys(
+        firstDirtyOffset(topic, partition),
+        firstFrom(chain, last.belowSegment).firstOffset,
+      )
+      for (const { fields, belowSegment, writer } of targets) {
+        const { firstOffset, segment } = firstFrom(chain, fields.segment)
+        fields.firstOffsets.push(firstOffset)
+        // Retention takes this as the time when the previous output was sealed.
+        fields.openedAtMs = Math.max(fields.openedAtMs, segment.openedAtMs)
+        await cleaner.copy(firstOffset, firstFrom(chain, belowSegment).firstOffset, writer)
+      }
+      const { cleanOffset, keptTombstone } = cleaner
+      this.cleaned.set(partition, { cleanOffset, keptTombstone })
+    }
+    const segments: CompactedSegment[] = []
+    for (const { fields, writer } of targets)
+      segments.push({ ...fields, ...(await writer.finish()) })
+    for (const { bytes } of segments) this.bytesWritten += bytes
+    return segments
+  }
+
+  private cleaner(partition: number, chain: Chain, keys: KeyMap): PartitionCleaner {
+    const { topic } = this.plan
+    return new PartitionCleaner({
+      partition,
+      keys,
+      compute: this.deps.ports.compute,
+      logStart: topic.logStartOffsets[partition] ?? 0,
+      tombstoneHorizon: tombstoneHorizon(this.plan, checkpointOf(topic, partition)),
+      batchBytes: Math.min(BATCH_BYTES, topic.policy.maxMessageBytes),
+      read: (from, end) => this.batches(partition, chain, from, end),
+      pause: () => this.pause(0),
+    })
+  }
+
+  /** One tombstone deadline runs at a time; newer tombstones start theirs when it has passed. */
+  private checkpoint(partition: number, nowMs: number): CleanerCheckpoint {
+    const before = checkpointOf(this.plan.topic, partition)
+    const cleaned = this.cleaned.get(partition)
+    if (cleaned === undefined) return before
+    const { cleanOffset, keptTombstone } = cleaned
+    if (!keptTombstone) return { cleanOffset, tombstoneOffset: 0, tombstoneTimeMs: 0 }
+    if (tombstoneHorizon(this.plan, before) < before.tombstoneOffset)
+      return { ...before, cleanOffset }
+    return { cleanOffset, tombstoneOffset: cleanOffset, tombstoneTimeMs: nowMs }
+  }
+
+  private async *batches(
+    partition: number,
+    chain: Chain,
+    from: number,
+    end: number,
+  ): AsyncGenerator<Uint8Array> {
+    const { topicId } = this.plan.topic
+    let offset = from
+    for (const { range, segment, endOffset = 0 } of chain) {
+      while (offset < Math.min(end, endOffset)) {
+        const key = { topicId, range: range.range, segment: storageNumber(segment) }
+        const entries = await this.read({ key, partition, offset }, segment.replicas)
+        await this.pause(entriesBytes(entries))
+        for (const { batch, baseOffset, recordCount } of entries) {
+          if (recordCount === 0) continue
+          if (baseOffset > offset) throw missing(partition, offset)
+          offset = baseOffset + recordCount
+          yield batch
+        }
+      }
+    }
+  }
+
+  private async read(at: InputPosition, replicas: readonly NodeId[]): Promise<readonly Entry[]> {
+    const { calls, replica } = this.deps
+    const rank = (node: NodeId): number =>
+      node === calls.nodeId ? -1 : Number(this.failedSources.has(node))
+    let failure: unknown = missing(at.partition, at.offset)
+    for (const node of replicas.toSorted((a, b) => rank(a) - rank(b))) {
+      try {
+        const entries =
+          node === calls.nodeId
+            ? await replica.read(at)
+            : (await calls.call(node, READ_INPUT, at, CALL_MS)).entries
+        if (entries.some(({ recordCount }) => recordCount > 0)) return entries
+      } catch (error) {
+        failure = error
+        this.failedSources.add(node)
+      }
+    }
+    throw failure
+  }
+
+  /** Applies the rate limit, and throws if the job can no longer commit. */
+  private async pause(bytesRead: number): Promise<void> {
+    const { pacer, metadata } = this.deps
+    this.bytesRead = Math.min(this.bytesTotal, this.bytesRead + bytesRead)
+    await pacer.consume(bytesRead)
+    const topic = metadata.state.topics.get(this.plan.topic.topicId)
+    const isListed = topic?.compaction?.jobs.some((job) => job.generation === this.generation)
+    if (pacer.stopped || topic === undefined || isListed !== true || !isCompacted(topic.policy)) {
+      throw new EastGuardError('METADATA_CONFLICT', 'the job was cancelled')
+    }
+  }
+}
+
+function missing(partition: number, offset: number): EastGuardError {
+  return new EastGuardError('DAMAGED', `offset ${offset} of partition ${partition} is missing`)
+}

@@ -1,0 +1,108 @@
+// Refuses records without a key on compacted topics. A compressed batch is checked asynchronously,
+// and later batches of its partition wait behind it to keep their order.
+
+import type { DecompressionBudget } from '../../base/compression/budget.ts'
+import { messageOf } from '../../base/errors.ts'
+import { runStepsSync, runStepsYielding, type Steps } from '../../base/steps.ts'
+import { RecordReader, recordsSection } from '../../model/batch/decode.ts'
+import {
+  BATCH_HEADER_BYTES,
+  type BatchFault,
+  batchCodec,
+  batchFault,
+} from '../../model/batch/header.ts'
+import type { TopicView } from '../../model/metadata.ts'
+import { isCompacted, MIB } from '../../model/policy.ts'
+import type { BrokerPorts } from '../common/options.ts'
+
+const QUEUED_BYTES_MAX = 64 * MIB
+/** The memory of a queued check, apart from its batch. */
+const OVERHEAD_BYTES = 512
+const RECORDS_PER_STEP = 20_000
+
+type Verdict = BatchFault | undefined
+
+export class KeyChecker {
+  private readonly ports: BrokerPorts
+  private readonly budget: DecompressionBudget
+  private readonly commit: () => void
+  /** The last queued check of each partition. */
+  private readonly tails = new Map<string, Promise<void>>()
+  private queuedBytes = 0
+
+  constructor(ports: BrokerPorts, budget: DecompressionBudget, commit: () => void) {
+    this.ports = ports
+    this.budget = budget
+    this.commit = commit
+  }
+
+  /** Also true while checks from before a policy change are queued. */
+  applies({ policy, topicId }: TopicView, partition: number): boolean {
+    return isCompacted(policy) || (this.tails.size > 0 && this.tails.has(`${topicId}/${partition}`))
+  }
+
+  check(
+    topic: TopicView,
+    partition: number,
+    batch: Uint8Array,
+    done: (fault: Verdict) => void,
+  ): void {
+    const id = `${topic.topicId}/${partition}`
+    const previous = this.tails.get(id)
+    const isPlain = batch.length < BATCH_HEADER_BYTES || batchCodec(batch) === 'none'
+    if (previous === undefined && isPlain) {
+      return done(
+        batchFault(batch, topic.policy.maxMessageBytes) ?? runStepsSync(keyFault(topic, batch)),
+      )
+    }
+    if (this.queuedBytes >= QUEUED_BYTES_MAX) {
+      return done({ code: 'TOO_MANY_REQUESTS', message: "the broker's produce queue is full" })
+    }
+    this.queuedBytes += batch.length + OVERHEAD_BYTES
+    const tail = Promise.all([this.examine(topic, batch), previous]).then(([fault]) => {
+      this.queuedBytes -= batch.length + OVERHEAD_BYTES
+      if (this.tails.get(id) === tail) this.tails.delete(id)
+      done(fault)
+      this.commit()
+    })
+    this.tails.set(id, tail)
+  }
+
+  private async examine(topic: TopicView, batch: Uint8Array): Promise<Verdict> {
+    const fault = batchFault(batch, topic.policy.maxMessageBytes)
+    if (fault !== undefined || !isCompacted(topic.policy)) return fault
+    const { compute, clock } = this.ports
+    const codec = batchCodec(batch) ?? 'none'
+    return await this.budget
+      .run(async (maxBytes) => {
+        const records =
+          codec === 'none'
+            ? undefined
+            : await compute.decompress(codec, recordsSection(batch), maxBytes)
+        return await runStepsYielding(keyFault(topic, batch, records), clock)
+      })
+      .catch(corrupt)
+  }
+}
+
+function* keyFault({ name }: TopicView, batch: Uint8Array, records?: Uint8Array): Steps<Verdict> {
+  try {
+    const reader = new RecordReader(batch, records)
+    for (let record = reader.next(); record !== undefined; record = reader.next()) {
+      if (record.key === null) {
+        return {
+          code: 'KEY_REQUIRED',
+          message: `the topic ${name} is compacted, and the batch has a record without a key`,
+        }
+      }
+      if (reader.left > 0 && reader.left % RECORDS_PER_STEP === 0) yield
+    }
+    return undefined
+  } catch (error) {
+    return corrupt(error)
+  }
+}
+
+function corrupt(error: unknown): BatchFault {
+  return { code: 'CORRUPT_BATCH', message: messageOf(error) }
+}

@@ -1,0 +1,200 @@
+// Decides from the metadata what to compact. A job always starts at the beginning of its partitions.
+// It moves the records of split and merged ranges into their descendants, so the ancestors go away:
+//
+//   range 0 [1 2 3] ─┬─ range 1 [4 5 open]      range 1 [1* open]
+//                    └─ range 2 [4 open]    =>  range 2 [1* open]
+
+import { checkpointOf } from '../../core/metadata/compaction.ts'
+import {
+  activeRange,
+  rangeByNumber,
+  type SegmentOfPartition,
+  segmentsOf,
+} from '../../core/metadata/lookup.ts'
+import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
+import {
+  type CleanerCheckpoint,
+  overlap,
+  type PartitionSpan,
+  partitionsOf,
+} from '../../model/compaction.ts'
+import type { NodeId } from '../../model/ids.ts'
+import { compactionPolicy, hasRetention, type TopicPolicy } from '../../model/policy.ts'
+import { sealedAtMs } from '../maintenance/retention.ts'
+
+/** Outputs grow beyond `segment_bytes` rather than exceed about this many per range. */
+const OUTPUTS_TARGET = 64
+/** Retention drops whole segments, so an output combines at most this share of its limits. */
+const RETENTION_SHARE = 0.25
+
+/** An output replaces the segments numbered from `segment` to below `belowSegment`. */
+export interface PlannedOutput {
+  readonly segment: number
+  belowSegment: number
+}
+
+export interface RangePlan {
+  readonly range: Range
+  readonly inputs: readonly Segment[]
+  /** Empty for an ancestor. */
+  readonly outputs: readonly PlannedOutput[]
+}
+
+export interface Plan extends PartitionSpan {
+  readonly topic: Topic
+  readonly nowMs: number
+  readonly ranges: readonly RangePlan[]
+}
+
+/** The replicas of the open segment of the span's first partition, leader first. */
+export function openReplicasOf(topic: Topic, { firstPartition }: PartitionSpan): readonly NodeId[] {
+  return activeRange(topic, firstPartition)?.segments.at(-1)?.replicas ?? []
+}
+
+export function totalBytes(segments: readonly Segment[]): number {
+  return segments.reduce((sum, { bytes = 0 }) => sum + bytes, 0)
+}
+
+export function inputsOf({ ranges }: Plan): Segment[] {
+  return ranges.flatMap(({ inputs }) => inputs)
+}
+
+/** The first of a partition's segments that is numbered `segment` or higher. */
+export function firstFrom(
+  chain: readonly SegmentOfPartition[],
+  segment: number,
+): SegmentOfPartition {
+  // Outputs end before the open segment, so there always is one.
+  return chain.find((one) => one.segment.segment >= segment) as SegmentOfPartition
+}
+
+/** The possible jobs, on disjoint partitions. `assumeSettled` predicts those that are coming. */
+export function planJobs(topic: Topic, nowMs: number, assumeSettled: boolean = false): Plan[] {
+  const { minCompactionLagMs: lagMs } = compactionPolicy(topic.policy)
+  const eligible = (range: Range): readonly Segment[] => {
+    const end = range.segments.findIndex(({ digest, generation }, index) => {
+      const sealedMs = sealedAtMs(topic, range, index)
+      if (sealedMs === undefined || (digest === '' && !assumeSettled)) return true
+      return generation === undefined && lagMs > 0 && nowMs - sealedMs < lagMs
+    })
+    return end < 0 ? range.segments : range.segments.slice(0, end)
+  }
+  const ancestors = new Set(topic.ranges.filter((range) => eligible(range) === range.segments))
+  const lookUp = (numbers: readonly number[]): Range[] =>
+    numbers.flatMap((number) => rangeByNumber(topic, number) ?? [])
+  const isReachable = ({ parents }: Range): boolean =>
+    lookUp(parents).every((parent) => ancestors.has(parent))
+  // A merged range takes over both of its parents or neither.
+  for (let size = -1; size !== ancestors.size; ) {
+    size = ancestors.size
+    for (const range of ancestors) {
+      if (![range, ...lookUp(range.children)].every(isReachable)) ancestors.delete(range)
+    }
+  }
+  const ranges = topic.ranges.filter(isReachable).map((range): RangePlan => {
+    const inputs = eligible(range)
+    if (ancestors.has(range)) return { range, inputs, outputs: [] }
+    const sources = [...ancestors].filter((one) => overlap(one, range))
+    const sizes = [...sources, range].flatMap((source) =>
+      eligible(source).map((input, i) => ({
+        ...input,
+        sealedMs: sealedAtMs(topic, source, i) ?? 0,
+      })),
+    )
+    return { range, inputs, outputs: groupInputs(topic.policy, sizes) }
+  })
+  return connect(topic, nowMs, ranges).filter((plan) => inputsOf(plan).length > 0)
+}
+
+/** Ranges that share partitions belong to one job. */
+function connect(topic: Topic, nowMs: number, ranges: readonly RangePlan[]): Plan[] {
+  const groups: { firstPartition: number; endPartition: number; ranges: RangePlan[] }[] = []
+  for (const one of ranges.toSorted((a, b) => a.range.firstPartition - b.range.firstPartition)) {
+    const { firstPartition, endPartition } = one.range
+    const last = groups.at(-1)
+    if (last !== undefined && overlap(last, one.range)) {
+      last.endPartition = Math.max(last.endPartition, endPartition)
+      last.ranges.push(one)
+    } else groups.push({ firstPartition, endPartition, ranges: [one] })
+  }
+  return groups.map((group) => ({ ...group, topic, nowMs }))
+}
+
+function groupInputs(
+  policy: TopicPolicy,
+  inputs: readonly (Segment & { sealedMs: number })[],
+): PlannedOutput[] {
+  const share = (limit: number): number =>
+    hasRetention(policy) && limit >= 0 ? limit * RETENTION_SHARE : Number.POSITIVE_INFINITY
+  const wantedBytes = Math.max(policy.segmentBytes, totalBytes(inputs) / OUTPUTS_TARGET)
+  const bytesMax = Math.min(wantedBytes, share(policy.retentionBytes))
+  const outputs: PlannedOutput[] = []
+  let size = 0
+  let sinceMs = 0
+  for (const { segment, bytes = 0, openedAtMs, sealedMs } of inputs.toSorted(
+    (a, b) => a.segment - b.segment,
+  )) {
+    const last = outputs.at(-1)
+    size += bytes
+    const fits = size <= bytesMax && sealedMs - sinceMs <= share(policy.retentionMs)
+    // The parents of a merged range can have segments with the same number.
+    if (last !== undefined && (fits || segment < last.belowSegment)) last.belowSegment = segment + 1
+    else {
+      outputs.push({ segment, belowSegment: segment + 1 })
+      size = bytes
+      sinceMs = openedAtMs
+    }
+  }
+  return outputs
+}
+
+/** The offset below which tombstones may be removed; 0 if none may. */
+export function tombstoneHorizon({ topic, nowMs }: Plan, checkpoint: CleanerCheckpoint): number {
+  const { deleteRetentionMs } = compactionPolicy(topic.policy)
+  return nowMs - checkpoint.tombstoneTimeMs >= deleteRetentionMs ? checkpoint.tombstoneOffset : 0
+}
+
+/** The partition's first offset that is neither compacted nor deleted. */
+export function firstDirtyOffset(topic: Topic, partition: number): number {
+  return Math.max(checkpointOf(topic, partition).cleanOffset, topic.logStartOffsets[partition] ?? 0)
+}
+
+/** Whether enough new data, or enough small segments, have accumulated. */
+export function isDirty(plan: Plan): boolean {
+  const inputs = inputsOf(plan)
+  const dirty = inputs.filter(({ generation }) => generation === undefined)
+  if (inputs.length - outputCount(plan) >= OUTPUTS_TARGET) return true
+  const { minCleanableRatio } = compactionPolicy(plan.topic.policy)
+  return (
+    dirty.some(({ endEntry }) => endEntry !== 0) &&
+    totalBytes(dirty) >= minCleanableRatio * totalBytes(inputs)
+  )
+}
+
+export function outputCount({ ranges }: Plan): number {
+  return ranges.reduce((sum, { outputs }) => sum + outputs.length, 0)
+}
+
+/**
+ * Whether the job is due whatever the dirty ratio: to reach the `requested` offsets, to continue
+ * after the key map was full, to remove expired tombstones or to combine small outputs.
+ */
+export function hasPendingWork(plan: Plan, requested: readonly number[]): boolean {
+  const { topic } = plan
+  return plan.ranges.some(({ range, inputs, outputs }) => {
+    const last = outputs.at(-1)
+    if (last === undefined) return false
+    if (inputs.filter(({ generation }) => generation !== undefined).length >= 2 * outputs.length)
+      return true
+    return partitionsOf(range).some((partition) => {
+      if (tombstoneHorizon(plan, checkpointOf(topic, partition)) > 0) return true
+      const chain = segmentsOf(topic, partition)
+      const rewritten = chain.find(({ segment }) => segment.generation === undefined)?.firstOffset
+      const wanted = Math.max(rewritten ?? 0, requested[partition] ?? 0)
+      return (
+        firstDirtyOffset(topic, partition) <
+        Math.min(wanted, firstFrom(chain, last.belowSegment).firstOffset)
+      )
+    })
+  })
+}

@@ -1,0 +1,108 @@
+// A replica's part in a job: it serves inputs, and stores and verifies outputs.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { isObsolete, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
+import type { Entry } from '../../model/entry.ts'
+import { keyText, type SegmentKey } from '../../model/segment-key.ts'
+import type { SegmentLog } from '../../storage/types.ts'
+import { entriesBytes } from '../../wire/data/entries.ts'
+import type { RangeContext } from '../range/context.ts'
+import { isPastForcedEnd } from '../range/segment-sealer.ts'
+import type { ScrubPacer } from '../repair/scrub-pacer.ts'
+import type { PeerCalls } from '../routing/peer-calls.ts'
+import {
+  CHUNK_BYTES,
+  type Chunk,
+  type InputPosition,
+  READ_INPUT,
+  SEAL_OUTPUT,
+  WRITE_OUTPUT,
+} from './methods.ts'
+
+type ReplicaDeps = Pick<RangeContext, 'store' | 'metadata' | 'damaged'>
+
+const CAPACITY_POLL_MS = 20
+
+export class CompactionReplica {
+  private readonly context: ReplicaDeps
+  private readonly pacer: ScrubPacer
+  /** The outputs that were started in this boot. */
+  private readonly outputs = new WeakSet<SegmentLog>()
+
+  constructor(context: ReplicaDeps, calls: PeerCalls, pacer: ScrubPacer) {
+    this.context = context
+    this.pacer = pacer
+    calls.register(READ_INPUT, async (at) => ({ key: at.key, entries: await this.read(at) }))
+    calls.register(WRITE_OUTPUT, (chunk) => this.write(chunk))
+    calls.register(SEAL_OUTPUT, (key) => this.seal(key))
+  }
+
+  async read({ key, partition, offset }: InputPosition): Promise<readonly Entry[]> {
+    const { store, metadata } = this.context
+    const topic = metadata.state.topics.get(key.topicId)
+    const range = topic && rangeByNumber(topic, key.range)
+    const end = range && segmentByNumber(range, key.segment)?.endEntry
+    const log = store.find(key)
+    if (log === undefined || log.highWatermark !== end || isPastForcedEnd(log, end))
+      throw notStored(key)
+    try {
+      return await log.read(partition, offset, CHUNK_BYTES)
+    } catch (error) {
+      if (store.find(key) !== log) throw notStored(key)
+      if (log.damage !== undefined) this.context.damaged(key)
+      throw error
+    }
+  }
+
+  private async write({ key, entries }: Chunk): Promise<void> {
+    const { store } = this.context
+    if (entries[0]?.entryNumber === 0) await this.create(key)
+    for (;;) {
+      const log = this.output(key)
+      const room = store.room(entriesBytes(entries))
+      if (room === 'full') throw new EastGuardError('STORAGE_FULL', 'the disk of a replica is full')
+      if (room === 'ok') {
+        // The batches are views of a receive buffer.
+        await log.install(
+          entries.map((entry) => ({ ...entry, batch: new Uint8Array(entry.batch) })),
+        )
+        return
+      }
+      await this.pacer.sleep(CAPACITY_POLL_MS)
+    }
+  }
+
+  private async create(key: SegmentKey): Promise<void> {
+    const { store, metadata } = this.context
+    const topic = metadata.state.topics.get(key.topicId)
+    if (
+      topic === undefined ||
+      isObsolete(topic, key) ||
+      store.find(key) !== undefined ||
+      this.pacer.stopped
+    )
+      throw notStored(key)
+    const log = store.create(key, { durable: () => {} })
+    this.outputs.add(log)
+    // A fenced segment accepts copied entries and flushes them without a high watermark.
+    await log.fence()
+  }
+
+  private async seal(key: SegmentKey): Promise<string> {
+    const log = this.output(key)
+    await log.seal(log.end)
+    // Recovery ignores the WAL entries of a segment that has neither metadata nor a file.
+    await this.context.store.flush()
+    return await this.output(key).digest()
+  }
+
+  private output(key: SegmentKey): SegmentLog {
+    const log = this.context.store.find(key)
+    if (log === undefined || !this.outputs.has(log) || this.pacer.stopped) throw notStored(key)
+    return log
+  }
+}
+
+function notStored(key: SegmentKey): EastGuardError {
+  return new EastGuardError('NOT_READY', `segment ${keyText(key)} is not available on a replica`)
+}
