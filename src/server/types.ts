@@ -20,6 +20,7 @@ import type { Random } from '../ports/random.ts'
 import type { Secrets } from '../ports/secrets.ts'
 import type { Address, Streams } from '../ports/streams.ts'
 import type { LogStoreOptions } from '../storage/types.ts'
+import type { Capabilities } from './capabilities.ts'
 
 export interface ServerPorts {
   readonly clock: Clock
@@ -79,6 +80,8 @@ export interface ServerSettings
   readonly metadataTiming: ShardTiming
   /** Raft log entries per shard that stay in memory after a snapshot. */
   readonly metadataEntriesKept?: number
+  /** Lets tests run a broker as another release. Default: CAPABILITIES. */
+  readonly capabilities?: Capabilities
   /** Gossip membership. If absent, the broker uses `cluster` or runs stand-alone. */
   readonly membership?: MembershipSettings
   /** A static peer list, for tests. The caller then manages shard members too. */

@@ -1,11 +1,14 @@
 // Interface of the metadata log: propose, read and subscribe. It hides the Raft shards.
 
-import type { Command, ResultOf } from '../../core/metadata/commands.ts'
+import type { Command, CommandKind, ResultOf } from '../../core/metadata/commands.ts'
 import type { MetadataView } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
 
 /** Called after a command was applied, before its proposer is answered. Must not throw. */
 export type MetadataListener = (changed: readonly TopicId[], shard: number) => void
+
+/** The feature level that a command requires, if above the base level. */
+export type CommandLevels = Readonly<Partial<Record<CommandKind, number>>>
 
 /** A topic by name, or by id. */
 export type TopicRef =

@@ -1,6 +1,7 @@
 // Cluster-wide commands: founding and the broker registry. Only shard 0 receives them.
 
 import type { AddNode, AddNumberedNode, FoundCluster, ResultOf, SetNodeRole } from './commands.ts'
+import { raiseFeatureLevel } from './features.ts'
 import { refuse } from './topic.ts'
 import type { MetadataState } from './types.ts'
 
@@ -64,5 +65,6 @@ export function setNodeRole(
     return refuse('METADATA_CONFLICT', message, { nodeId })
   }
   state.nodes.set(nodeId, { ...known, role })
+  raiseFeatureLevel(state)
   return { ok: true, answer: { role } }
 }

@@ -19,10 +19,12 @@ import {
   readAddNumberedNode,
   readFoundCluster,
   readSetNodeRole,
+  readSetSupportedLevel,
   writeAddNode,
   writeAddNumberedNode,
   writeFoundCluster,
   writeSetNodeRole,
+  writeSetSupportedLevel,
 } from './codec/cluster.ts'
 import {
   readAbortCompaction,
@@ -98,6 +100,7 @@ const CODECS: { readonly [K in CommandKind]: Codec<K> } = {
   BeginCompaction: { number: 24, write: writeBeginCompaction, read: readBeginCompaction },
   CommitCompaction: { number: 25, write: writeCommitCompaction, read: readCommitCompaction },
   AbortCompaction: { number: 26, write: writeAbortCompaction, read: readAbortCompaction },
+  SetSupportedLevel: { number: 60, write: writeSetSupportedLevel, read: readSetSupportedLevel },
   AlterAccess: { number: 30, write: writeAlterAccess, read: readAlterAccess },
   BootstrapAdmin: { number: 31, write: writeBootstrapAdmin, read: readBootstrapAdmin },
 }

@@ -180,6 +180,13 @@ export interface SetNodeRole {
   readonly role: NodeRole
 }
 
+/** Records the highest feature level that a broker supports, after an upgrade or a rollback. */
+export interface SetSupportedLevel {
+  readonly kind: 'SetSupportedLevel'
+  readonly nodeId: NodeId
+  readonly level: number
+}
+
 /** Changes one user, its grants or its tokens. */
 export interface AlterAccess {
   readonly kind: 'AlterAccess'
@@ -216,6 +223,7 @@ export type Command =
   | AddNode
   | AddNumberedNode
   | SetNodeRole
+  | SetSupportedLevel
   | AlterAccess
   | BootstrapAdmin
 export type CommandKind = Command['kind']
@@ -250,6 +258,7 @@ interface Answers {
   FoundCluster: object
   AddNode: { readonly number: number }
   AddNumberedNode: object
+  SetSupportedLevel: object
   SetNodeRole: { readonly role: NodeRole }
 }
 

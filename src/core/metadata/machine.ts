@@ -14,6 +14,7 @@ import {
 } from './cluster.ts'
 import type { AllocateProducerIds, Command, Result } from './commands.ts'
 import { abortCompaction, beginCompaction, commitCompaction } from './compaction.ts'
+import { setSupportedLevel } from './features.ts'
 import { mergeRange, splitRange } from './ranges.ts'
 import { dropSegments, setLogStart } from './retention.ts'
 import { cancelEnd, reassignSegment, rollSegment, settleSegment } from './segments.ts'
@@ -86,6 +87,7 @@ function stepOf(state: MetadataState, command: Command): Step {
   if (command.kind === 'AddNode') return { result: addNode(state, command) }
   if (command.kind === 'AddNumberedNode') return { result: addNumberedNode(state, command) }
   if (command.kind === 'SetNodeRole') return { result: setNodeRole(state, command) }
+  if (command.kind === 'SetSupportedLevel') return { result: setSupportedLevel(state, command) }
   const topic = state.topics.get(command.topicId)
   if (topic === undefined) {
     const { topicId } = command

@@ -3,6 +3,7 @@
 //   u16 version (5), i64 applied index, i64 next producer id,
 //   bool founded, then 16B cluster id, u32 shards, i64 founded at; u32 next node number, u32 nodes, then each:
 //     16B node id, u32 number, u8 role
+//   [from version 5, the cluster and each node end with a u16 feature level; 0: none recorded]
 //   [from version 5: users, see codec/access.ts]
 //   u32 topics, then each topic:
 //     16B id, text name, policy, i64 created at, i64 version, u32 next range, text creation token,
@@ -72,7 +73,7 @@ export function decodeSnapshot(bytes: Uint8Array): MetadataState {
   const state = emptyState()
   state.appliedIndex = r.u53()
   state.nextProducerId = r.u53()
-  readCluster(r, state)
+  readCluster(r, state, version)
   if (version >= 5) readAccess(r, state.access)
   const topics = r.count(TOPIC_BYTES_MIN)
   for (let i = 0; i < topics; i++) putTopic(state, readTopic(r, version))
@@ -86,25 +87,33 @@ function writeCluster(w: ByteWriter, { cluster, nodes, nextNodeNumber }: Metadat
   w.bool(cluster !== undefined)
   if (cluster !== undefined) {
     writeId(w, cluster.clusterId)
-    w.u32(cluster.shards).i64(cluster.foundedAtMs)
+    w.u32(cluster.shards)
+      .i64(cluster.foundedAtMs)
+      .u16(cluster.featureLevel ?? 0)
   }
   w.u32(nextNodeNumber).u32(nodes.size)
-  for (const [node, { number, role }] of nodes) {
+  for (const [node, { number, role, supportedLevel }] of nodes) {
     writeId(w, node)
     w.u32(number)
     writeNodeRole(w, role)
+    w.u16(supportedLevel ?? 0)
   }
 }
-function readCluster(r: ByteReader, state: MetadataState): void {
+function readCluster(r: ByteReader, state: MetadataState, snapshot: number): void {
+  const readLevel = (): number => (snapshot >= 5 ? r.u16() : 0)
   if (r.bool()) {
     state.cluster = { clusterId: readClusterId(r), shards: r.u32(), foundedAtMs: r.u53() }
+    const featureLevel = readLevel()
+    if (featureLevel > 0) state.cluster = { ...state.cluster, featureLevel }
   }
   state.nextNodeNumber = r.u32()
   for (let left = r.count(NODE_BYTES); left > 0; left--) {
     const node = readNodeId(r)
     const number = r.u32()
     if (number >= state.nextNodeNumber) throw malformed(`node number ${number} was never assigned`)
-    state.nodes.set(node, { number, role: readNodeRole(r) })
+    const role = readNodeRole(r)
+    const supportedLevel = readLevel()
+    state.nodes.set(node, { number, role, ...(supportedLevel > 0 && { supportedLevel }) })
   }
 }
 

@@ -65,6 +65,8 @@ interface ClusterRecord {
   readonly clusterId: ClusterId
   readonly shards: number
   readonly foundedAtMs: number
+  /** Absent: the base level. See features.ts. */
+  readonly featureLevel?: number
 }
 
 /** A broker as the cluster knows it. */
@@ -73,6 +75,8 @@ export interface NodeRecord {
   readonly number: number
   /** Replicas move off a draining or removed broker. Removal is permanent. */
   readonly role: NodeRole
+  /** The highest feature level that the broker supports. Absent: the base level. */
+  readonly supportedLevel?: number
 }
 
 /** Users with their grants and tokens. Empty outside shard 0. */

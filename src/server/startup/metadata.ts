@@ -10,6 +10,7 @@ import { ShardRebalancer } from '../../broker/metadata/shards/shard-rebalancer.t
 import type { ControlTransportOptions } from '../../broker/transport/control/control-transport.ts'
 import { ControlTransport } from '../../broker/transport/control/control-transport.ts'
 import { CONTROL_TRANSPORT_SETTINGS } from '../../broker/transport/control/settings.ts'
+import { supportedLevel } from '../../core/metadata/features.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { CLUSTER_SHARD } from '../../model/shards.ts'
 import type { StartMemory } from '../../model/starts.ts'
@@ -17,9 +18,11 @@ import type { Address } from '../../ports/streams.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
 import type { NodeCluster } from '../../storage/datadir/node-file.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
+import { CAPABILITIES } from '../capabilities.ts'
 import { isFull } from '../lifecycle/disk-failure.ts'
 import type { ServerPorts, ServerSettings } from '../types.ts'
 import type { Discovery } from './discovery.ts'
+import { checkFeatureLevel, reportFeatureLevel } from './feature-level.ts'
 
 /** Raft log entries per shard that stay in memory after a snapshot. */
 const ENTRIES_KEPT = 256
@@ -152,6 +155,7 @@ function shardsOf(options: MetadataOptions, peers: ControlTransport | undefined)
       peers?.send(to, messages)
     },
     others,
+    commandLevels: (settings.capabilities ?? CAPABILITIES).commandLevels,
     onLead: (shard, term) => discovery.lead(shard, term),
     onFailed: (error) => options.onFailed(error),
   })
@@ -185,6 +189,9 @@ const EMPTY_VIEW = { stableSince: undefined, brokers: [] }
  * quorum are deferred; if the cluster's own shard is one, the broker registers in the background.
  */
 export async function joinMetadata(options: MetadataOptions, log: ShardedLog): Promise<void> {
+  const { featureLevel } = options.settings.capabilities ?? CAPABILITIES
+  checkFeatureLevel(log, featureLevel)
+  reportFeatureLevel(options.ports, log, featureLevel)
   await log.catchUpAll(true)
   if (!log.deferred.has(CLUSTER_SHARD)) return await register(options, log)
   log
@@ -202,6 +209,8 @@ async function register(
 ): Promise<void> {
   const { nodeId } = dataDir
   const { id: clusterId, founder, shards, foundedMs: timeMs } = cluster
+  const { featureLevel: level } = settings.capabilities ?? CAPABILITIES
+  checkFeatureLevel(log, level)
   if (founder && log.state.cluster === undefined) {
     await proposeWithRetry(log, { kind: 'FoundCluster', clusterId, shards, timeMs })
   }
@@ -218,6 +227,11 @@ async function register(
     )
   }
   if (!log.state.nodes.has(nodeId)) await proposeWithRetry(log, { kind: 'AddNode', nodeId })
+  // The level may have risen while this broker was registering.
+  checkFeatureLevel(log, level)
+  if (supportedLevel(log.state.nodes.get(nodeId)) !== level) {
+    await proposeWithRetry(log, { kind: 'SetSupportedLevel', nodeId, level })
+  }
 }
 
 /** Proposes an idempotent command, retrying transient errors indefinitely. */

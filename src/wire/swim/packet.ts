@@ -9,7 +9,7 @@
 //         4 gossip        nothing
 //         5 refused       life │ u32 remembered boot
 //
-// Readers accept only their own version. The CRC backs up UDP's weak checksum. A packet is limited
+// See version.ts for newer versions. The CRC backs up UDP's weak checksum. A packet is limited
 // to PACKET_BYTES_MAX minus the encryption overhead.
 
 import { unreachable } from '../../base/assert.ts'
@@ -39,8 +39,8 @@ import {
   writeLife,
   writeUpdate,
 } from './fields.ts'
+import { readOldestVersion, SWIM_VERSION, skipNewerFields } from './version.ts'
 
-const VERSION = 3
 const KINDS: readonly PacketBody['kind'][] = [
   'ping',
   'ping-request',
@@ -80,7 +80,7 @@ function bodyBytes(body: PacketBody): number {
 export function writePacket(packet: Packet): Uint8Array {
   const { cluster, from, body, updates, hints } = packet
   const w = new ByteWriter(PLAIN_BYTES_MAX)
-  w.u32(0).u8(VERSION).u8(KINDS.indexOf(body.kind))
+  w.u32(0).u8(SWIM_VERSION).u8(KINDS.indexOf(body.kind))
   writeCluster(w, cluster)
   writeId(w, from)
   writeLife(w, packet)
@@ -99,9 +99,7 @@ export function readPacket(bytes: Uint8Array): Packet {
   if (bytes.length > PLAIN_BYTES_MAX) throw new Truncated(`packet too large: ${bytes.length} bytes`)
   const r = new ByteReader(bytes)
   if (r.u32() !== crc32c(bytes.subarray(4))) throw new Truncated('packet checksum does not match')
-  const version = r.u8()
-  if (version !== VERSION)
-    throw new Truncated(`unsupported packet version ${version}, expected ${VERSION}`)
+  readOldestVersion(r, 'packet')
   const kind = r.u8()
   const cluster = readCluster(r)
   const from = readNodeId(r)
@@ -109,7 +107,7 @@ export function readPacket(bytes: Uint8Array): Packet {
   const body = readBody(r, KINDS[kind])
   const updates = readItems(r, atMost(r, UPDATE_BYTES_MIN), readUpdate)
   const hints = readItems(r, atMost(r, HINT_BYTES), readHint)
-  r.done()
+  skipNewerFields(r)
   return { cluster, from, body, updates, hints, ...life }
 }
 

@@ -31,8 +31,8 @@ import {
   writeLife,
   writeUpdate,
 } from './fields.ts'
+import { readOldestVersion, SWIM_VERSION, skipNewerFields } from './version.ts'
 
-const VERSION = 3
 /** A full member table plus the sender. */
 const UPDATES_MAX = MEMBERS_MAX + 1
 /** Largest accepted request or response. */
@@ -54,7 +54,7 @@ const EMPTY = 5
 
 export function writeSyncRequest(request: SyncRequest): Uint8Array {
   const w = new ByteWriter(1024)
-  w.u8(VERSION).bool(request.cluster !== undefined)
+  w.u8(SWIM_VERSION).bool(request.cluster !== undefined)
   if (request.cluster !== undefined) writeCluster(w, request.cluster)
   writeState(w, request)
   return w.finish()
@@ -65,13 +65,13 @@ export function readSyncRequest(bytes: Uint8Array): SyncRequest {
   const r = begin(bytes)
   const cluster = r.bool() ? readCluster(r) : undefined
   const state = readState(r)
-  r.done()
+  skipNewerFields(r)
   return { kind: 'sync', cluster, ...state }
 }
 
 export function writeSyncAnswer(answer: SyncAnswer): Uint8Array {
   const w = new ByteWriter(1024)
-  w.u8(VERSION)
+  w.u8(SWIM_VERSION)
   if (answer.kind === 'sync-answer') {
     w.u8(ANSWERED)
     writeCluster(w, answer.cluster)
@@ -108,7 +108,7 @@ export function writeSyncAnswer(answer: SyncAnswer): Uint8Array {
 export function readSyncAnswer(bytes: Uint8Array): SyncAnswer {
   const r = begin(bytes)
   const answer = readAnswer(r, r.u8())
-  r.done()
+  skipNewerFields(r)
   return answer
 }
 
@@ -137,9 +137,7 @@ function readAnswer(r: ByteReader, code: number): SyncAnswer {
 
 function begin(bytes: Uint8Array): ByteReader {
   const r = new ByteReader(bytes)
-  const version = r.u8()
-  if (version !== VERSION)
-    throw new Truncated(`unsupported sync version ${version}, expected ${VERSION}`)
+  readOldestVersion(r, 'sync')
   return r
 }
 

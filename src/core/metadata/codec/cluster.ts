@@ -2,11 +2,18 @@
 // AddNode       16B node id
 // SetNodeRole   16B node id, u8 role
 // AddNumberedNode  16B node id, u32 number
+// SetSupportedLevel  16B node id, u16 level
 
 import type { ByteReader, ByteWriter } from '../../../base/cursor.ts'
 import { readClusterId, readNodeId, writeId } from '../../../model/id-bytes.ts'
 import { NODE_ROLES, type NodeRole } from '../../../model/metadata.ts'
-import type { AddNode, AddNumberedNode, FoundCluster, SetNodeRole } from '../commands.ts'
+import type {
+  AddNode,
+  AddNumberedNode,
+  FoundCluster,
+  SetNodeRole,
+  SetSupportedLevel,
+} from '../commands.ts'
 import { malformed } from '../fields.ts'
 
 export function writeFoundCluster(w: ByteWriter, command: FoundCluster): void {
@@ -43,6 +50,14 @@ export function writeSetNodeRole(w: ByteWriter, command: SetNodeRole): void {
 }
 export function readSetNodeRole(r: ByteReader): SetNodeRole {
   return { kind: 'SetNodeRole', nodeId: readNodeId(r), role: readNodeRole(r) }
+}
+
+export function writeSetSupportedLevel(w: ByteWriter, command: SetSupportedLevel): void {
+  writeId(w, command.nodeId)
+  w.u16(command.level)
+}
+export function readSetSupportedLevel(r: ByteReader): SetSupportedLevel {
+  return { kind: 'SetSupportedLevel', nodeId: readNodeId(r), level: r.u16() }
 }
 
 export function writeNodeRole(w: ByteWriter, role: NodeRole): void {

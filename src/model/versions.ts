@@ -1,0 +1,19 @@
+// Protocol version ranges and feature levels. See docs/operate/upgrade.md.
+
+/** The level of a cluster or broker that has never recorded one. */
+export const BASE_FEATURE_LEVEL = 1
+
+/** Both ends are included. */
+export interface VersionRange {
+  readonly min: number
+  readonly max: number
+}
+
+export function highestCommonVersion(a: VersionRange, b: VersionRange): number | undefined {
+  const version = Math.min(a.max, b.max)
+  return version >= Math.max(a.min, b.min) ? version : undefined
+}
+
+export function showVersions({ min, max }: VersionRange): string {
+  return min === max ? `${min}` : `${min} to ${max}`
+}
