@@ -3,13 +3,15 @@
 import type { AccessChange, Action, Identity, UserInfo, Verdict } from '../../model/access/types.ts'
 import type { RequestContext } from './request-context.ts'
 
-/** `alter` and `listUsers` reject with AUTH_DISABLED if `auth` is off. */
+/** `alter`, `requireAdmin` and `listUsers` reject with AUTH_DISABLED if `auth` is off. */
 export interface AccessApi {
   /**
    * Resolves with whether anything changed. Users may manage their own password and tokens; the
    * rest needs admin. Rejects with UNKNOWN_USER, USER_EXISTS or INVALID_ARGUMENT.
    */
   alter(context: RequestContext, change: AccessChange): Promise<boolean>
+  /** Rejects, and audits the denial, unless the caller is a logged-in administrator. */
+  requireAdmin(context: RequestContext): Promise<void>
   /** All users sorted by name for an administrator, otherwise only the caller. */
   listUsers(context: RequestContext): Promise<readonly UserInfo[]>
   whoami(context: RequestContext): Promise<Identity>

@@ -7,7 +7,8 @@
 // Calls made with `context` are then authorised, charged to a quota and audited by BrokerApi.
 
 import type { EastGuardError } from '../../base/errors.ts'
-import type { AuthMode } from '../../model/access/types.ts'
+import type { ScramParameters } from '../../model/access/scram.ts'
+import type { AuthMode, ScramCredential } from '../../model/access/types.ts'
 import type { RequestContext } from './request-context.ts'
 
 export interface LoginTransport {
@@ -34,6 +35,8 @@ export interface Login {
   readonly mechanisms: readonly string[]
   /** While true, the listener keeps a small frame limit and a deadline. */
   readonly isRequired: boolean
+  /** The credential is no longer valid, and `disconnect` will follow within a second. */
+  readonly isRevoked: boolean
   /** The error for a request made while `isRequired`. Writes an audit record. */
   reject(): EastGuardError
   /** Handles the next client message of a SASL exchange. */
@@ -50,4 +53,6 @@ export interface Login {
 export interface LoginApi {
   readonly mode: AuthMode
   open(context: RequestContext, transport: LoginTransport): Login
+  /** The verifier of a password that the client has already salted. Throws AUTH_DISABLED. */
+  credentialOf(parameters: ScramParameters, saltedPassword: Uint8Array): ScramCredential
 }

@@ -21,6 +21,8 @@ export function accessApi(deps: AuthDependencies): AccessApi {
       if (result.ok) return result.answer.changed
       throw new EastGuardError(result.code, result.message)
     },
+    // The rule does the check.
+    requireAdmin: () => Promise.resolve(),
     async listUsers() {
       await metadata.readBarrier(ACCESS_SHARD)
       const users = Array.from(metadata.state.access.users.values(), userInfo)
@@ -52,6 +54,10 @@ export const ACCESS_RULES: Rules<AccessApi> = {
       () => withoutVerifiers(change),
     )
     return await rule(call, guard, name)(context, change)
+  },
+  requireAdmin: (call, guard, name) => async (context) => {
+    guard.checkLogin(context, name)
+    await requires<[], void>(() => [ADMINISTER])(call, guard, name)(context)
   },
   listUsers: (call, guard, name) => async (context) => {
     guard.checkLogin(context, name)

@@ -12,6 +12,7 @@ const refuse = (): Promise<never> => Promise.reject(disabled())
 const NO_LOGIN: Login = {
   mechanisms: [],
   isRequired: false,
+  isRevoked: false,
   reject: disabled,
   sasl: refuse,
   password: refuse,
@@ -22,10 +23,17 @@ const NO_LOGIN: Login = {
   close() {},
 }
 
-export const DISABLED_LOGIN: LoginApi = { mode: 'off', open: () => NO_LOGIN }
+export const DISABLED_LOGIN: LoginApi = {
+  mode: 'off',
+  open: () => NO_LOGIN,
+  credentialOf() {
+    throw disabled()
+  },
+}
 
 export const DISABLED_ACCESS: AccessApi = {
   alter: refuse,
+  requireAdmin: refuse,
   listUsers: refuse,
   whoami: async () => ({ auth: 'off', user: '', method: 'none' }),
   check: async () => ({ allowed: true, reason: REASON }),

@@ -2,7 +2,7 @@
 
 import { EMPTY, utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { parseClientFirst } from '../../model/access/scram.ts'
+import { credentialOf, parseClientFirst } from '../../model/access/scram.ts'
 import { SCRAM_MECHANISMS, type ScramMechanism } from '../../model/access/types.ts'
 import type { Login, LoginApi, LoginTransport, SaslStep } from '../api/login.ts'
 import type { RequestContext } from '../api/request-context.ts'
@@ -31,6 +31,7 @@ export function loginApi(deps: AuthDependencies, audit: AuditLog): LoginApi {
   return {
     mode: deps.auth.mode,
     open: (context, transport) => new ConnectionLogin(services, context, transport),
+    credentialOf: (parameters, salted) => credentialOf(deps.auth.hashes, parameters, salted),
   }
 }
 
@@ -71,6 +72,10 @@ class ConnectionLogin implements Login {
 
   get isRequired(): boolean {
     return this.session === undefined && this.services.auth.mode === 'required'
+  }
+
+  get isRevoked(): boolean {
+    return this.session !== undefined && this.session.currentUser() === undefined
   }
 
   reject(): EastGuardError {

@@ -9,18 +9,20 @@ import { getI16 } from '../../base/bytes.ts'
 import { Truncated } from '../../base/cursor.ts'
 import { Deque } from '../../base/deque.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
-import { requestContext } from '../../broker/api.ts'
+import { type RequestContext, requestContext } from '../../broker/api.ts'
 import { FrameReader } from '../../model/frame-reader.ts'
 import type { Connection } from '../../ports/streams.ts'
 import { PRODUCE } from '../../wire/kafka/messages/produce.ts'
 import { totalBytes } from '../../wire/kafka/primitives.ts'
 import type { Services, Session } from './handler.ts'
 import { dispatch } from './requests.ts'
+import { SaslState } from './sasl.ts'
 
 /** Reading continues up to this backlog, so that a disconnect is noticed during a long poll. */
 const BACKLOG_BYTES_MAX = 64 * 1024
 /** The default of Kafka's connections.max.idle.ms. Clients expect it and reconnect. */
 const IDLE_MS_MAX = 600_000
+const FRAME_BYTES_BEFORE_LOGIN = 8 * 1024
 
 interface InFlight {
   readonly isProduce: boolean
@@ -53,14 +55,23 @@ export class KafkaConnection {
   private lastQueuedBytes = 0
   /** When the client last made progress, on the monotonic clock. */
   private activeAt: number
+  private readonly loginDeadline: number
 
   constructor(services: Services, socket: Connection, events: ConnectionEvents) {
     this.socket = socket
     this.events = events
-    this.reader = new FrameReader(services.settings.requestBytesMax)
+    this.reader = new FrameReader(FRAME_BYTES_BEFORE_LOGIN)
+    const context: RequestContext = { ...requestContext(socket.remote), routing: 'remote-reads' }
+    const login = services.broker.login.open(context, {
+      listener: 'kafka',
+      encrypted: socket.tls !== undefined,
+      certificateName: socket.tls?.clientCertificate?.commonName,
+      disconnect: (error) => this.fail(error),
+    })
     this.session = {
       ...services,
-      context: { ...requestContext(socket.remote), routing: 'remote-reads' },
+      context,
+      sasl: new SaslState(login),
       delay: (request) => {
         this.delayed = request
         if (this.phase === 'closed') request.cancel()
@@ -69,6 +80,7 @@ export class KafkaConnection {
       close: (reason) => this.reject(reason),
     }
     this.activeAt = services.ports.clock.monotonic()
+    this.loginDeadline = this.activeAt + services.settings.helloTimeoutMs
     socket.handle({
       onData: (chunk) => this.onData(chunk),
       onDrain: () => {
@@ -79,6 +91,7 @@ export class KafkaConnection {
       onClose: () => {
         this.phase = 'closed'
         this.delayed?.cancel()
+        login.close()
         events.onClosed()
       },
     })
@@ -91,6 +104,8 @@ export class KafkaConnection {
   private onData(chunk: Uint8Array): void {
     if (this.phase !== 'open') return
     const { backlogBytes } = this
+    const needsLogin = this.session.sasl.login.isRequired
+    if (!needsLogin) this.reader.frameBytesMax = this.session.settings.requestBytesMax
     const startsFrame = !this.reader.midFrame
     try {
       this.reader.push(chunk, (frame) => {
@@ -99,9 +114,8 @@ export class KafkaConnection {
       })
     } catch (error) {
       if (!(error instanceof EastGuardError)) throw error
-      this.reject(
-        `${error.message}; check kafka_max_request_bytes and the client's security.protocol`,
-      )
+      const hint = needsLogin ? ' before the login; check' : '; check kafka_max_request_bytes and'
+      this.reject(`${error.message}${hint} the client's security.protocol`)
     }
     if (!this.blocked && (startsFrame || this.backlogBytes > backlogBytes)) this.markActive()
     this.advance()
@@ -202,7 +216,10 @@ export class KafkaConnection {
       if (reason !== undefined) this.events.onRejected(reason)
       this.destroy()
     }
-    if (this.phase === 'ended') expire(answerTimeoutMs)
+    if (this.session.sasl.login.isRequired && now >= this.loginDeadline) {
+      this.events.onRejected('it did not log in within hello_timeout_ms')
+      this.destroy()
+    } else if (this.phase === 'ended') expire(answerTimeoutMs)
     else if (this.blocked) expire(answerTimeoutMs, 'it did not read its responses in time')
     else if (this.reader.midFrame && !this.paused)
       expire(frameTimeoutMs, 'it did not finish a request in time')

@@ -27,6 +27,8 @@ const CODES: Codes = {
 /** Transient errors become NOT_COORDINATOR, on which clients find the coordinator and retry. */
 export function groupFailure(error: unknown, overrides: Codes = {}): Failure {
   if (!(error instanceof EastGuardError)) throw error
+  if (error.code === 'NOT_AUTHORIZED' && error.detail['resource'] === 'topic')
+    return failure('TOPIC_AUTHORIZATION_FAILED', error.message)
   const name =
     overrides[error.code] ?? CODES[error.code] ?? (error.retriable ? 'NOT_COORDINATOR' : undefined)
   return name === undefined ? failureOf(error, 'NOT_COORDINATOR') : failure(name, error.message)

@@ -8,6 +8,7 @@ import type { Log } from '../../ports/log.ts'
 import type { Random } from '../../ports/random.ts'
 import { decodeRequest, encodeResponse, type RequestHeader } from '../../wire/kafka/frame.ts'
 import type { ApiSchema, RequestOf, ResponseOf } from '../../wire/kafka/schema.ts'
+import type { SaslState } from './sasl.ts'
 import type { ConnectionLimits, KafkaSettings } from './settings.ts'
 
 export interface KafkaPorts {
@@ -36,6 +37,7 @@ interface DelayedRequest {
 /** One connection, as its handlers see it. */
 export interface Session extends Services {
   readonly context: RequestContext
+  readonly sasl: SaslState
   /** Registers the current request as waiting. The registration ends with its response. */
   delay(request: DelayedRequest): void
   /** Stops reading requests and closes the connection after the responses in flight. */

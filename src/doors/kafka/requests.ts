@@ -5,16 +5,21 @@ import { decodeHeader } from '../../wire/kafka/frame.ts'
 import { API_VERSIONS } from '../../wire/kafka/messages/api-versions.ts'
 import type { Handler, Session } from './handler.ts'
 import { alterConfigs } from './handlers/alter-configs.ts'
+import { alterUserScramCredentials } from './handlers/alter-user-scram-credentials.ts'
 import { apiVersions, unsupportedApiVersions } from './handlers/api-versions.ts'
+import { createAcls } from './handlers/create-acls.ts'
 import { createPartitions } from './handlers/create-partitions.ts'
 import { createTopics } from './handlers/create-topics.ts'
+import { deleteAcls } from './handlers/delete-acls.ts'
 import { deleteGroups } from './handlers/delete-groups.ts'
 import { deleteRecords } from './handlers/delete-records.ts'
 import { deleteTopics } from './handlers/delete-topics.ts'
+import { describeAcls } from './handlers/describe-acls.ts'
 import { describeCluster } from './handlers/describe-cluster.ts'
 import { describeConfigs } from './handlers/describe-configs.ts'
 import { describeGroups } from './handlers/describe-groups.ts'
 import { describeLogDirs } from './handlers/describe-log-dirs.ts'
+import { describeUserScramCredentials } from './handlers/describe-user-scram-credentials.ts'
 import { fetchRecords } from './handlers/fetch.ts'
 import { findCoordinator } from './handlers/find-coordinator.ts'
 import { heartbeat } from './handlers/heartbeat.ts'
@@ -31,7 +36,8 @@ import { offsetDelete } from './handlers/offset-delete.ts'
 import { offsetFetch } from './handlers/offset-fetch.ts'
 import { offsetForLeaderEpoch } from './handlers/offset-for-leader-epoch.ts'
 import { produce } from './handlers/produce.ts'
-import { SECURITY_DISABLED_HANDLERS } from './handlers/security-disabled.ts'
+import { saslAuthenticate } from './handlers/sasl-authenticate.ts'
+import { saslHandshake } from './handlers/sasl-handshake.ts'
 import { syncGroup } from './handlers/sync-group.ts'
 
 const SERVED: readonly Handler[] = [
@@ -62,17 +68,25 @@ const SERVED: readonly Handler[] = [
   describeConfigs,
   alterConfigs,
   incrementalAlterConfigs,
-  ...SECURITY_DISABLED_HANDLERS,
+  saslHandshake,
+  saslAuthenticate,
+  describeAcls,
+  createAcls,
+  deleteAcls,
+  describeUserScramCredentials,
+  alterUserScramCredentials,
 ]
 
 export const HANDLERS: ReadonlyMap<number, Handler> = new Map(
   [apiVersions(SERVED), ...SERVED].map((served) => [served.api.key, served]),
 )
 
-/** Throws if the request is malformed or unsupported; the protocol has no response for that. */
+/** Throws if the request is malformed, unsupported or lacks a login: these have no response. */
 export function dispatch(session: Session, frame: Uint8Array): Promise<readonly Uint8Array[]> {
+  if (session.sasl.phase === 'bare-tokens') return session.sasl.bareStep(frame)
   const header = decodeHeader(frame)
   const { key, version } = header
+  session.sasl.admit(key)
   const served = HANDLERS.get(key)
   if (served === undefined) {
     throw new EastGuardError('UNKNOWN_OPERATION', `API key ${key} is not supported`)

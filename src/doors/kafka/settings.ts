@@ -16,6 +16,7 @@ export interface ConnectionLimits {
   readonly connectionsMax: number
   readonly requestsInFlightMax: number
   readonly connectionBytesMax: number
+  readonly helloTimeoutMs: number
   readonly frameTimeoutMs: number
   readonly answerTimeoutMs: number
 }

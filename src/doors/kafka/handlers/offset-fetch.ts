@@ -5,6 +5,7 @@ import type { RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
 import { groupFailure } from '../groups.ts'
 import { type Handler, handler, type Session } from '../handler.ts'
 import { distinct, mapInChunks } from '../items.ts'
+import { localTopic } from '../topics.ts'
 
 type GroupRequest = Pick<RequestOf<typeof OFFSET_FETCH>, 'groupId' | 'topics'>
 type GroupResponse = Pick<ResponseOf<typeof OFFSET_FETCH>, 'errorCode' | 'topics'>
@@ -22,9 +23,10 @@ export const offsetFetch: Handler = handler(OFFSET_FETCH, async (request, sessio
 
 /** An error is repeated for each partition, because version 1 has no other place for it. */
 async function fetchGroup(
-  { broker, context }: Session,
+  session: Session,
   { groupId, topics }: GroupRequest,
 ): Promise<GroupResponse> {
+  const { broker, context } = session
   const commits = new Map<string, Map<number, CommittedOffset>>()
   let errorCode: number = KAFKA_ERROR.NONE
   try {
@@ -38,14 +40,24 @@ async function fetchGroup(
   const wanted = topics === null ? commits : mergeRepeats(topics)
   return {
     errorCode,
-    topics: [...wanted].map(([name, partitions]) => ({
-      name,
-      partitions: Array.from(partitions.keys(), (partitionIndex) => {
-        const { offset = NO_OFFSET, metadata = '' } = commits.get(name)?.get(partitionIndex) ?? {}
-        return { partitionIndex, committedOffset: offset, metadata, errorCode }
-      }),
-    })),
+    topics: [...wanted].map(([name, partitions]) => {
+      const topicError = errorCode || denialCode(session, name)
+      return {
+        name,
+        partitions: Array.from(partitions.keys(), (partitionIndex) => {
+          const { offset = NO_OFFSET, metadata = '' } = commits.get(name)?.get(partitionIndex) ?? {}
+          return { partitionIndex, committedOffset: offset, metadata, errorCode: topicError }
+        }),
+      }
+    }),
   }
+}
+
+/** The offsets of a denied topic are hidden. Without an error, a consumer would reset them. */
+function denialCode(session: Session, name: string): number {
+  const topic = localTopic(session, { name })
+  const denied = KAFKA_ERROR.TOPIC_AUTHORIZATION_FAILED
+  return topic && 'errorCode' in topic && topic.errorCode === denied ? denied : KAFKA_ERROR.NONE
 }
 
 /** Keeps a request that repeats a partition from multiplying its metadata in the response. */

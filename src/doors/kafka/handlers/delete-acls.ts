@@ -1,0 +1,32 @@
+import type { UserInfo } from '../../../model/access/types.ts'
+import { DELETE_ACLS } from '../../../wire/kafka/messages/delete-acls.ts'
+import { accessFailure, allUsers } from '../access.ts'
+import { type Acl, type AclFilter, aclOf, matchesFilter } from '../acls.ts'
+import type { Failure } from '../errors.ts'
+import { type Handler, handler, type Session } from '../handler.ts'
+import { mapInChunks } from '../items.ts'
+
+export const deleteAcls: Handler = handler(DELETE_ACLS, async ({ filters }, session) => {
+  const users = await allUsers(session).catch(accessFailure)
+  if ('errorCode' in users) return { filterResults: filters.map(() => users) }
+  const filterResults = []
+  for (const filter of filters) {
+    const revoked = await mapInChunks(session, users, (user) => revoke(session, filter, user))
+    filterResults.push({ matchingAcls: revoked.flat() })
+    await new Promise<void>((resolve) => session.ports.clock.nextTurn(resolve))
+  }
+  return { filterResults }
+})
+
+async function revoke(
+  { broker, context }: Session,
+  filter: AclFilter,
+  { name: user, grants: held }: UserInfo,
+): Promise<(Acl & Partial<Failure>)[]> {
+  const grants = held.filter((grant) => matchesFilter(filter, user, grant))
+  if (grants.length === 0) return []
+  const failed = await broker.access
+    .alter(context, { kind: 'revoke', user, grants })
+    .then(() => undefined, accessFailure)
+  return grants.map((grant) => ({ ...aclOf(user, grant), ...failed }))
+}

@@ -1,0 +1,24 @@
+import { EastGuardError } from '../../../base/errors.ts'
+import { SASL_AUTHENTICATE } from '../../../wire/kafka/messages/sasl-authenticate.ts'
+import { failure } from '../errors.ts'
+import { type Handler, handler } from '../handler.ts'
+
+/** The default of Kafka's connection.failed.authentication.delay.ms. */
+const FAILURE_DELAY_MS = 100
+
+export const saslAuthenticate: Handler = handler(SASL_AUTHENTICATE, async (request, session) => {
+  if (session.sasl.phase !== 'requests') {
+    const message = 'SaslAuthenticate must follow SaslHandshake'
+    session.close(message)
+    return failure('ILLEGAL_SASL_STATE', message)
+  }
+  try {
+    return { authBytes: await session.sasl.step(request.authBytes) }
+  } catch (error) {
+    // Clients give up after an error response, but reconnect after a disconnect.
+    if (!(error instanceof EastGuardError) || error.code === 'CONNECTION_QUOTA') throw error
+    session.close(error.message)
+    await new Promise<void>((resolve) => session.ports.clock.after(FAILURE_DELAY_MS, resolve))
+    return failure('SASL_AUTHENTICATION_FAILED', error.message)
+  }
+})

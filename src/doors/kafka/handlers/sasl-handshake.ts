@@ -1,0 +1,16 @@
+import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
+import { SASL_HANDSHAKE } from '../../../wire/kafka/messages/sasl-handshake.ts'
+import { type Handler, handler } from '../handler.ts'
+
+export const saslHandshake: Handler = handler(SASL_HANDSHAKE, (request, session, { version }) => {
+  const { mechanisms } = session.sasl.login
+  const errorCode = session.sasl.begin(request.mechanism, version)
+  if (errorCode === KAFKA_ERROR.UNSUPPORTED_SASL_MECHANISM) {
+    session.close(`its SASL mechanism is not one of ${mechanisms.join(', ')}`)
+  } else if (errorCode !== KAFKA_ERROR.NONE) {
+    session.close(
+      mechanisms.length === 0 ? 'it uses SASL, but auth is off' : 'it repeated the SASL handshake',
+    )
+  }
+  return { errorCode, mechanisms }
+})
