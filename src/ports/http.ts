@@ -1,5 +1,4 @@
-// A small HTTP server for health, metrics and the dashboard. Requests without bodies are all that
-// is needed.
+// A small HTTP server for health, metrics, the JSON API and the console.
 
 import type { Address, Listener, TlsSession } from './streams.ts'
 
@@ -7,15 +6,26 @@ export interface HttpRequest {
   readonly method: string
   /** Decoded, without the query. */
   readonly path: string
+  /** As sent, still percent-encoded. */
+  readonly rawPath: string
+  /** Names are in lower case. */
+  readonly headers: Readonly<Record<string, string | undefined>>
+  readonly remote: Address
   readonly query: Readonly<Record<string, string>>
   /** Undefined for plain HTTP. */
   readonly tls?: TlsSession | undefined
+  /** Resolves when the response has been sent or the client has disconnected. */
+  readonly closed: Promise<void>
+  /** Call at most once. Undefined if the body is longer than `maxBytes` or was cut short. */
+  readBody(maxBytes: number): Promise<Uint8Array | undefined>
 }
 
 export interface HttpResponse {
   readonly status: number
   readonly contentType: string
-  readonly body: string | Uint8Array
+  readonly headers?: Readonly<Record<string, string>>
+  /** An iterable is streamed, no faster than the client reads. */
+  readonly body: string | Uint8Array | AsyncIterable<string>
 }
 
 export interface Http {

@@ -8,6 +8,7 @@ import type { Broker } from '../broker/broker.ts'
 import { WallClocks } from '../broker/common/wall-clocks.ts'
 import { finishDeletions } from '../broker/maintenance/recovery.ts'
 import { serveAdmin } from '../doors/admin/admin.ts'
+import { HttpApi } from '../doors/http/http-api.ts'
 import type { Address } from '../ports/streams.ts'
 import { type DataDir, openDataDir } from '../storage/datadir/data-dir.ts'
 import { JOURNAL_DIR, openJournal } from '../storage/journal/journal.ts'
@@ -71,11 +72,13 @@ async function runPhases(startup: Startup): Promise<RunningBroker> {
 
 async function startAdminListener(startup: Startup): Promise<Address> {
   const { ports, settings, shutdown, fatal } = startup
+  startup.httpApi = settings.httpApi && new HttpApi(ports, settings.httpApi)
   const http = await serveAdmin(
     ports.http,
     { host: settings.host, port: settings.httpPort },
     {
       metrics: ports.metrics,
+      httpApi: startup.httpApi,
       notReady: () => fatal.reason ?? startup.notReady ?? startup.removal?.reason,
     },
   )
@@ -180,9 +183,13 @@ async function serve(
   listeners: Listeners,
 ): Promise<void> {
   const { settings, shutdown, fatal } = startup
-  shutdown.add(() => listeners.stop(fatal.reason === undefined ? settings.drainTimeoutMs : 0))
+  shutdown.add(async () => {
+    const withinMs = fatal.reason === undefined ? settings.drainTimeoutMs : 0
+    await Promise.all([listeners.stop(withinMs), startup.httpApi?.stop(withinMs)])
+  })
   await started.listenForPeers()
   listeners.open(started.broker.api)
+  startup.httpApi?.open(started.broker.api)
   discovery.advertiseListeners(listeners.addresses)
   startup.removal = watchRemoval(startup, dataDir, metadata.log)
   shutdown.add(async () => startup.removal?.stop())

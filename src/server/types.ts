@@ -5,6 +5,7 @@ import type { BrokerOptions, PeerInfo, ReplicationOptions } from '../broker/comm
 import type { MembersOptions } from '../broker/membership/types.ts'
 import type { Shards } from '../broker/metadata/shards/shards.ts'
 import type { ShardTiming } from '../broker/metadata/shards/types.ts'
+import type { HttpApiSettings } from '../doors/http/http-api.ts'
 import type { KafkaSettings } from '../doors/kafka/settings.ts'
 import type { NativeListenerSettings } from '../doors/native/settings.ts'
 import type { WalrusSettings } from '../doors/walrus/session.ts'
@@ -64,6 +65,8 @@ export interface ServerSettings
   /** The replication port. A stand-alone broker does not bind it. */
   readonly dataPort: number
   readonly httpPort: number
+  /** Absent: no JSON API and no console. */
+  readonly httpApi?: HttpApiSettings | undefined
   /** Absent: no Kafka listener. */
   readonly kafka?: KafkaSettings
   /** Absent: no Walrus listener. */

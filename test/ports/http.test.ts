@@ -6,10 +6,17 @@ import type { Address } from '../../src/ports/streams.ts'
 import { SimClock } from '../../src/sim/ports/clock.ts'
 import { simNetwork } from '../../src/sim/ports/network.ts'
 
-type Ask = (to: Address, request: HttpRequest) => Promise<HttpResponse>
+type Ask = (
+  to: Address,
+  request: Pick<HttpRequest, 'method' | 'path' | 'query'>,
+) => Promise<HttpResponse>
 
-async function echo(request: HttpRequest): Promise<HttpResponse> {
-  return { status: 203, contentType: 'application/json', body: JSON.stringify(request) }
+async function echo({ method, path, query }: HttpRequest): Promise<HttpResponse> {
+  return {
+    status: 203,
+    contentType: 'application/json',
+    body: JSON.stringify({ method, path, query }),
+  }
 }
 
 function httpSuite(name: string, host: string, http: Http, ask: Ask): void {
@@ -19,7 +26,7 @@ function httpSuite(name: string, host: string, http: Http, ask: Ask): void {
     const response = await ask(listener.address, request)
     assert.equal(response.status, 203)
     assert.equal(response.contentType, 'application/json')
-    assert.deepEqual(JSON.parse(String(response.body)), request)
+    assert.deepEqual(JSON.parse(response.body as string), request)
     await assert.rejects(http.serve(listener.address, echo), /in use/)
     await listener.close()
     await (await http.serve(listener.address, echo)).close()
@@ -34,7 +41,16 @@ httpSuite('node', '127.0.0.1', nodeHttp, async (to, { method, path, query }) => 
 })
 
 const network = simNetwork({ clock: new SimClock(), seed: 1 })
-httpSuite('simulated', 'a', network.http('a'), (to, request) => network.request(to, request))
+httpSuite('simulated', 'a', network.http('a'), (to, request) =>
+  network.request(to, {
+    ...request,
+    rawPath: encodeURI(request.path),
+    headers: {},
+    remote: to,
+    closed: Promise.resolve(),
+    readBody: async () => undefined,
+  }),
+)
 
 test('node HTTP: bad requests and failing handlers get an answer and harm nothing', async () => {
   const listener = await nodeHttp.serve({ host: '127.0.0.1', port: 0 }, async ({ path }) => {
@@ -46,7 +62,7 @@ test('node HTTP: bad requests and failing handlers get an answer and harm nothin
     (await fetch(`${base}${path}`, { method, body: method === 'POST' ? 'x' : null })).status
   assert.equal(await status('/fail', 'GET'), 500)
   assert.equal(await status('/%ff', 'GET'), 400)
-  assert.equal(await status('/', 'POST'), 405)
+  assert.equal(await status('/', 'POST'), 200, 'an unread body is discarded')
   const head = await fetch(base, { method: 'HEAD' })
   assert.equal(head.headers.get('content-length'), '4')
   assert.equal(await head.text(), '')

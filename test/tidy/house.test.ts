@@ -16,7 +16,7 @@ function filesUnder(root: string, extension: RegExp): string[] {
 }
 
 const SOURCES: readonly string[] = ['src', 'test', 'bench'].flatMap((root) =>
-  filesUnder(root, /\.ts$/),
+  filesUnder(root, /\.(tsx?|css)$/),
 )
 
 test(`no file has more than ${LINES_MAX} lines`, () => {
@@ -60,7 +60,7 @@ test('no test is skipped or run alone', () => {
 })
 
 /** The folders that may touch the world; all others get it through ports. */
-const OUTSIDE = new Set(['io', 'app', 'cli'])
+const OUTSIDE = new Set(['io', 'app', 'cli', 'console'])
 const WORLD: readonly RegExp[] = [
   /(?<![.\w'"`])Date\s*[.(]|new Date\b/,
   /(?<![.\w])performance\./,
@@ -72,7 +72,7 @@ const WORLD: readonly RegExp[] = [
   /\b(gzip|gunzip|deflate|inflate|brotliCompress|zstdCompress|zstdDecompress|pbkdf2|scrypt)\(/,
 ]
 
-test('only io, app and cli touch time, chance, processes, disk and network', () => {
+test('only io, app, cli and console touch time, chance, processes, disk and network', () => {
   const faults: string[] = []
   for (const path of filesUnder('src', /\.ts$/)) {
     const [, layer = ''] = path.split(sep)

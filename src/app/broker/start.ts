@@ -18,6 +18,7 @@ import type { BrokerHooks, RunningBroker, ServerSettings } from '../../server/ty
 import { authOptions } from '../config/auth.ts'
 import type { ResolvedConfig } from '../config/key.ts'
 import { CLUSTER_PORT_DEFAULT, defaultPolicy } from '../config/load.ts'
+import { httpApiSettings } from './http-api.ts'
 import { clientsMax, delayedOpenLogger, openFilesMax, segmentFilesWithin } from './open-files.ts'
 import { startServerWithTls } from './tls.ts'
 
@@ -116,6 +117,7 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
     clientPort: config.clientPort,
     dataPort: config.dataPort,
     httpPort: config.httpPort,
+    httpApi: httpApiSettings(config),
     ...(config.kafkaPort >= 0 && {
       kafka: {
         port: config.kafkaPort,

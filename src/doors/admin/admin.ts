@@ -8,7 +8,11 @@ import type { Http, HttpRequest, HttpResponse } from '../../ports/http.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 import type { Address, Listener } from '../../ports/streams.ts'
 
+const PATHS = ['/healthz', '/readyz', '/metrics']
+
 export interface AdminState {
+  /** Serves all other paths. Undefined unless `http_api` is on. */
+  readonly httpApi?: { handle(request: HttpRequest): Promise<HttpResponse> } | undefined
   readonly metrics: Metrics
   /** The reason the broker is not ready, or undefined if it is. */
   notReady(): string | undefined
@@ -19,6 +23,10 @@ export function serveAdmin(http: Http, address: Address, state: AdminState): Pro
 }
 
 async function answer(state: AdminState, request: HttpRequest): Promise<HttpResponse> {
+  if (state.httpApi && !PATHS.includes(request.path)) return state.httpApi.handle(request)
+  if (request.method !== 'GET' && request.method !== 'HEAD') {
+    return text(405, 'only GET and HEAD are supported\n')
+  }
   switch (request.path) {
     case '/healthz':
       return text(200, 'ok\n')
@@ -33,7 +41,10 @@ async function answer(state: AdminState, request: HttpRequest): Promise<HttpResp
         body: await state.metrics.render(),
       }
     default:
-      return text(404, 'not found; try /healthz, /readyz or /metrics\n')
+      return text(
+        404,
+        'not found; try /healthz, /readyz or /metrics, or set http_api to true for the console\n',
+      )
   }
 }
 

@@ -1,7 +1,8 @@
-// The HTTP port over node:http: GET and HEAD, no request bodies, small headers, short time-outs.
+// The HTTP port over node:http, with limits on connections, body sizes and slow clients.
 
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import type { AddressInfo } from 'node:net'
+import { pipeline } from 'node:stream/promises'
 import type { Http, HttpRequest, HttpResponse } from '../../ports/http.ts'
 import type { Address, Listener } from '../../ports/streams.ts'
 import { networkError, showAddress } from '../tcp/errors.ts'
@@ -9,6 +10,8 @@ import type { ServerTls } from '../tls/acceptor.ts'
 import { requireHttps, tlsSessionOf } from '../tls/https.ts'
 
 const REQUEST_TIMEOUT_MS = 10_000
+/** Disconnects a client that has stopped reading. */
+const IDLE_TIMEOUT_MS = 60_000
 const CONNECTIONS_MAX = 256
 const CLOSE_GRACE_MS = 1000
 
@@ -30,6 +33,7 @@ function serve(
       (request, response) => void answer(handler, request, response),
     )
     const acceptor = tls && requireHttps(server, tls)
+    server.timeout = IDLE_TIMEOUT_MS
     server.maxConnections = CONNECTIONS_MAX
     // Once listening, an error means one failed accept (such as EMFILE) and is ignored.
     server.on('error', (cause) => {
@@ -56,32 +60,68 @@ async function answer(
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
-  request.resume()
-  const { method = 'GET' } = request
-  const result = await respond(handler, method, request.url ?? '/', tlsSessionOf(request))
-  const { body } = result
-  response.writeHead(result.status, {
-    'content-type': result.contentType,
-    'content-length': typeof body === 'string' ? Buffer.byteLength(body) : body.length,
+  const result = await respond(handler, request, response)
+  const { status, body } = result
+  const headers = { ...result.headers, 'content-type': result.contentType }
+  if (typeof body === 'string' || body instanceof Uint8Array) {
+    response.writeHead(status, { ...headers, 'content-length': Buffer.byteLength(body) }).end(body)
+    return
+  }
+  response.writeHead(status, headers)
+  if (request.method === 'HEAD') response.end()
+  else await pipeline(body, response).catch(() => response.destroy())
+}
+
+/** Watches the socket too, because a pipelined response that is still queued gets no event. */
+function whenClosed({ socket }: IncomingMessage, response: ServerResponse): Promise<void> {
+  return new Promise((resolve) => {
+    const done = (): void => {
+      socket.off('close', done)
+      resolve()
+    }
+    socket.setMaxListeners(0).once('close', done)
+    response.once('close', done)
   })
-  response.end(method === 'HEAD' ? undefined : body)
+}
+
+/** Discards the rest of an oversized body, so that the client still receives the response. */
+async function readBody(
+  request: IncomingMessage,
+  maxBytes: number,
+): Promise<Uint8Array | undefined> {
+  if (request.destroyed || Number(request.headers['content-length']) > maxBytes) return undefined
+  return new Promise((resolve) => {
+    const chunks: Buffer[] = []
+    let size = 0
+    request.on('data', (chunk: Buffer) => {
+      size += chunk.length
+      if (size <= maxBytes) chunks.push(chunk)
+      else resolve(undefined)
+    })
+    request.on('end', () => resolve(Buffer.concat(chunks)))
+    request.on('close', () => resolve(undefined))
+  })
 }
 
 async function respond(
   handler: (request: HttpRequest) => Promise<HttpResponse>,
-  method: string,
-  url: string,
-  tls: HttpRequest['tls'],
+  request: IncomingMessage,
+  response: ServerResponse,
 ): Promise<HttpResponse> {
-  if (method !== 'GET' && method !== 'HEAD') return text(405, 'only GET and HEAD are supported\n')
+  const { method = 'GET', url = '/', socket } = request
   try {
     const { pathname, searchParams } = new URL(url, 'http://broker')
-    const path = decodeURIComponent(pathname)
     return await handler({
       method,
-      path,
+      path: decodeURIComponent(pathname),
+      rawPath: pathname,
       query: Object.fromEntries(searchParams),
-      ...(tls && { tls }),
+      // Set-Cookie is the only header that Node parses into an array.
+      headers: { ...request.headers, 'set-cookie': undefined } as HttpRequest['headers'],
+      remote: { host: socket.remoteAddress ?? '', port: socket.remotePort ?? 0 },
+      tls: tlsSessionOf(request),
+      closed: whenClosed(request, response),
+      readBody: (maxBytes) => readBody(request, maxBytes),
     })
   } catch (error) {
     if (error instanceof URIError || error instanceof TypeError) {

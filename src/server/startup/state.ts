@@ -1,5 +1,6 @@
 // The state shared by all start-up phases.
 
+import type { HttpApi } from '../../doors/http/http-api.ts'
 import type { DecommissionWatcher } from '../lifecycle/decommission-watcher.ts'
 import type { FatalErrorHandler } from '../lifecycle/fatal-error-handler.ts'
 import type { ShutdownStack } from '../lifecycle/shutdown-stack.ts'
@@ -10,5 +11,6 @@ export interface Startup extends ServerOptions {
   readonly fatal: FatalErrorHandler
   /** The reason reported by /readyz. Undefined between start-up and shutdown. */
   notReady: string | undefined
+  httpApi?: HttpApi | undefined
   removal?: DecommissionWatcher | undefined
 }

@@ -25,6 +25,20 @@ export const PORT_KEYS = {
     section: 'Ports',
     what: 'The port of /healthz, /readyz and /metrics. 0 chooses a free one.',
   },
+  http_api: {
+    kind: 'choice',
+    default: 'false',
+    choices: ['true', 'false'],
+    aliases: { on: 'true', off: 'false', yes: 'true', no: 'false' },
+    section: 'Ports',
+    what: 'Whether http_port also serves the web console and the JSON API. Without auth, every client that can reach the port can then read, write and delete topics.',
+  },
+  http_allowed_hosts: {
+    kind: 'list',
+    default: '',
+    section: 'Ports',
+    what: 'Further host names under which the console and the JSON API may be reached. IP addresses, localhost, host and advertise_host are always allowed.',
+  },
   advertise_client_port: {
     kind: 'port',
     default: '0',

@@ -1,0 +1,85 @@
+// Calls the HTTP API of the broker that served the page.
+
+import { messageOf } from '../base/errors.ts'
+import type { ApiError, ApiRecordPage } from '../model/http-api.ts'
+
+const STORAGE_KEY = 'eastguard-token'
+const TIMEOUT_MS = 40_000
+/** A window event, sent when the broker rejects the credential. */
+export const LOGIN_NEEDED = 'eastguard-login-needed'
+
+let authorization = sessionStorage.getItem(STORAGE_KEY) ?? undefined
+
+/** A token survives a reload of the tab. A password is never stored. */
+export function setAuthorization(value: string | undefined): void {
+  authorization = value
+  if (value?.startsWith('Bearer ')) sessionStorage.setItem(STORAGE_KEY, value)
+  else sessionStorage.removeItem(STORAGE_KEY)
+}
+
+class ApiFailure extends Error {
+  readonly error: ApiError
+
+  constructor(error: ApiError) {
+    super(error.message)
+    this.error = error
+  }
+}
+
+export function errorOf(thrown: unknown): ApiError {
+  if (thrown instanceof ApiFailure) return thrown.error
+  return {
+    code: 'CONNECTION_FAILED',
+    message: `cannot reach the broker (${messageOf(thrown)})`,
+    hint: 'check that it is running, or open the console on another broker',
+    retriable: true,
+  }
+}
+
+export function pathOf(kind: 'topics' | 'groups', name: string): string {
+  return `${kind}/${encodeURIComponent(name)}`
+}
+
+/** Leaves out empty values. */
+export function queryOf(values: Readonly<Record<string, string | number>>): string {
+  const given = Object.entries(values).filter(([, value]) => value !== '')
+  return new URLSearchParams(given.map(([key, value]) => [key, String(value)])).toString()
+}
+
+async function send(path: string, init: RequestInit): Promise<Response> {
+  const headers = { 'content-type': 'application/json', ...(authorization && { authorization }) }
+  const response = await fetch(`v1/${path}`, { ...init, headers })
+  if (response.ok) return response
+  if (response.status === 401) dispatchEvent(new Event(LOGIN_NEEDED))
+  if (!response.headers.get('content-type')?.includes('json'))
+    throw new Error(`HTTP ${response.status}`)
+  throw new ApiFailure(((await response.json()) as { error: ApiError }).error)
+}
+
+export async function get<T>(path: string, cancel?: AbortSignal): Promise<T> {
+  const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), ...(cancel ? [cancel] : [])])
+  return (await send(path, { signal })).json() as Promise<T>
+}
+
+export async function post<T>(path: string, body: unknown): Promise<T> {
+  const signal = AbortSignal.timeout(TIMEOUT_MS)
+  return (
+    await send(path, { method: 'POST', body: JSON.stringify(body), signal })
+  ).json() as Promise<T>
+}
+
+/** Reads server-sent events with `fetch`, because EventSource cannot send credentials. */
+export async function* tail(path: string, signal: AbortSignal): AsyncIterable<ApiRecordPage> {
+  const { body } = await send(path, { signal })
+  const reader = body?.pipeThrough(new TextDecoderStream()).getReader()
+  let rest = ''
+  for (let read = await reader?.read(); read?.done === false; read = await reader?.read()) {
+    const lines = (rest + read.value).split('\n')
+    rest = lines.pop() ?? ''
+    for (const line of lines.filter((each) => each.startsWith('data: '))) {
+      const data = JSON.parse(line.slice('data: '.length)) as ApiRecordPage | { error: ApiError }
+      if ('error' in data) throw new ApiFailure(data.error)
+      yield data
+    }
+  }
+}

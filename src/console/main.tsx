@@ -1,0 +1,106 @@
+// The console's shell: login state, navigation and theme. Routes live in the URL's fragment.
+
+import { render, type VNode } from 'preact'
+import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
+import type { Identity } from '../model/access/types.ts'
+import { LOGIN_NEEDED, setAuthorization } from './api.ts'
+import { usePoll } from './hooks.ts'
+import { ClusterPage } from './pages/cluster.tsx'
+import { GroupPage, GroupsPage } from './pages/groups.tsx'
+import { LoginPage } from './pages/login.tsx'
+import { TopicPage } from './pages/topic.tsx'
+import { TopicsPage } from './pages/topics.tsx'
+import { Empty, PollStatus } from './ui/layout.tsx'
+
+const THEME_KEY = 'eastguard-theme'
+const SECTIONS = { '': 'Cluster', topics: 'Topics', groups: 'Consumer groups' }
+
+function useWindowEvent(name: string, listener: () => void): void {
+  useLayoutEffect(() => {
+    addEventListener(name, listener)
+    return () => removeEventListener(name, listener)
+  }, [name])
+}
+
+function currentRoute(): string[] {
+  try {
+    return location.hash.split('/').slice(1).map(decodeURIComponent)
+  } catch {
+    return ['not-found']
+  }
+}
+
+function pageOf([section = '', name, tab = '']: readonly string[]): VNode {
+  if (section === '') return <ClusterPage />
+  if (section === 'topics')
+    return name ? <TopicPage key={name} name={name} tab={tab} /> : <TopicsPage />
+  if (section === 'groups') return name ? <GroupPage key={name} name={name} /> : <GroupsPage />
+  return <Empty title="Page not found">Choose a page from the menu.</Empty>
+}
+
+function ThemeButton(): VNode {
+  const system = matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'light'
+  const [theme, setTheme] = useState(localStorage.getItem(THEME_KEY))
+  const other = (theme ?? system) === 'dark' ? 'light' : 'dark'
+  useEffect(() => {
+    if (theme !== null) localStorage.setItem(THEME_KEY, theme)
+    applyTheme()
+  }, [theme])
+  return (
+    <button type="button" onClick={() => setTheme(other)}>
+      Use {other} theme
+    </button>
+  )
+}
+
+function applyTheme(): void {
+  document.documentElement.style.colorScheme = localStorage.getItem(THEME_KEY) ?? ''
+}
+
+function Shell({ onLogOut }: { onLogOut: () => void }): VNode {
+  const identity = usePoll<Identity>('whoami', 5000)
+  const [route, setRoute] = useState(currentRoute)
+  useWindowEvent('hashchange', () => setRoute(currentRoute()))
+  const { user, auth = 'off' } = identity.data ?? {}
+  return (
+    <div class="shell">
+      <aside>
+        <div class="brand">
+          <img src="icon.svg" alt="" />
+          EastGuard
+        </div>
+        <nav aria-label="Main">
+          {Object.entries(SECTIONS).map(([path, label]) => (
+            <a key={path} href={`#/${path}`} aria-current={(route[0] ?? '') === path && 'page'}>
+              {label}
+            </a>
+          ))}
+        </nav>
+        {auth !== 'off' && (
+          <button type="button" onClick={onLogOut}>
+            {user ? `Log out ${user}` : 'Log in'}
+          </button>
+        )}
+        <ThemeButton />
+      </aside>
+      <main class="stack">{identity.data ? pageOf(route) : <PollStatus of={identity} />}</main>
+    </div>
+  )
+}
+
+function App(): VNode {
+  const [needsLogin, setNeedsLogin] = useState(false)
+  const logOut = (): void => {
+    setAuthorization(undefined)
+    setNeedsLogin(true)
+  }
+  useWindowEvent(LOGIN_NEEDED, logOut)
+  return needsLogin ? (
+    <LoginPage onLogin={() => setNeedsLogin(false)} />
+  ) : (
+    <Shell onLogOut={logOut} />
+  )
+}
+
+applyTheme()
+render(<App />, document.getElementById('app') as HTMLElement)

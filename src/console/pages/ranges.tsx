@@ -1,0 +1,169 @@
+// A topic's ranges over its partitions and time, and the same segments as a table.
+
+import type { VNode } from 'preact'
+import { useState } from 'preact/hooks'
+import type { ApiBroker, ApiCluster, ApiRange, ApiTopic } from '../../model/http-api.ts'
+import { count, dateTime } from '../format.ts'
+import { usePoll } from '../hooks.ts'
+import { Badge, Card } from '../ui/layout.tsx'
+import { Table } from '../ui/table.tsx'
+import { type Block, layOut } from './range-layout.ts'
+
+const percent = (share: number): string => `${share * 100}%`
+const keyOf = ({ range, segment }: Pick<Block, 'range' | 'segment'>): string =>
+  `${range.range}/${segment.segment}`
+
+/** The golden angle keeps the colours of any number of brokers apart. */
+function hueOf(broker: ApiBroker | undefined): { '--hue': number } {
+  return { '--hue': (122 + (broker?.nodeNumber ?? 0) * 137.5) % 360 }
+}
+
+function originOf({ parents }: ApiRange): string {
+  if (parents.length === 0) return 'Created'
+  return parents.length === 1 ? `Split from ${parents[0]}` : `Merged from ${parents.join(' and ')}`
+}
+
+function spanOf({ firstPartition, endPartition }: ApiRange): string {
+  return [...new Set([firstPartition, endPartition - 1])].join('–')
+}
+
+type Brokers = ReadonlyMap<string, ApiBroker>
+
+function Replicas({ ids, brokers }: { ids: readonly string[]; brokers: Brokers }): VNode {
+  return (
+    <span class="replicas">
+      {ids.map((id) => {
+        const broker = brokers.get(id)
+        const title = broker && `${broker.displayName}, ${broker.state}`
+        return (
+          <span key={id} class={broker?.state} style={hueOf(broker)} title={title}>
+            {broker?.nodeNumber ?? '?'}
+          </span>
+        )
+      })}
+    </span>
+  )
+}
+
+function Segment({
+  block,
+  partitions,
+  brokers,
+}: {
+  block: Block
+  partitions: number
+  brokers: Brokers
+}): VNode {
+  const { range, segment, left, right } = block
+  const names = segment.replicas.map((id) => brokers.get(id)?.displayName ?? id).join(', ')
+  return (
+    <div
+      class={`segment ${segment.state}`}
+      title={`Range ${range.range}, segment ${segment.segment}, partitions ${spanOf(range)}\nOpened ${dateTime(segment.openedAtMs)}\nOn ${names}`}
+      style={{
+        ...hueOf(brokers.get(segment.replicas[0] ?? '')),
+        left: percent(left),
+        width: percent(right - left),
+        top: percent(range.firstPartition / partitions),
+        height: percent((range.endPartition - range.firstPartition) / partitions),
+      }}
+    >
+      <div>
+        <strong>Range {range.range}</strong>
+        <Replicas ids={segment.replicas} brokers={brokers} />
+        <small>
+          {range.segments[0] === segment ? originOf(range) : `Segment ${segment.segment}`}
+        </small>
+      </div>
+    </div>
+  )
+}
+
+function Timeline({
+  topic: { ranges, partitions },
+  brokers,
+}: {
+  topic: ApiTopic
+  brokers: Brokers
+}): VNode {
+  const [toScale, setToScale] = useState(false)
+  const { blocks, ticks, omitted } = layOut(ranges, Date.now(), toScale)
+  const marks = new Set([0, 0.25, 0.5, 0.75].map((share) => Math.floor(share * partitions)))
+  const scale = (
+    <label class="inline">
+      <input type="checkbox" checked={toScale} onChange={() => setToScale(!toScale)} />
+      Time to scale
+    </label>
+  )
+  return (
+    <Card title="Ranges over time" tools={scale}>
+      <div class="scroll">
+        <div
+          class="timeline"
+          role="img"
+          aria-label="Segments by partition and time, as listed in the table below"
+        >
+          <span class="axis-title">Partition</span>
+          {[...marks].map((at) => (
+            <span key={at} class="y-tick" style={{ top: percent(at / partitions) }}>
+              {at}
+            </span>
+          ))}
+          {blocks.map((block) => (
+            <Segment key={keyOf(block)} block={block} partitions={partitions} brokers={brokers} />
+          ))}
+          {ticks.map(({ x, atMs }) => (
+            <span key={atMs} class="x-tick" style={{ left: percent(x) }}>
+              {dateTime(atMs).slice(5)}
+            </span>
+          ))}
+          <span class="x-tick now">now</span>
+        </div>
+      </div>
+      <div class="bar">
+        <span class="muted">
+          Each block is a segment in its first replica's colour. Open segments are outlined.
+          {omitted > 0 && ` ${count(omitted)} older segments are only in the table.`}
+        </span>
+        {[...brokers].map(([id, { displayName }]) => (
+          <span key={id}>
+            <Replicas ids={[id]} brokers={brokers} /> {displayName}
+          </span>
+        ))}
+      </div>
+    </Card>
+  )
+}
+
+export function Ranges({ topic }: { topic: ApiTopic }): VNode {
+  const cluster = usePoll<ApiCluster>('cluster', 5000).data
+  const brokers = new Map(cluster?.brokers.map((broker) => [broker.nodeId, broker]))
+  const rows = topic.ranges
+    .flatMap((range) => range.segments.map((segment) => ({ range, segment })))
+    .sort(
+      ({ segment: a }, { segment: b }) =>
+        a.state.localeCompare(b.state) || b.openedAtMs - a.openedAtMs,
+    )
+  return (
+    <>
+      <Timeline topic={topic} brokers={brokers} />
+      <Card title="Segments">
+        <Table
+          rows={rows}
+          keyOf={keyOf}
+          columns={{
+            Range: ({ range }) => range.range,
+            Partitions: ({ range }) => spanOf(range),
+            Origin: ({ range }) => originOf(range),
+            Segment: ({ segment }) => segment.segment,
+            State: ({ segment: { state } }) => (
+              <Badge tone={state === 'open' ? 'good' : 'muted'}>{state}</Badge>
+            ),
+            Replicas: ({ segment }) => <Replicas ids={segment.replicas} brokers={brokers} />,
+            Opened: ({ segment }) => dateTime(segment.openedAtMs),
+          }}
+        />
+      </Card>
+    </>
+  )
+}

@@ -1,0 +1,55 @@
+// Generates the OpenAPI 3.1 document from the route table.
+
+import * as z from 'zod'
+import type { Route } from './route.ts'
+import { ROUTES } from './routes.ts'
+import { ERROR } from './schemas.ts'
+
+const NAME_PARAMETER = { name: 'name', in: 'path', required: true, schema: { type: 'string' } }
+
+function content(schema: z.ZodType, type: string = 'application/json'): object {
+  const { $schema: _dialect, ...rest } = z.toJSONSchema(schema, { io: 'input' })
+  return { [type]: { schema: rest } }
+}
+
+function operationOf(route: Route): object {
+  const query = Object.entries((route.query && z.toJSONSchema(route.query).properties) ?? {})
+  const result = content(route.response, route.isStream ? 'text/event-stream' : undefined)
+  return {
+    operationId: route.id,
+    summary: route.summary,
+    parameters: [
+      ...(route.path.includes(':name') ? [NAME_PARAMETER] : []),
+      ...query.map(([name, schema]) => ({ name, in: 'query', schema })),
+    ],
+    ...(route.body && { requestBody: { required: true, content: content(route.body) } }),
+    responses: {
+      200: { description: route.isStream ? 'The data of each event' : 'Success', content: result },
+      ...('isPartial' in route && { 207: { description: 'Some items failed', content: result } }),
+      default: { $ref: '#/components/responses/Error' },
+    },
+  }
+}
+
+export function openApiDocument(version: string): object {
+  const paths: Record<string, object> = {}
+  for (const route of ROUTES) {
+    const path = route.path.replace(':name', '{name}')
+    paths[path] = { ...paths[path], [route.method.toLowerCase()]: operationOf(route) }
+  }
+  return {
+    openapi: '3.1.0',
+    info: { title: 'EastGuard HTTP API', version },
+    security: [{ token: [] }, { password: [] }, {}],
+    paths,
+    components: {
+      responses: {
+        Error: { description: 'Failure', content: content(z.object({ error: ERROR })) },
+      },
+      securitySchemes: {
+        token: { type: 'http', scheme: 'bearer' },
+        password: { type: 'http', scheme: 'basic' },
+      },
+    },
+  }
+}

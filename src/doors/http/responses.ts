@@ -1,0 +1,61 @@
+// JSON responses, and the HTTP status of each error.
+
+import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
+import type { ApiError } from '../../model/http-api.ts'
+import type { HttpResponse } from '../../ports/http.ts'
+
+/** Other errors are 503 if retriable, otherwise 400. */
+const STATUS: Partial<Record<ErrorCode, number>> = {
+  AUTHENTICATION_REQUIRED: 401,
+  AUTHENTICATION_FAILED: 401,
+  NOT_AUTHORIZED: 403,
+  TOPIC_PROTECTED: 403,
+  UNKNOWN_TOPIC: 404,
+  UNKNOWN_PARTITION: 404,
+  UNKNOWN_GROUP: 404,
+  TOPIC_EXISTS: 409,
+  GROUP_ACTIVE: 409,
+  RECORDS_LOST: 410,
+  BATCH_TOO_LARGE: 413,
+  TOO_MANY_REQUESTS: 429,
+  LOGIN_THROTTLED: 429,
+  CONNECTION_QUOTA: 429,
+  INTERNAL: 500,
+  DAMAGED: 500,
+  DECODE_FAILED: 500,
+  DISK_FAILED: 500,
+}
+
+const LOGIN_HINT = 'send "Authorization: Bearer TOKEN", or Basic credentials over TLS'
+
+/** An error of the HTTP layer itself. */
+export class HttpError extends EastGuardError {
+  readonly status: number
+
+  constructor(status: number, code: ErrorCode, message: string, hint: string) {
+    super(code, message, { hint })
+    this.status = status
+  }
+}
+
+export function invalid(message: string): EastGuardError {
+  return new EastGuardError('INVALID_ARGUMENT', message)
+}
+
+export function json(status: number, value: unknown): HttpResponse {
+  return { status, contentType: 'application/json', body: `${JSON.stringify(value)}\n` }
+}
+
+export function errorBody({ code, message, hint, retriable }: EastGuardError): ApiError {
+  return { code, message, hint: code === 'AUTHENTICATION_REQUIRED' ? LOGIN_HINT : hint, retriable }
+}
+
+export function errorResponse(error: EastGuardError): HttpResponse {
+  const status =
+    error instanceof HttpError
+      ? error.status
+      : (STATUS[error.code] ?? (error.retriable ? 503 : 400))
+  // A Basic challenge would make browsers store the password and send it unasked.
+  const headers = status === 401 ? { 'www-authenticate': 'Bearer' } : {}
+  return { ...json(status, { error: errorBody(error) }), headers }
+}
