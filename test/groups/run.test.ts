@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import * as z from 'zod'
+import { EastGuardClient } from '../../src/client/client.ts'
 import { jsonSerde, stringSerde } from '../../src/client/serialization.ts'
 import { numbers, readText } from './records.ts'
 import { withGroups } from './support.ts'
@@ -175,4 +176,24 @@ test('a custom partitioner places records, and a bad result fails only its recor
       places.map(({ partition }) => partition),
       [3, 1, 2],
     )
+  }))
+
+test('synchronous handler calls in a row let other work run', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1, 10)
+    await rig.create('out', 1)
+    const { ports } = rig.world.process('busy')
+    let [busyMs, turns] = [0, 0]
+    const clock: typeof ports.clock = Object.create(ports.clock, {
+      monotonic: { value: () => ports.clock.monotonic() + busyMs },
+    })
+    const seen: number[] = []
+    const transform = (): undefined => {
+      seen.push(turns)
+      busyMs += 30
+      clock.nextTurn(() => turns++)
+    }
+    const client = new EastGuardClient({ seeds: ['broker'] }, { ...ports, clock })
+    await client.pipeline({ input: GROUP, output: { topic: 'out' }, transform }).run()
+    assert.deepEqual(seen, numbers(10))
   }))

@@ -1,6 +1,7 @@
 // Calls an application's handler until it succeeds or runs out of attempts.
 
 import { Backoff } from '../../base/backoff.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { DeferredRecords } from '../group/api.ts'
 import type { ClientPorts } from '../ports.ts'
 import { pause } from '../timing.ts'
@@ -8,6 +9,9 @@ import type { HandlerContext } from './api.ts'
 import type { RetrySettings } from './settings.ts'
 
 const LEASE_POLL_MS = 50
+/** Synchronous handlers in a row would keep heartbeats from running, so they yield this often. */
+const YIELD_MS = 20
+const yieldAtMs = new WeakMap<Clock, number>()
 
 /** Rejects with the handler's last error, or with ABORTED if the partition is taken away. */
 export async function withRetries<T>(
@@ -19,6 +23,10 @@ export async function withRetries<T>(
   const { signal } = deferred
   let backoff: Backoff | undefined
   for (let attempt = 1; ; attempt++) {
+    if (clock.monotonic() >= (yieldAtMs.get(clock) ?? 0)) {
+      await new Promise<void>((resolve) => clock.nextTurn(resolve))
+      yieldAtMs.set(clock, clock.monotonic() + YIELD_MS)
+    }
     // A lapsed lease is either renewed, or ends the session and fires the signal.
     while (!deferred.active) await pause(clock, LEASE_POLL_MS, signal)
     try {
