@@ -25,9 +25,11 @@ async function underLoad(t: TestContext, partitions: number): Promise<Rig> {
   const client = new EastGuard({ seeds: cluster.seeds })
   const workers: WorkerProcess[] = []
   const stop = new AbortController()
+  let drained = false
   t.after(async () => {
     stop.abort()
     for (const worker of workers) worker.kill()
+    if (!drained) console.error(cluster.logs(4000).join('\n'))
     await client.close()
     await cluster.close()
   })
@@ -59,9 +61,20 @@ async function underLoad(t: TestContext, partitions: number): Promise<Rig> {
         return group.partitions.reduce((sum, { committed }) => sum + (committed ?? 0), 0) === sent
       })
       for (const { child } of workers) assert.equal(child.exitCode, null, 'no worker fails')
+      drained = true
       return sent
     },
   }
+}
+
+/** An overloaded machine can make ranges drop replicas; the kill must be the only broker fault. */
+async function killBroker(cluster: LocalCluster, client: EastGuard, index: number): Promise<void> {
+  await until(async () => {
+    await pause(250)
+    const { underReplicated, unavailable } = await client.admin().describeCluster()
+    return underReplicated + unavailable === 0
+  })
+  await cluster.brokers[index]?.end('SIGKILL')
 }
 
 test('six consumers process everything through a kill, a pause, two joins and a broker kill', async (t) => {
@@ -104,7 +117,7 @@ test('six consumers process everything through a kill, a pause, two joins and a 
   const resumed = pause(20_000).then(() => paused.child.kill('SIGCONT'))
   await Promise.all([add().progress(), add().progress()])
   await observeCommits()
-  await cluster.brokers[1]?.end('SIGKILL')
+  await killBroker(cluster, client, 1)
   await observeCommits()
   await resumed
   await until(async () => (await client.admin().describeGroup('g')).members.length === 7)
@@ -136,7 +149,7 @@ test('a pipeline that is killed at random outputs each record once and in order'
     await pause(randomInt(1500))
     workers[victim]?.kill()
     workers[victim] = add()
-    if (round === 4) await cluster.brokers[randomInt(3)]?.end('SIGKILL')
+    if (round === 4) await killBroker(cluster, client, randomInt(3))
   }
   const sent = await drain()
   const output = await readText(client, 'out')
