@@ -19,6 +19,7 @@ import { metricsJson, stateJson } from './status.ts'
 const OK = utf8('OK')
 const OK_PREFIX = utf8('OK ')
 const NO_ENTRY = utf8('EMPTY')
+const ERR_PREFIX = utf8('ERR ')
 const METADATA_LEADER = 'the metadata leader'
 /** Small, because a single GET reads a whole batch. */
 const BATCH_BYTES = 64 * 1024
@@ -35,6 +36,10 @@ const POLICY: Partial<TopicPolicy> = {
   segmentBytes: 16 * 1024 * MIB,
   segmentEntries: 100_000_000,
   segmentMs: 365 * 24 * 3600 * 1000,
+}
+
+export function isError(response: Uint8Array | undefined): boolean {
+  return ERR_PREFIX.every((byte, i) => response?.[i] === byte)
 }
 
 export function errorResponse(message: string): Uint8Array {

@@ -6,7 +6,7 @@ import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { encodeFrames, REQUEST_BYTES_MAX, WalrusFrameReader } from '../../model/walrus-frame.ts'
 import type { Connection } from '../../ports/streams.ts'
 import { parseRequest, type WalrusRequest } from '../../wire/walrus/request.ts'
-import { errorResponse, execute } from './commands.ts'
+import { errorResponse, execute, isError } from './commands.ts'
 import type { Cursors } from './cursors.ts'
 import { Deadline, REQUEST_TIMEOUT_MS } from './deadline.ts'
 import {
@@ -153,7 +153,8 @@ export class WalrusConnection {
     const startAt = Math.max(first.receivedAt, this.progressAt)
     const deadline = new Deadline(session.ports.clock, startAt + REQUEST_TIMEOUT_MS)
     await Promise.all(this.nextRun(startAt).map((group) => this.runGroup(session, group, deadline)))
-    if (deadline.remainingMs > REQUEST_TIMEOUT_MS / 2) this.progressAt = this.now
+    const stalled = isError(first.response) && deadline.remainingMs < REQUEST_TIMEOUT_MS / 2
+    if (!stalled) this.progressAt = this.now
     this.running = false
     this.advance()
   }
