@@ -21,3 +21,22 @@ export function allocBytes(length: number): Uint8Array<ArrayBuffer> {
   used += length
   return new Uint8Array(slab, at, length)
 }
+
+// Node's allocator, which does not zero the memory. This layer compiles without Node's types.
+declare const Buffer: { allocUnsafeSlow(bytes: number): Uint8Array }
+
+const TRANSIENT_SLAB_BYTES = 64 * 1024
+let transient: ArrayBufferLike = new ArrayBuffer(0)
+let transientUsed = TRANSIENT_SLAB_BYTES
+
+/** For bytes that are about to be sent. Not zeroed, so the caller must overwrite all of them. */
+export function allocTransient(length: number): Uint8Array {
+  if (length > TRANSIENT_SLAB_BYTES / 4)
+    return new Uint8Array(Buffer.allocUnsafeSlow(length).buffer)
+  if (transientUsed + length >= TRANSIENT_SLAB_BYTES) {
+    transient = Buffer.allocUnsafeSlow(TRANSIENT_SLAB_BYTES).buffer
+    transientUsed = 0
+  }
+  transientUsed += length
+  return new Uint8Array(transient, transientUsed - length, length)
+}

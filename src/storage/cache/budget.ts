@@ -4,7 +4,9 @@
 //
 // Unflushed bytes are bounded by back-pressure (LogStore.room), which keeps the sum within the budget.
 
-/** Memory per entry besides its batch: the object, the batch view and two list slots. */
+import { PagePool } from './page-pool.ts'
+
+/** Memory per entry besides its batch: its index row and list slots, with their spare capacity. */
 export const ENTRY_OVERHEAD_BYTES = 320
 
 export interface Evictable {
@@ -23,6 +25,7 @@ interface Written {
 
 export class CacheBudget {
   readonly limitBytes: number
+  readonly pages: PagePool
   bytes = 0
   unflushedBytes = 0
   private written: Written[] = []
@@ -32,6 +35,7 @@ export class CacheBudget {
 
   constructor(limitBytes: number) {
     this.limitBytes = limitBytes
+    this.pages = new PagePool(limitBytes)
   }
 
   onAdded(bytes: number): void {

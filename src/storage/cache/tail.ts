@@ -1,4 +1,4 @@
-// The tail cache: a segment's recent entries, kept without copying and indexed in two ways:
+// The tail cache: a segment's recent entries, indexed in two ways:
 //
 //   by entry number   [start, end), for flushing, rebuilding range state and eviction
 //   by partition      oldest first, for binary search by offset
@@ -10,11 +10,13 @@ import { assert } from '../../base/assert.ts'
 import { Deque } from '../../base/deque.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../model/entry.ts'
 import { type CacheBudget, ENTRY_OVERHEAD_BYTES } from './budget.ts'
+import { CachedEntries } from './cached-entries.ts'
 
 const NONE: readonly Entry[] = []
 
 interface PartitionTail {
-  readonly entries: Deque<Entry>
+  /** Entry numbers. */
+  readonly entries: Deque<number>
   /** Memory holds all of the partition's entries of this segment from this offset on. */
   completeFrom: number
   /** The offset after the newest entry, if known. */
@@ -22,9 +24,7 @@ interface PartitionTail {
 }
 
 export class TailCache {
-  /** The number of the oldest entry held. */
-  start: number
-  private readonly entries: Deque<Entry> = new Deque()
+  private readonly entries: CachedEntries
   private readonly partitions: Map<number, PartitionTail> = new Map()
   private readonly budget: CacheBudget
   /** Entries in the file when it was opened. If nonzero, it may hold uncached partitions. */
@@ -32,12 +32,17 @@ export class TailCache {
 
   constructor(budget: CacheBudget, start: number) {
     this.budget = budget
-    this.start = start
+    this.entries = new CachedEntries(budget.pages, start)
     this.openedAt = start
   }
 
+  /** The number of the oldest entry held. */
+  get start(): number {
+    return this.entries.start
+  }
+
   get end(): number {
-    return this.start + this.entries.size
+    return this.entries.end
   }
 
   push(entry: Entry): void {
@@ -52,7 +57,7 @@ export class TailCache {
       'offsets must be contiguous within a partition',
     )
     tail.nextOffset = entry.baseOffset + entry.recordCount
-    tail.entries.push(entry)
+    tail.entries.push(this.end)
     this.entries.push(entry)
     this.budget.onAdded(entryMemory(entry))
   }
@@ -60,26 +65,30 @@ export class TailCache {
   /** Entries [from, end) by number; all must be held. */
   slice(from: number, end: number): readonly Entry[] {
     assert(from >= this.start && end <= this.end, 'the entries are in memory')
-    return this.entries.slice(from - this.start, end - this.start)
+    const entries: Entry[] = []
+    for (let n = from; n < end; n++) entries.push(this.entries.get(n))
+    return entries
   }
 
-  at(entryNumber: number): Entry {
-    const entry = this.entries.at(entryNumber - this.start)
-    assert(entry !== undefined, 'the entry is in memory')
-    return entry
+  /** Entries below `end` are committed, so they will not be dropped. */
+  commit(end: number): void {
+    this.entries.commit(end)
+  }
+
+  batchBytes(entryNumber: number): number {
+    assert(entryNumber >= this.start && entryNumber < this.end, 'the entry is in memory')
+    return this.entries.batchBytes(entryNumber)
   }
 
   /** Entries from `fromEntry` within `maxBytes`, envelopes included. The first always fits. */
   sliceBytes(fromEntry: number, maxBytes: number): readonly Entry[] {
-    const first = fromEntry - this.start
-    const length = this.entries.size
-    let next = first
+    let next = fromEntry
     let bytes = 0
-    for (; next < length; next++) {
-      bytes += ENVELOPE_BYTES + (this.entries.at(next) as Entry).batch.length
-      if (bytes > maxBytes && next > first) break
+    for (; next < this.end; next++) {
+      bytes += ENVELOPE_BYTES + this.entries.batchBytes(next)
+      if (bytes > maxBytes && next > fromEntry) break
     }
-    return next <= first ? NONE : this.entries.slice(first, next)
+    return next === fromEntry ? NONE : this.slice(fromEntry, next)
   }
 
   /** The offset after the partition's newest entry, if the cache knows it. */
@@ -97,7 +106,7 @@ export class TailCache {
     const tail = this.partitions.get(partition)
     if (tail === undefined) return this.openedAt === 0 ? NONE : undefined
     if (offset < tail.completeFrom) return undefined
-    return collect(tail.entries, offset, maxBytes, highWatermark)
+    return collect(this.entries, tail.entries, offset, maxBytes, highWatermark)
   }
 
   /** Like `read`, for when the file has nothing for the partition at or above `offset`. */
@@ -117,29 +126,29 @@ export class TailCache {
       })
       return NONE
     }
-    return collect(tail.entries, offset, maxBytes, highWatermark)
+    return collect(this.entries, tail.entries, offset, maxBytes, highWatermark)
   }
 
   evictOne(end: number): number {
-    if (this.start >= end) return 0
-    const entry = this.entries.shift()
-    if (entry === undefined) return 0
-    this.start++
-    const tail = this.partitions.get(entry.partition)
-    assert(tail?.entries.shift() === entry, 'the oldest entry is the oldest of its partition')
-    tail.completeFrom = entry.baseOffset + entry.recordCount
-    return entryMemory(entry)
+    const { start, entries } = this
+    if (start >= Math.min(end, this.end)) return 0
+    const tail = this.partitions.get(entries.partition(start))
+    assert(tail?.entries.shift() === start, 'the oldest entry is the oldest of its partition')
+    tail.completeFrom = entries.nextOffset(start)
+    const memory = entries.batchBytes(start) + ENTRY_OVERHEAD_BYTES
+    entries.shift()
+    return memory
   }
 
   /** Forgets the entries at or above `end`, all of them unflushed; returns their batch bytes. */
   dropFrom(end: number): number {
     let memory = 0
     let dropped = 0
-    while (this.end > end) {
+    while (this.end > Math.max(end, this.start)) {
       const entry = this.entries.pop()
-      if (entry === undefined) break
+      assert(entry !== undefined, 'committed entries are not dropped')
       const tail = this.partitions.get(entry.partition)
-      assert(tail?.entries.pop() === entry, 'the newest entry is the newest of its partition')
+      assert(tail?.entries.pop() === this.end, 'the newest entry is the newest of its partition')
       tail.nextOffset = entry.baseOffset
       memory += entryMemory(entry)
       dropped += entry.batch.length
@@ -152,12 +161,10 @@ export class TailCache {
   clear(flushedEnd: number): void {
     let memory = 0
     let unflushed = 0
-    for (;;) {
-      const entry = this.entries.shift()
-      if (entry === undefined) break
-      memory += entryMemory(entry)
-      if (this.start >= flushedEnd) unflushed += entryMemory(entry)
-      this.start++
+    for (; this.start < this.end; this.entries.shift()) {
+      const bytes = this.entries.batchBytes(this.start) + ENTRY_OVERHEAD_BYTES
+      memory += bytes
+      if (this.start >= flushedEnd) unflushed += bytes
     }
     this.partitions.clear()
     this.budget.onDropped(memory, unflushed)
@@ -169,26 +176,35 @@ export function entryMemory(entry: Entry): number {
 }
 
 function collect(
-  entries: Deque<Entry>,
+  entries: CachedEntries,
+  numbers: Deque<number>,
   offset: number,
   maxBytes: number,
   highWatermark: number,
 ): readonly Entry[] {
-  let low = 0
-  let high = entries.size
+  // Most readers are at the end, so search backwards in growing steps first.
+  let high = numbers.size
+  let low = high
+  for (
+    let step = 1;
+    low > 0 && entries.nextOffset(numbers.at(low - 1) as number) > offset;
+    step *= 2
+  ) {
+    high = low - 1
+    low = Math.max(0, low - step)
+  }
   while (low < high) {
     const middle = (low + high) >>> 1
-    const entry = entries.at(middle) as Entry
-    if (entry.baseOffset + entry.recordCount > offset) high = middle
+    if (entries.nextOffset(numbers.at(middle) as number) > offset) high = middle
     else low = middle + 1
   }
-  let end = low
+  const found: Entry[] = []
   let bytes = 0
-  for (; end < entries.size; end++) {
-    const entry = entries.at(end) as Entry
-    if (entry.entryNumber >= highWatermark) break
-    bytes += entry.batch.length
-    if (bytes > maxBytes && end > low) break
+  for (let i = low; i < numbers.size; i++) {
+    const n = numbers.at(i) as number
+    bytes += entries.batchBytes(n)
+    if (n >= highWatermark || (bytes > maxBytes && i > low)) break
+    found.push(entries.get(n))
   }
-  return end === low ? NONE : entries.slice(low, end)
+  return found
 }

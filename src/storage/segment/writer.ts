@@ -68,7 +68,7 @@ export class SegmentWriter {
   flushable(end: number): void {
     const { tail } = this.segment
     for (let e = Math.max(this.flushableEnd, this.writtenEnd); e < end; e++) {
-      this.flushableBytes += ENVELOPE_BYTES + tail.at(e).batch.length
+      this.flushableBytes += ENVELOPE_BYTES + tail.batchBytes(e)
     }
     this.flushableEnd = Math.max(this.flushableEnd, end)
   }
@@ -77,7 +77,7 @@ export class SegmentWriter {
   forget(end: number): void {
     const { tail } = this.segment
     for (let e = end; e < this.flushableEnd; e++) {
-      this.flushableBytes -= ENVELOPE_BYTES + tail.at(e).batch.length
+      this.flushableBytes -= ENVELOPE_BYTES + tail.batchBytes(e)
     }
     this.flushableEnd = Math.min(this.flushableEnd, end)
   }
@@ -89,7 +89,7 @@ export class SegmentWriter {
     let end = this.writtenEnd
     let bytes = 0
     while (end < most) {
-      bytes += ENVELOPE_BYTES + tail.at(end).batch.length
+      bytes += ENVELOPE_BYTES + tail.batchBytes(end)
       if (end > this.writtenEnd && bytes > context.env.options.blockBytes) break
       end++
     }

@@ -2,6 +2,7 @@
 // payload is its envelope and its batch. Each affected segment is notified once per group.
 
 import { ENVELOPE_BYTES, type Entry, putEnvelope } from '../../model/entry.ts'
+import type { Clock } from '../../ports/clock.ts'
 import type { LogOptions } from './files.ts'
 import type { GroupLog } from './group-log.ts'
 import { beginGroupLog } from './record-log.ts'
@@ -36,13 +37,16 @@ export async function beginDataWal(found: RecoveredLog, options: LogOptions): Pr
     },
     synced: () => touched.report(),
   })
-  return new GroupedWal(log)
+  return new GroupedWal(log, options.clock)
 }
 
 class GroupedWal implements DataWal {
   private readonly log: GroupLog<Target, Item>
+  private readonly clock: Clock
+  private commitDue = false
 
-  constructor(log: GroupLog<Target, Item>) {
+  constructor(log: GroupLog<Target, Item>, clock: Clock) {
+    this.clock = clock
     this.log = log
   }
 
@@ -56,8 +60,14 @@ class GroupedWal implements DataWal {
     return { lsn, synced: this.log.whenSynced(lsn) }
   }
 
+  /** Starts the write at the end of the turn, so that one sync covers all connections. */
   commit(): void {
-    this.log.commit()
+    if (this.commitDue) return
+    this.commitDue = true
+    this.clock.nextTurn(() => {
+      this.commitDue = false
+      this.log.commit()
+    })
   }
   sync(): Promise<void> {
     this.log.commit()
