@@ -21,13 +21,18 @@ export class DataPlane {
 
   constructor(context: RangeContext, runtimes: TopicRuntimes, channels: Channels) {
     const { links } = channels
+    const bulk = links.bulk ?? links
     this.channels = channels
     this.calls = new PeerCalls(context.nodeId, context.clock, links)
     this.packages = new SnapshotSender(context, links)
-    this.fetches = new RepairClient(context, links)
+    this.fetches = new RepairClient(context, bulk)
     this.incoming = new ReplicationReceiver(context, runtimes, links)
     this.received = new SnapshotReceiver(context, links)
-    this.served = new RepairServer(context, links)
+    this.served = new RepairServer(context, bulk)
+    bulk.onLink((node, way, up) => {
+      if (way === 'out') this.fetches.onLinkChanged(node, up)
+      else this.served.onLinkChanged(node)
+    })
     links.onLink((node, way, up, boot) => {
       if (way === 'out') this.dialled(node, up, boot)
       else this.accepted(node, up)
@@ -37,13 +42,11 @@ export class DataPlane {
   private dialled(node: NodeId, up: boolean, boot: number): void {
     this.channels.onLinkChanged(node, up, boot)
     this.packages.onLinkChanged(node, up)
-    this.fetches.onLinkChanged(node, up)
   }
 
   private accepted(node: NodeId, up: boolean): void {
     this.incoming.onLinkChanged(node, up)
     this.received.onLinkChanged(node)
-    this.served.onLinkChanged(node)
   }
 
   receive(from: NodeId, boot: number, message: DataMessage): void {

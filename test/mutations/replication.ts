@@ -158,14 +158,11 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     replace: 'connection.write(buffers);',
   },
   {
-    name: 'let a large segment fill the connection beside a small one',
-    judge: {
-      file: 'test/broker/transport/data/sharing.test.js',
-      test: 'waits at most twice as long',
-    },
-    file: 'src/broker/transport/data/paced-flows.js',
-    find: 'window.isOpen(this.nowMs)',
-    replace: 'true',
+    name: 'send bulk traffic on the replication connection',
+    judge: { file: 'test/broker/transport/data/sharing.test.js', test: 'the bulk lane' },
+    file: 'src/broker/transport/data/data-transport.js',
+    find: 'this.bulk = lane(true);',
+    replace: 'this.bulk = this.main;',
   },
   {
     name: 'tell followers the high watermark late',

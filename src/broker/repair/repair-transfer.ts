@@ -11,7 +11,7 @@ import { encodeEntries, entryBytes, NO_ENTRIES } from '../../wire/data/entries.t
 import { fetchedFrame } from '../../wire/data/payload-messages.ts'
 import type { Fetch, Fetched } from '../../wire/data/types.ts'
 import type { RangeContext } from '../range/context.ts'
-import type { DataLinks, Flow } from '../transport/data/types.ts'
+import type { Flow, Lane } from '../transport/data/types.ts'
 
 type ClientDeps = Pick<RangeContext, 'clock'>
 
@@ -22,15 +22,17 @@ const PART_BYTES = 256 * 1024
 const FETCHES_MAX = 16
 /** Idle time-out, long enough for one part to cross a slow link. */
 const FETCH_TIMEOUT_MS = 10_000
+/** How long the first request to a broker waits for the connection. */
+const CONNECT_MS = 1000
 const NO_FRAMES: readonly Uint8Array[] = []
 
 /** Serves repair requests from other brokers. */
 export class RepairServer {
   private readonly context: ServerDeps
-  private readonly links: DataLinks
+  private readonly links: Lane
   private readonly running = new Map<NodeId, Set<RepairResponse>>()
 
-  constructor(context: ServerDeps, links: DataLinks) {
+  constructor(context: ServerDeps, links: Lane) {
     this.context = context
     this.links = links
   }
@@ -95,7 +97,7 @@ class RepairResponse {
   private given = false
   private last = false
 
-  constructor(links: DataLinks, node: NodeId, fetch: Fetch, onEnd: () => void) {
+  constructor(links: Lane, node: NodeId, fetch: Fetch, onEnd: () => void) {
     this.fetch = fetch
     this.onEnd = onEnd
     this.flow = links.flow(node, { way: 'in', bulk: true, fill: (budget) => this.fill(budget) })
@@ -143,17 +145,21 @@ interface PendingRequest {
   readonly place: SegmentPlace
   readonly entries: Entry[]
   timer: Timer
+  /** The request, while it waits for the connection. */
+  unsent: Fetch | undefined
   readonly settle: (entries: readonly Entry[] | Error) => void
 }
 
 /** Requests entries from other brokers. */
 export class RepairClient {
   private readonly context: ClientDeps
-  private readonly links: DataLinks
+  private readonly links: Lane
   private readonly pending = new Map<number, PendingRequest>()
+  /** Brokers asked before. Requests to them fail at once while the connection is down. */
+  private readonly dialled = new Set<NodeId>()
   private lastId = 0
 
-  constructor(context: ClientDeps, links: DataLinks) {
+  constructor(context: ClientDeps, links: Lane) {
     this.context = context
     this.links = links
   }
@@ -179,23 +185,31 @@ export class RepairClient {
         if (result instanceof Error) reject(result)
         else resolve(result)
       }
-      const timer = this.startTimeout(id)
-      this.pending.set(id, { node, place: placeOfKey(key), entries: [], timer, settle })
-      const sent = this.links.send(node, { kind: 'fetch', id, key, token, from, below, bytesMax })
-      if (!sent) settle(notReady('the source broker cannot be reached'))
+      const request: Fetch = { kind: 'fetch', id, key, token, from, below, bytesMax }
+      const sent = this.links.send(node, request)
+      const timer = this.startTimeout(id, sent ? FETCH_TIMEOUT_MS : CONNECT_MS)
+      const unsent = sent ? undefined : request
+      this.pending.set(id, { node, place: placeOfKey(key), entries: [], timer, unsent, settle })
+      if (!sent && this.dialled.has(node)) settle(notReady('the source broker cannot be reached'))
+      this.dialled.add(node)
     })
   }
 
-  private startTimeout(id: number): Timer {
-    return this.context.clock.after(FETCH_TIMEOUT_MS, () => {
+  private startTimeout(id: number, ms: number = FETCH_TIMEOUT_MS): Timer {
+    return this.context.clock.after(ms, () => {
       this.pending.get(id)?.settle(notReady('the repair request timed out'))
     })
   }
 
   onLinkChanged(node: NodeId, up: boolean): void {
-    if (up) return
-    for (const one of Array.from(this.pending.values())) {
-      if (one.node === node) one.settle(notReady('the connection to the source broker was lost'))
+    for (const [id, one] of Array.from(this.pending)) {
+      if (one.node !== node) continue
+      if (!up) one.settle(notReady('the connection to the source broker was lost'))
+      else if (one.unsent !== undefined && this.links.send(node, one.unsent)) {
+        one.unsent = undefined
+        one.timer.cancel()
+        one.timer = this.startTimeout(id)
+      }
     }
   }
 

@@ -9,7 +9,7 @@ import { MIB } from '../../model/policy.ts'
 import { replyFrame } from '../../wire/data/payload-messages.ts'
 import type { Call, Reply } from '../../wire/data/types.ts'
 import { toEastGuardError } from '../common/errors.ts'
-import type { DataLinks, Flow } from '../transport/data/types.ts'
+import type { Flow, Lane } from '../transport/data/types.ts'
 import { type CallInfo, ERROR_CODEC, encodeBody, type PeerHandler } from './method.ts'
 
 /** The largest request or response. */
@@ -28,11 +28,11 @@ interface Session {
 }
 
 export class CallServer {
-  private readonly links: DataLinks
+  private readonly links: Lane
   private readonly handlers = new Map<string, PeerHandler<Uint8Array, Uint8Array>>()
   private readonly sessions = new Map<NodeId, Session>()
 
-  constructor(links: DataLinks) {
+  constructor(links: Lane) {
     this.links = links
   }
 

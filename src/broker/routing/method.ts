@@ -13,6 +13,8 @@ export interface BodyCodec<T> {
 export interface PeerMethod<Request, Response> {
   /** Unique, in the form `area.verb`. */
   readonly name: string
+  /** Uses the bulk lane, for large responses. Calls are ordered only within a lane. */
+  readonly bulk?: true
   readonly request: BodyCodec<Request>
   readonly response: BodyCodec<Response>
 }

@@ -8,7 +8,7 @@ import type { Clock, Timer } from '../../ports/clock.ts'
 import { callFrame } from '../../wire/data/payload-messages.ts'
 import type { Call, Reply } from '../../wire/data/types.ts'
 import { toEastGuardError } from '../common/errors.ts'
-import type { DataLinks, Flow } from '../transport/data/types.ts'
+import type { Flow, Lane } from '../transport/data/types.ts'
 import { CALL_BYTES_MAX, CALLS_MAX, CallServer, checkBodySize } from './call-server.ts'
 import { decodeBody, ERROR_CODEC, encodeBody, type PeerHandler, type PeerMethod } from './method.ts'
 
@@ -39,18 +39,20 @@ interface Target {
 export class PeerCalls {
   readonly nodeId: NodeId
   private readonly clock: Clock
-  private readonly links: DataLinks
+  private readonly links: Lane
   private readonly server: CallServer
+  private readonly bulk: PeerCalls | undefined
   private readonly targets = new Map<NodeId, Target>()
   private readonly connected = new Set<NodeId>()
   private nextId = 0
   private stopped = false
 
-  constructor(nodeId: NodeId, clock: Clock, links: DataLinks) {
+  constructor(nodeId: NodeId, clock: Clock, links: Lane) {
     this.nodeId = nodeId
     this.clock = clock
     this.links = links
     this.server = new CallServer(links)
+    this.bulk = links.bulk && new PeerCalls(nodeId, clock, links.bulk)
     links.onLink((node, way, up) => {
       if (way === 'in') this.server.onLinkChanged(node)
       else if (up) this.connected.add(node)
@@ -59,6 +61,7 @@ export class PeerCalls {
   }
 
   register<Q, R>(method: PeerMethod<Q, R>, handler: PeerHandler<Q, R>): void {
+    if (method.bulk === true && this.bulk !== undefined) return this.bulk.register(method, handler)
     this.server.register(method.name, async (body, call) =>
       encodeBody(method.response, await handler(decodeBody(method.request, body), call)),
     )
@@ -75,6 +78,8 @@ export class PeerCalls {
     request: Q,
     timeoutMs: number,
   ): Promise<R> {
+    if (method.bulk === true && this.bulk !== undefined)
+      return this.bulk.call(to, method, request, timeoutMs)
     this.throwIfStopped()
     const busy = this.targets.get(to)
     if (busy !== undefined && (busy.calls.size >= CALLS_MAX || busy.bytes >= CALL_BYTES_MAX)) {
@@ -90,7 +95,8 @@ export class PeerCalls {
   }
 
   receive(from: NodeId, message: Call | Reply): void {
-    if (message.kind === 'call') void this.server.receive(from, message)
+    if (message.bulk === true && this.bulk !== undefined) this.bulk.receive(from, message)
+    else if (message.kind === 'call') void this.server.receive(from, message)
     else this.settle(from, message.id, message)
   }
 
@@ -100,6 +106,7 @@ export class PeerCalls {
 
   stop(): void {
     this.stopped = true
+    this.bulk?.stop()
     for (const [node, { calls }] of this.targets) {
       for (const id of calls.keys()) this.settle(node, id, stoppedError())
     }

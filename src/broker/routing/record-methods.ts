@@ -38,6 +38,7 @@ export const READ: PeerMethod<
   { readonly end: number; readonly entries: readonly Entry[] }
 > = {
   name: 'records.read',
+  bulk: true,
   request: jsonCodec(),
   response: {
     write: (w, { end, entries }) => writeList(w.i64(end), entries, ENTRY.write),

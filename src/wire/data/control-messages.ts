@@ -10,14 +10,13 @@
 //   stage-stored   u64 order │ optional text failed
 //   stage-dropped  u64 order
 //   fetch          u64 id │ key │ optional text token │ u64 from │ u64 below │ u32 bytes at most
-//   mark, receipt  u64 bytes
 
 import { unreachable } from '../../base/assert.ts'
 import { type ByteReader, type ByteWriter, readList, Truncated } from '../../base/cursor.ts'
 import { NO_ENTRIES } from './entries.ts'
 import { readKey, readOptionalText, readToken, writeKey, writeOptionalText } from './fields.ts'
 import { frameOf } from './frame.ts'
-import type { DataControlMessage, OpenedResult, Pacing } from './types.ts'
+import type { DataControlMessage, OpenedResult } from './types.ts'
 
 const READY = 0
 const NOT_YET = 1
@@ -25,12 +24,12 @@ const REFUSED = 2
 /** Size of a channel id plus an entry number. */
 const PAIR_BYTES = 12
 
-export function controlFrame(word: DataControlMessage | Pacing): Uint8Array {
+export function controlFrame(word: DataControlMessage): Uint8Array {
   const [frame] = frameOf(word.kind, (w) => writeControlMessage(w, word), NO_ENTRIES)
   return frame as Uint8Array
 }
 
-function writeControlMessage(w: ByteWriter, word: DataControlMessage | Pacing): void {
+function writeControlMessage(w: ByteWriter, word: DataControlMessage): void {
   switch (word.kind) {
     case 'open':
       w.u32(word.channel)
@@ -65,10 +64,6 @@ function writeControlMessage(w: ByteWriter, word: DataControlMessage | Pacing): 
       writeOptionalText(w, word.token)
       w.i64(word.from).i64(word.below).u32(word.bytesMax)
       return
-    case 'mark':
-    case 'receipt':
-      w.i64(word.bytes)
-      return
     default:
       unreachable(word)
   }
@@ -76,9 +71,9 @@ function writeControlMessage(w: ByteWriter, word: DataControlMessage | Pacing): 
 
 /** Throws Truncated. */
 export function readControlMessage(
-  kind: (DataControlMessage | Pacing)['kind'],
+  kind: DataControlMessage['kind'],
   r: ByteReader,
-): DataControlMessage | Pacing {
+): DataControlMessage {
   switch (kind) {
     case 'open':
       return {
@@ -114,9 +109,6 @@ export function readControlMessage(
         below: r.u53(),
         bytesMax: r.u32(),
       }
-    case 'mark':
-    case 'receipt':
-      return { kind, bytes: r.u53() }
     default:
       return unreachable(kind)
   }

@@ -6,6 +6,7 @@
 
 import { getU32 } from '../../base/bytes.ts'
 import { Truncated } from '../../base/cursor.ts'
+import { allocTransient } from '../../base/slab.ts'
 import { BATCH_HEADER_BYTES, batchCrcMatches, batchSize } from '../../model/batch/header.ts'
 import {
   ENVELOPE_BYTES,
@@ -48,7 +49,7 @@ export function encodeEntries(place: SegmentPlace, entries: readonly Entry[]): E
     bytes += ENVELOPE_BYTES + batch.length
     own += ENVELOPE_BYTES + (batch.length < COPIED_BELOW_BYTES ? batch.length : 0)
   }
-  const copy = new Uint8Array(own)
+  const copy = allocTransient(own)
   const pieces: Uint8Array[] = []
   let from = 0
   let at = 0

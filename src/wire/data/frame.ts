@@ -15,9 +15,9 @@ import { ENVELOPE_BYTES } from '../../model/entry.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { MIB } from '../../model/policy.ts'
 import type { EncodedEntries } from './entries.ts'
-import type { DataFrame } from './types.ts'
+import type { DataMessage } from './types.ts'
 
-const KINDS: readonly DataFrame['kind'][] = [
+const KINDS: readonly DataMessage['kind'][] = [
   'open',
   'opened',
   'append',
@@ -29,16 +29,13 @@ const KINDS: readonly DataFrame['kind'][] = [
   'fetch',
   'fetched',
   'stage-dropped',
-  'mark',
-  'receipt',
-  'slice',
   'call',
   'reply',
 ]
 
 /** 'EGDL', the data port's magic number. */
 export const DATA_MAGIC = 0x4547444c
-export const DATA_VERSION = 2
+export const DATA_VERSION = 3
 
 const FIRST_KIND = 32
 /** Target frame size, to limit head-of-line blocking. A larger entry gets its own frame. */
@@ -54,11 +51,11 @@ const HEAD_AT = 17
 
 /** The buffers of one frame: its head, then the pieces of the entries. */
 export function frameOf(
-  kind: DataFrame['kind'],
+  kind: DataMessage['kind'],
   head: (w: ByteWriter) => void,
   { count, bytes, pieces }: EncodedEntries,
 ): readonly Uint8Array[] {
-  const w = new ByteWriter(128)
+  const w = new ByteWriter(kind === 'append' ? 32 : 128)
   w.u32(0)
     .u32(0)
     .u8(FIRST_KIND + KINDS.indexOf(kind))
@@ -74,7 +71,7 @@ export function frameOf(
 }
 
 export interface OpenedFrame {
-  readonly kind: DataFrame['kind']
+  readonly kind: DataMessage['kind']
   readonly head: ByteReader
   readonly entries: number
   /** Byte offset of the first entry in the frame. */

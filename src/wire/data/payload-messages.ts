@@ -15,7 +15,7 @@ import { frameOf, openFrame } from './frame.ts'
 import type {
   Append,
   Call,
-  DataFrame,
+  DataMessage,
   DataPayloadMessage,
   Entries,
   Fetched,
@@ -68,16 +68,9 @@ export function replyFrame({ id, failed, body }: HeadOf<Reply>): readonly Uint8A
   return frameOf('reply', (w) => w.i64(id).bool(failed).blob(body), NO_ENTRIES)
 }
 
-/** Wraps a fragment of other frames, which have their own checksums. It has no header. */
-export function sliceFrame(pieces: readonly Uint8Array[]): readonly Uint8Array[] {
-  const bytes = pieces.reduce((sum, { length }) => sum + length, 0)
-  return frameOf('slice', () => {}, { count: 0, bytes, pieces })
-}
-
 /** Decodes a frame (without its length field) without copying. Throws Truncated. */
-export function readDataMessage(frame: Uint8Array): DataFrame {
+export function readDataMessage(frame: Uint8Array): DataMessage {
   const { kind, head, entries, entriesAt } = openFrame(frame)
-  if (kind === 'slice') return { kind, bytes: frame.subarray(entriesAt) }
   const found = decodeEntries(frame, entriesAt, entries)
   const message = hasPayload(kind)
     ? readPayloadMessage(kind, head, found)
@@ -88,7 +81,7 @@ export function readDataMessage(frame: Uint8Array): DataFrame {
   return message
 }
 
-function hasPayload(kind: DataFrame['kind']): kind is DataPayloadMessage['kind'] {
+function hasPayload(kind: DataMessage['kind']): kind is DataPayloadMessage['kind'] {
   return (
     kind === 'append' ||
     kind === 'stage' ||
@@ -105,7 +98,13 @@ function readPayloadMessage(
 ): DataPayloadMessage {
   switch (kind) {
     case 'append':
-      return { kind, channel: r.u32(), highWatermark: r.u53(), ...entries }
+      return {
+        kind,
+        channel: r.u32(),
+        highWatermark: r.u53(),
+        place: entries.place,
+        entries: entries.entries,
+      }
     case 'stage':
       return { ...readStage(r), ...entries }
     case 'fetched':

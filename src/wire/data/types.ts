@@ -2,7 +2,6 @@
 //
 //   dialer -> acceptor    open, append, watermarks, stage, stage-dropped, fetch, call
 //   acceptor -> dialer    opened, acks, refuse, stage-stored, fetched, reply
-//   either way            mark, receipt, slice
 //
 // A channel replicates one segment to one follower. The leader assigns its number in `open`, so
 // later messages need not name the segment. Channels end with the connection.
@@ -138,6 +137,8 @@ export interface Fetched extends Entries {
 /** Invokes a named method on another broker. */
 export interface Call {
   readonly kind: 'call'
+  /** Not encoded: set by the transport if the message arrived on the bulk lane. */
+  readonly bulk?: true
   /** Echoed in `reply`. */
   readonly id: number
   readonly method: string
@@ -147,32 +148,12 @@ export interface Call {
 
 export interface Reply {
   readonly kind: 'reply'
+  /** Not encoded: set by the transport if the message arrived on the bulk lane. */
+  readonly bulk?: true
   readonly id: number
   /** Whether `body` is an error instead of the method's response. */
   readonly failed: boolean
   readonly body: Uint8Array
-}
-
-/** Requests an immediate receipt, for congestion control. */
-interface Mark {
-  readonly kind: 'mark'
-  /** Cumulative paced bytes sent on this connection. */
-  readonly bytes: number
-}
-
-/** Acknowledges reading up to the mark with `bytes`. It does not imply durability. */
-interface Receipt {
-  readonly kind: 'receipt'
-  readonly bytes: number
-}
-
-/** Congestion control messages. */
-export type Pacing = Mark | Receipt
-
-/** A fragment of large frames, including their length fields. Other frames may overtake it. */
-interface Slice {
-  readonly kind: 'slice'
-  readonly bytes: Uint8Array
 }
 
 /** Small control messages. */
@@ -188,4 +169,3 @@ export type DataControlMessage =
 /** Messages that carry entries, range state or the body of a call. */
 export type DataPayloadMessage = Append | Stage | Fetched | Call | Reply
 export type DataMessage = DataControlMessage | DataPayloadMessage
-export type DataFrame = DataMessage | Pacing | Slice

@@ -2,6 +2,7 @@
 // its own identity or a refusal.
 //
 //   hello     u32 magic │ u16 version │ 16B cluster id │ 16B node id │ starts │ 16B target node id
+//             on the data port also: u8 1 for the bulk lane, else 0
 //   welcome   u32 magic │ u16 version │ 16B cluster id │ 16B node id │ starts
 //   refusal   u8 reason │ text message
 //
@@ -36,6 +37,8 @@ export interface Hello extends Identity {
   readonly version: number
   /** The node the dialer expects; the address may have been reassigned. */
   readonly to: NodeId
+  /** The connection belongs to the data port's bulk lane. */
+  readonly bulk?: boolean
 }
 
 export interface Welcome extends Identity {
@@ -68,12 +71,13 @@ export function helloFrame(hello: Hello, magic: number = PEER_MAGIC): Uint8Array
   return frameOf(FRAME.HELLO, (w) => {
     writeIdentity(w, magic, hello.version, hello)
     writeId(w, hello.to)
+    if (magic !== PEER_MAGIC) w.bool(hello.bulk === true)
   })
 }
 export function readHello(r: ByteReader, magic: number = PEER_MAGIC): Hello {
   const hello = { ...readIdentity(r, magic), to: readNodeId(r) }
-  r.raw(r.left)
-  return hello
+  const [lane] = r.raw(r.left)
+  return magic !== PEER_MAGIC && lane === 1 ? { ...hello, bulk: true } : hello
 }
 
 export function welcomeFrame(welcome: Welcome, magic: number = PEER_MAGIC): Uint8Array {

@@ -153,7 +153,6 @@ export class MemoryNet {
     setImmediate(() => {
       if (!this.linked(from, to)) return
       const message = readDataMessage(bytes)
-      if (message.kind === 'mark' || message.kind === 'receipt' || message.kind === 'slice') return
       this.all.get(to)?.receive(from.node, from.boot, message)
     })
   }

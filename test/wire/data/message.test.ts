@@ -30,13 +30,6 @@ describe('a message on the data port', () => {
     fc.assert(holds, { numRuns: 500 })
   })
 
-  it('comes back as it was written when it is a mark or a receipt', () => {
-    for (const kind of ['mark', 'receipt'] as const) {
-      const pacing = { kind, bytes: Number.MAX_SAFE_INTEGER }
-      assert.deepEqual(readDataMessage(controlFrame(pacing).subarray(LENGTH_BYTES)), pacing)
-    }
-  })
-
   it('is refused when the end is missing, wherever', () => {
     const holds = fc.property(dataMessage, fc.nat(), (message, cut) => {
       const frame = written(message).subarray(LENGTH_BYTES)

@@ -2,37 +2,22 @@
 //
 //   out   open, append, watermarks, stage, stage-dropped, fetch, call    requests by this broker
 //   in    opened, acks, refuse, stage-stored, fetched, reply             responses to the peer
-//   both  mark, receipt, slice                                           internal to the transport
 //
 // A flow is reliable and ordered within one connection. After a disconnect, data in flight may or
 // may not have arrived, and channels must be reopened.
 
-import { assert } from '../../../base/assert.ts'
 import { Truncated } from '../../../base/cursor.ts'
-import { FrameReader } from '../../../model/frame-reader.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { StartMemory } from '../../../model/starts.ts'
 import type { Address, Listener } from '../../../ports/streams.ts'
-import { controlFrame } from '../../../wire/data/control-messages.ts'
 import { DATA_FRAME_BYTES_MAX, DATA_MAGIC, DATA_VERSION } from '../../../wire/data/frame.ts'
 import { readDataMessage } from '../../../wire/data/payload-messages.ts'
-import type {
-  DataControlMessage,
-  DataFrame,
-  DataMessage,
-  Pacing,
-} from '../../../wire/data/types.ts'
+import type { DataControlMessage, DataMessage } from '../../../wire/data/types.ts'
 import type { Identity } from '../../../wire/peer/hello.ts'
 import { Links } from '../links/links.ts'
-import {
-  type Direction,
-  type Directory,
-  type LinkCounters,
-  type LinkPorts,
-  makeLinkCounters,
-  type Protocol,
-} from '../links/types.ts'
+import { type Directory, type LinkPorts, makeLinkCounters, type Protocol } from '../links/types.ts'
 import { DataFrameWriter } from './data-frame-writer.ts'
+import { DataLane, DIRECTIONS } from './data-lane.ts'
 import type { DataSettings } from './settings.ts'
 import type { DataLinkListener, DataLinks, DataReceiver, Flow, FlowOptions } from './types.ts'
 
@@ -48,89 +33,44 @@ export interface DataTransportOptions {
   onRefusedAsOld(by: NodeId): void
 }
 
-/** The connection each message kind uses, from the sender's point of view. */
-const DIRECTIONS: Readonly<Record<DataMessage['kind'], Direction>> = {
-  open: 'out',
-  append: 'out',
-  watermarks: 'out',
-  stage: 'out',
-  'stage-dropped': 'out',
-  fetch: 'out',
-  opened: 'in',
-  acks: 'in',
-  refuse: 'in',
-  'stage-stored': 'in',
-  fetched: 'in',
-  call: 'out',
-  reply: 'in',
-}
-
-type Received =
-  | DataMessage
-  | { readonly kind: 'pacing'; readonly way: Direction; readonly pacing: Pacing }
-
-const PROTOCOL: Protocol<Received> = {
+const PROTOCOL: Protocol<DataMessage> = {
   magic: DATA_MAGIC,
   version: DATA_VERSION,
   frameBytesMax: DATA_FRAME_BYTES_MAX,
-  decoder() {
-    const sliced = new FrameReader(DATA_FRAME_BYTES_MAX)
-    return (frame, _from, _to, way) => {
-      const message = readDataMessage(frame)
-      if (message.kind !== 'slice') return [toReceived(message, way)]
-      const whole: Received[] = []
-      sliced.push(
-        message.bytes,
-        (inner) => void whole.push(toReceived(readDataMessage(inner), way)),
-      )
-      return whole
-    }
+  decoder: () => (frame, _from, _to, way) => {
+    const message = readDataMessage(frame)
+    if (DIRECTIONS[message.kind] === way)
+      throw new Truncated(`${message.kind} message sent in the wrong direction`)
+    return [message]
   },
 }
 
-function toReceived(message: DataFrame, way: Direction): Received {
-  if (message.kind === 'slice') throw new Truncated('nested slice frame')
-  if (message.kind === 'mark' || message.kind === 'receipt') {
-    return { kind: 'pacing', way, pacing: message }
-  }
-  if (DIRECTIONS[message.kind] === way)
-    throw new Truncated(`${message.kind} message sent in the wrong direction`)
-  return message
-}
-
-interface Peer {
-  readonly out: DataFrameWriter
-  readonly in: DataFrameWriter
-  /** Number of open outbound flows. */
-  flows: number
-}
-
 export class DataTransport implements DataLinks {
-  private readonly options: DataTransportOptions
-  private readonly counters: LinkCounters
-  private readonly links: Links<Received>
-  private readonly peers = new Map<NodeId, Peer>()
-  private readonly listeners: DataLinkListener[] = []
+  readonly bulk: DataLane
+  private readonly main: DataLane
+  private readonly links: Links<DataMessage>
 
   constructor(options: DataTransportOptions) {
-    const { metrics } = options.ports
-    this.options = options
-    this.counters = makeLinkCounters(metrics, 'data', ' (data port)')
-    const links = new Links<Received>({
+    const { metrics, clock } = options.ports
+    const counters = makeLinkCounters(metrics, 'data', ' (data port)')
+    const lane = (bulk: boolean): DataLane =>
+      new DataLane({
+        newWriter: () => new DataFrameWriter(options.settings, counters, clock),
+        ensureConnected: (to) => void this.links.ensureConnected(to, bulk),
+        keepConnected: (to, wanted) => this.links.keepConnected(to, wanted, bulk),
+      })
+    this.main = lane(false)
+    this.bulk = lane(true)
+    const links = new Links<DataMessage>({
       ...options,
+      ...this.main.handlers(options.receive),
+      bulk: this.bulk.handlers((from, boot, message) => {
+        const isCall = message.kind === 'call' || message.kind === 'reply'
+        options.receive(from, boot, isCall ? { ...message, bulk: true } : message)
+      }),
       port: 'data',
-      counters: this.counters,
+      counters,
       protocol: PROTOCOL,
-      writerFor: (node, way) => this.peerOf(node)[way],
-      receive: (from, boot, messages) => {
-        for (const message of messages) {
-          if (message.kind === 'pacing') this.peerOf(from)[message.way].onPacing(message.pacing)
-          else options.receive(from, boot, message)
-        }
-      },
-      onLinkChanged: (node, way, up, boot) => {
-        for (const listener of this.listeners) listener(node, way, up, boot)
-      },
       onRefusedAsOld: (by) => options.onRefusedAsOld(by),
     })
     this.links = links
@@ -151,54 +91,19 @@ export class DataTransport implements DataLinks {
   }
 
   flow(to: NodeId, options: FlowOptions): Flow {
-    assert(to !== this.options.identity.nodeId, 'the recipient is another broker')
-    const peer = this.peerOf(to)
-    const turn = peer[options.way].add(options)
-    const wants = options.way === 'out'
-    if (wants && peer.flows++ === 0) this.links.keepConnected(to, true)
-    let open = true
-    return {
-      ready: () => turn.ready(),
-      close: () => {
-        if (!open) return
-        open = false
-        turn.close()
-        if (wants && --peer.flows === 0) this.links.keepConnected(to, false)
-      },
-    }
+    return this.main.flow(to, options)
   }
 
   send(to: NodeId, message: DataControlMessage): boolean {
-    assert(to !== this.options.identity.nodeId, 'the recipient is another broker')
-    const way = DIRECTIONS[message.kind]
-    if (way === 'out') this.links.ensureConnected(to)
-    const outlet = this.peerOf(to)[way]
-    if (message.kind === 'acks') outlet.enablePacing()
-    // These refer only to delivered entries, so they may overtake pending slices.
-    const overtakes = message.kind === 'acks' || message.kind === 'watermarks'
-    return outlet.send(controlFrame(message), overtakes)
+    return this.main.send(to, message)
   }
 
   onLink(listener: DataLinkListener): void {
-    this.listeners.push(listener)
+    this.main.onLink(listener)
   }
 
   /** Stops receiving and polling flows; allows a short time to flush control messages. */
   stop(): Promise<void> {
     return this.links.stop()
-  }
-
-  private peerOf(node: NodeId): Peer {
-    let peer = this.peers.get(node)
-    if (peer === undefined) {
-      const { settings, ports } = this.options
-      peer = {
-        out: new DataFrameWriter(settings, this.counters, ports.clock),
-        in: new DataFrameWriter(settings, this.counters, ports.clock),
-        flows: 0,
-      }
-      this.peers.set(node, peer)
-    }
-    return peer
   }
 }

@@ -6,7 +6,7 @@
 //   bulk   ──> d ──> e ──┐
 //            ^───────────┘           one byte per three plain bytes while both are ready
 //
-// Bulk flows carry repair copies and range snapshots. They delay replication by at most a third and
+// Bulk flows carry repair copies and range snapshots. They delay plain flows by at most a third and
 // never starve.
 
 import { assert } from '../../../base/assert.ts'
@@ -60,8 +60,7 @@ export class FlowScheduler {
   }
 
   /** Returns the next buffers to write; empty if no flow has data. */
-  next(turnBytesMax: number = QUANTUM_BYTES): readonly Uint8Array[] {
-    const quantum = Math.min(turnBytesMax, QUANTUM_BYTES)
+  next(): readonly Uint8Array[] {
     for (;;) {
       const { plain, bulk } = this
       const ring = plain.size === 0 || (bulk.size > 0 && this.bulkCredit > 0) ? bulk : plain
@@ -70,14 +69,14 @@ export class FlowScheduler {
       waiting.queued = false
       if (waiting.closed) continue
       // A flow without competitors carries no deficit.
-      waiting.credit = ring.size === 0 ? quantum : waiting.credit + quantum
+      waiting.credit = ring.size === 0 ? QUANTUM_BYTES : waiting.credit + QUANTUM_BYTES
       if (waiting.credit <= 0) {
         this.queue(waiting)
         continue
       }
       const buffers = waiting.source.fill(waiting.credit)
       const bytes = sizeOf(buffers)
-      waiting.credit = bytes === 0 ? 0 : Math.min(waiting.credit - bytes, quantum)
+      waiting.credit = bytes === 0 ? 0 : Math.min(waiting.credit - bytes, QUANTUM_BYTES)
       if (bytes === 0) continue
       this.queue(waiting)
       this.count(waiting.source, bytes)

@@ -1,8 +1,8 @@
 // Interface of the data transport.
 //
-// Two brokers have up to two connections, one dialled by each. A broker sends appends and requests
-// on `out` and responds on `in`. Each connection fails independently and takes its channels with
-// it.
+// Two brokers have up to two connections per lane, one dialled by each. A broker sends appends and
+// requests on `out` and responds on `in`. Each connection fails independently and takes its
+// channels with it.
 
 import type { NodeId } from '../../../model/ids.ts'
 import type { Address, Listener } from '../../../ports/streams.ts'
@@ -30,10 +30,16 @@ export interface Flow {
 /** `boot` is the peer's boot count. Messages arrive only between an up and a down event. */
 export type DataLinkListener = (node: NodeId, way: Direction, up: boolean, boot: number) => void
 
-export interface DataLinks {
+export interface DataLinks extends Lane {
   /** Listens until `stop`. Rejects with an error that names the address. */
   listen(address: Address): Promise<Listener>
   stop(): Promise<void>
+}
+
+/** A set of connections: at most one to and one from each peer. */
+export interface Lane {
+  /** A second lane for repair and remote reads, so that replication never queues behind them. */
+  readonly bulk?: Lane
   /** Opens a flow. The link keeps reconnecting while an outbound flow is open. */
   flow(to: NodeId, options: FlowOptions): Flow
   /**

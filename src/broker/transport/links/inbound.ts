@@ -24,6 +24,7 @@ import { type AnyFrame, FrameDecoder } from './frames.ts'
 import type { FrameWriter, LinkContext } from './types.ts'
 
 export interface InboundOwner<M> {
+  contextOf(hello: Hello): LinkContext<M>
   refusalOf(hello: Hello): HelloRefusal | undefined
   /** Handshake complete. Must close the peer's older connections to preserve message order. */
   onHandshake(inbound: Inbound<M>, hello: Hello): void
@@ -38,7 +39,7 @@ export class Inbound<M> {
   boot = 0
   private writer: FrameWriter | undefined
   private readonly connection: Connection
-  private readonly shared: LinkContext<M>
+  shared: LinkContext<M>
   private readonly owner: InboundOwner<M>
   private readonly frames: FrameDecoder<M>
   private state: 'connected' | 'remembering' | 'greeted' | 'refused' | 'closed' = 'connected'
@@ -127,6 +128,7 @@ export class Inbound<M> {
   private greet(hello: Hello): void {
     const refusal = this.owner.refusalOf(hello)
     if (refusal !== undefined) return this.refuse(hello, refusal)
+    this.shared = this.owner.contextOf(hello)
     this.state = 'remembering'
     this.shared.remember(hello.nodeId, newestStart(hello.starts)).then(
       () => this.welcome(hello),

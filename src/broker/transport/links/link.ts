@@ -126,7 +126,7 @@ export class Link<M> {
           this.end(error?.message ?? 'connection closed by the peer')
       },
     })
-    const hello = { version: protocol.version, ...identity, to: this.to }
+    const hello = { version: protocol.version, ...identity, to: this.to, bulk: this.shared.bulk }
     connection.write([helloFrame(hello, protocol.magic)])
   }
 

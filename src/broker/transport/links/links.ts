@@ -1,5 +1,5 @@
 // Connection manager for one port. Each broker dials its own link to a peer, so a pair has up to
-// two connections and simultaneous dials need no tie-break.
+// two connections per lane and simultaneous dials need no tie-break.
 //
 //   this broker ── link ──────────> peer     messages, pings; back: welcome, pongs, responses
 //   this broker <── inbound ─────── peer     the same in reverse
@@ -25,13 +25,18 @@ const STOP_MS = 1000
 const REJECTION_LOG_INTERVAL_MS = 60_000
 const REJECTION_LOG_KEYS_MAX = 256
 
+function laneKey(node: NodeId, bulk: boolean): string {
+  return bulk ? `${node} bulk` : node
+}
+
 export class Links<M> {
   private readonly options: LinksOptions<M>
   private readonly shared: LinkContext<M>
+  private readonly bulkShared: LinkContext<M>
   private readonly owner: InboundOwner<M>
-  private readonly links = new Map<NodeId, Link<M>>()
+  private readonly links = new Map<string, Link<M>>()
   private readonly inbounds = new Set<Inbound<M>>()
-  private readonly inboundOf = new Map<NodeId, Inbound<M>>()
+  private readonly inboundOf = new Map<string, Inbound<M>>()
   /** Inbound and outbound connections that have not reported their close. */
   private readonly open = new Set<Connection>()
   private readonly listening: Listener[] = []
@@ -48,6 +53,7 @@ export class Links<M> {
     this.options = options
     this.shared = {
       options,
+      bulk: false,
       unwanted: new LogRateLimiter(REJECTION_LOG_INTERVAL_MS, REJECTION_LOG_KEYS_MAX),
       opened: (connection) => this.opened(connection),
       closed: (connection) => this.closed(connection),
@@ -55,7 +61,9 @@ export class Links<M> {
       remember: (node, start) => options.memory.remember(node, start),
       refusedAsOld: (by) => this.refusedAsOld(by),
     }
+    this.bulkShared = { ...this.shared, bulk: true, options: { ...options, ...options.bulk } }
     this.owner = {
+      contextOf: ({ bulk }) => (bulk === true ? this.bulkShared : this.shared),
       refusalOf: (hello) => this.refusalOf(hello),
       onHandshake: (inbound, hello) => this.onHandshake(inbound, hello),
       onClosed: (inbound) => this.onInboundClosed(inbound),
@@ -72,13 +80,13 @@ export class Links<M> {
   }
 
   /** Dials if idle and returns the link state. Never invokes a callback synchronously. */
-  ensureConnected(to: NodeId): LinkState {
-    return this.isDisabled ? 'away' : this.linkTo(to).ensureConnected()
+  ensureConnected(to: NodeId, bulk: boolean = false): LinkState {
+    return this.isDisabled ? 'away' : this.linkTo(to, bulk).ensureConnected()
   }
 
   /** Sets whether to keep reconnecting even with nothing to send. */
-  keepConnected(to: NodeId, wanted: boolean): void {
-    if (!this.isDisabled) this.linkTo(to).keepConnected(wanted)
+  keepConnected(to: NodeId, wanted: boolean, bulk: boolean = false): void {
+    if (!this.isDisabled) this.linkTo(to, bulk).keepConnected(wanted)
   }
 
   private get isDisabled(): boolean {
@@ -89,10 +97,10 @@ export class Links<M> {
     return this.links.get(to)?.up ?? false
   }
 
-  /** Links that are up. */
+  /** Links of the main lane that are up. */
   get upCount(): number {
     let up = 0
-    for (const link of this.links.values()) if (link.up) up++
+    for (const [key, link] of this.links) if (link.up && key === link.to) up++
     return up
   }
 
@@ -128,12 +136,12 @@ export class Links<M> {
 
   // Links.
 
-  private linkTo(to: NodeId): Link<M> {
+  private linkTo(to: NodeId, bulk: boolean): Link<M> {
     assert(to !== this.options.identity.nodeId, 'the recipient is another broker')
-    let link = this.links.get(to)
+    let link = this.links.get(laneKey(to, bulk))
     if (link === undefined) {
-      link = new Link(to, this.shared)
-      this.links.set(to, link)
+      link = new Link(to, bulk ? this.bulkShared : this.shared)
+      this.links.set(laneKey(to, bulk), link)
     }
     return link
   }
@@ -161,9 +169,11 @@ export class Links<M> {
   }
 
   private onHandshake(inbound: Inbound<M>, { nodeId, starts }: Hello): void {
-    this.inboundOf.get(nodeId)?.close()
-    this.inboundOf.set(nodeId, inbound)
-    this.links.get(nodeId)?.onPeerConnected(newestStart(starts).bootCount)
+    const key = laneKey(nodeId, inbound.shared.bulk)
+    this.inboundOf.get(key)?.close()
+    this.inboundOf.set(key, inbound)
+    for (const bulk of [false, true])
+      this.links.get(laneKey(nodeId, bulk))?.onPeerConnected(newestStart(starts).bootCount)
   }
 
   private refusalOf(hello: Hello): HelloRefusal | undefined {
@@ -212,7 +222,9 @@ export class Links<M> {
   private onInboundClosed(inbound: Inbound<M>): void {
     this.inbounds.delete(inbound)
     const { from } = inbound
-    if (from !== undefined && this.inboundOf.get(from) === inbound) this.inboundOf.delete(from)
+    if (from === undefined) return
+    const key = laneKey(from, inbound.shared.bulk)
+    if (this.inboundOf.get(key) === inbound) this.inboundOf.delete(key)
   }
 
   // Keep-alive timer.

@@ -60,6 +60,8 @@ export interface LinksOptions<M> {
   readonly memory: StartMemory
   readonly counters: LinkCounters
   readonly protocol: Protocol<M>
+  /** Handles the bulk lane, a second set of connections on the same port. */
+  readonly bulk?: LaneHandlers<M>
   /** Supplies a writer: once per outbound link and once per inbound connection. */
   writerFor(node: NodeId, way: Direction): FrameWriter
   /** `boot` is the peer's boot count. Exceptions are not caught. */
@@ -75,9 +77,13 @@ export interface LinksOptions<M> {
   onRefusedAsOld(by: NodeId): void
 }
 
+export type LaneHandlers<M> = Pick<LinksOptions<M>, 'writerFor' | 'receive' | 'onLinkChanged'>
+
 /** Services that `Links` provides to inbound and outbound connections. */
 export interface LinkContext<M> {
   readonly options: LinksOptions<M>
+  /** Whether `options` has the handlers of the bulk lane. */
+  readonly bulk: boolean
   /** Rate-limits log lines about rejected connections, which any remote host can trigger. */
   readonly unwanted: LogRateLimiter
   /** Registers a connection. The keep-alive timer runs while any is registered. */

@@ -72,21 +72,17 @@ async function saturate(
   return { p99Ms: quantile(small.tookMs.slice(first), 0.99), share }
 }
 
-/** The small flow's p99 alone, and beside the large one: on a link that needs the window, once that has been measured. */
+/** The bound on the small flow's p99 beside the large one, and the measured p99. */
 async function waits(link: Link, bulk: boolean): Promise<readonly [number, number]> {
   const pair = await pairOn(link, bulk)
   pair.small.append(1)
   await pair.net.run(100)
   const aloneMs = quantile(pair.small.tookMs, 0.99)
   // What is queued, a turn more, and the network's window.
-  const aheadMs = ((256 + 128) * KIB + WINDOW_BYTES) / link.bytesPerMs
-  if (aheadMs > aloneMs) {
-    const first = await saturate(pair)
-    assert.ok(first.p99Ms <= aloneMs + aheadMs, `p99 ${first.p99Ms} ms at first`)
-  }
+  const aheadMs = ((256 + 128) * KIB + 2 * link.entryBytes + WINDOW_BYTES) / Math.min(link.bytesPerMs, WINDOW_BYTES / link.latencyMs)
   const { p99Ms, share } = await saturate(pair)
   assert.ok(share > 0.8, `the large flow gets ${share} of the link`)
-  return [aloneMs, p99Ms]
+  return [aloneMs + aheadMs, p99Ms]
 }
 
 const FAR: Link = { bytesPerMs: GIGABIT, latencyMs: 0.5, syncMs: 0, entryBytes: 60 * KIB }
@@ -105,9 +101,9 @@ for (const bulk of [false, true]) {
         { ...FAR, bytesPerMs: GIGABIT / 10, latencyMs: 5, entryBytes: 30 * KIB },
       ],
     ] as const) {
-      it(`waits at most twice as long when that fills ${what}`, async () => {
-        const [alone, beside] = await waits(link, bulk)
-        assert.ok(beside <= 2 * alone, `p99 ${beside} ms beside, ${alone} ms alone`)
+      it(`waits for the buffers, not the backlog, when that fills ${what}`, async () => {
+        const [bound, beside] = await waits(link, bulk)
+        assert.ok(beside <= bound, `p99 ${beside} ms exceeds ${bound} ms`)
       })
     }
   })
@@ -123,7 +119,7 @@ describe('a large flow that leaves room for a small one', () => {
       if (step % 3 === 1) b.process.pause()
       if (step % 3 === 2) b.process.resume()
     },
-    'the connection breaks while receipts are owed': ({ net }, step) => {
+    'the connection breaks': ({ net }, step) => {
       if (step === 5) net.world.network.resetConnections('b')
     },
   }
@@ -142,77 +138,23 @@ describe('a large flow that leaves room for a small one', () => {
   }
 })
 
-describe('nothing is marked', () => {
-  for (const [what, send] of [
-    [
-      'of small flows',
-      ({ small, large }: Pair) => {
-        small.append(1)
-        large.append(1)
-      },
-    ],
-    ['of a large flow by itself', ({ large }: Pair) => large.append(20)],
-  ] as const) {
-    it(what, async () => {
-      const pair = await pairOn({ ...FAR, entryBytes: 8 * KIB })
-      const before = await pair.a.metric('sent_bytes_total')
-      for (let i = 0; i < 20; i++) {
-        send(pair)
-        await pair.net.run(10)
-      }
-      const sent = (await pair.a.metric('sent_bytes_total')) - before
-      assert.equal(sent, pair.small.givenBytes + pair.large.givenBytes)
-    })
-  }
-})
-
-describe('acknowledgements beside a copy that saturates the way back', () => {
-  it('take at most twice as long', async () => {
-    const { net, a, b, small } = await pairOn(FAR)
+describe('the bulk lane', () => {
+  it('does not delay acknowledgements while its own connection is full', async () => {
+    const { net, a, b, small } = await pairOn({ ...FAR, latencyMs: 5, bytesPerMs: 10 * GIGABIT })
+    a.links.bulk.flow(b.id, { way: 'out', bulk: true, fill: () => [] })
+    await net.run(100)
+    assert.equal(await b.metric('connections'), 2)
     const entries = encodeEntries(placeOfKey(keyOf(9)), [entryOf(0, 16 * KIB)])
     const frame = fetchedFrame({ id: 1, failed: undefined, last: false }, entries)
-    const copy = b.links.flow(a.id, { way: 'in', bulk: true, fill: () => frame })
-    for (let step = 0; step < 2 * STEPS; step++) {
+    const copy = b.links.bulk.flow(a.id, { way: 'in', bulk: true, fill: () => frame })
+    for (let step = 0; step < 10; step++) {
       small.append(1)
-      await net.run(1.7)
+      await net.run(13)
       copy.ready()
     }
-    const beside = quantile(small.tookMs.slice(STEPS), 0.99)
-    assert.ok(beside <= 2 * (small.tookMs[0] as number), `p99 ${beside} ms`)
-  })
-})
-
-describe('an entry that goes in slices', () => {
-  /** Of one large entry a part is sent. */
-  async function midway(): Promise<Pair> {
-    const pair = await pairOn({ ...FAR, entryBytes: 2048 * KIB })
-    pair.small.append(1)
-    await pair.net.run(10)
-    pair.large.append(1)
-    await pair.net.run(2)
-    return pair
-  }
-
-  it('is overtaken by a small flow', async () => {
-    const { net, a, b, small, large } = await midway()
-    small.append(1)
-    await net.run(8)
-    assert.deepEqual([b.haveOf(small, a), b.haveOf(large, a)], [2, 0])
-  })
-
-  it('is not overtaken by a word that may speak of it', async () => {
-    const { net, a, b, large } = await midway()
-    assert.ok(a.links.send(b.id, { kind: 'stage-dropped', order: 1 }))
-    while (!b.words.includes('stage-dropped')) await net.run(1)
-    assert.equal(b.haveOf(large, a), 1)
-  })
-
-  it('leaves nothing for the next connection', async () => {
-    const { net, a, b, large } = await midway()
-    net.world.network.resetConnections('b')
-    await net.until('it comes whole', () => large.acked === 1, 5000)
-    assert.equal(b.haveOf(large, a), 1)
-    assert.equal(a.events.filter((event) => event.includes('out down')).length, 1)
+    assert.ok(a.words.filter((kind) => kind === 'fetched').length > 100)
+    const beside = quantile(small.tookMs, 0.99)
+    assert.ok(beside <= 1.1 * (small.tookMs[0] as number), `p99 ${beside} ms`)
   })
 })
 

@@ -1,0 +1,96 @@
+// The send side of one lane of the data port: a writer per peer and direction.
+
+import type { NodeId } from '../../../model/ids.ts'
+import { controlFrame } from '../../../wire/data/control-messages.ts'
+import type { DataControlMessage, DataMessage } from '../../../wire/data/types.ts'
+import type { Direction, LaneHandlers } from '../links/types.ts'
+import type { DataFrameWriter } from './data-frame-writer.ts'
+import type { DataLinkListener, DataReceiver, Flow, FlowOptions, Lane } from './types.ts'
+
+/** The connection each message kind uses, from the sender's point of view. */
+export const DIRECTIONS: Readonly<Record<DataMessage['kind'], Direction>> = {
+  open: 'out',
+  append: 'out',
+  watermarks: 'out',
+  stage: 'out',
+  'stage-dropped': 'out',
+  fetch: 'out',
+  opened: 'in',
+  acks: 'in',
+  refuse: 'in',
+  'stage-stored': 'in',
+  fetched: 'in',
+  call: 'out',
+  reply: 'in',
+}
+
+interface Peer {
+  readonly out: DataFrameWriter
+  readonly in: DataFrameWriter
+  /** Number of open outbound flows. */
+  flows: number
+}
+
+interface LaneLinks {
+  newWriter(): DataFrameWriter
+  ensureConnected(to: NodeId): void
+  keepConnected(to: NodeId, wanted: boolean): void
+}
+
+export class DataLane implements Lane {
+  private readonly links: LaneLinks
+  private readonly peers = new Map<NodeId, Peer>()
+  private readonly listeners: DataLinkListener[] = []
+
+  constructor(links: LaneLinks) {
+    this.links = links
+  }
+
+  handlers(receive: DataReceiver): LaneHandlers<DataMessage> {
+    return {
+      writerFor: (node, way) => this.peerOf(node)[way],
+      receive: (from, boot, messages) => {
+        for (const message of messages) receive(from, boot, message)
+      },
+      onLinkChanged: (node, way, up, boot) => {
+        for (const listener of this.listeners) listener(node, way, up, boot)
+      },
+    }
+  }
+
+  flow(to: NodeId, options: FlowOptions): Flow {
+    const peer = this.peerOf(to)
+    const turn = peer[options.way].add(options)
+    const wants = options.way === 'out'
+    if (wants && peer.flows++ === 0) this.links.keepConnected(to, true)
+    let open = true
+    return {
+      ready: () => turn.ready(),
+      close: () => {
+        if (!open) return
+        open = false
+        turn.close()
+        if (wants && --peer.flows === 0) this.links.keepConnected(to, false)
+      },
+    }
+  }
+
+  send(to: NodeId, message: DataControlMessage): boolean {
+    const way = DIRECTIONS[message.kind]
+    if (way === 'out') this.links.ensureConnected(to)
+    return this.peerOf(to)[way].send(controlFrame(message))
+  }
+
+  onLink(listener: DataLinkListener): void {
+    this.listeners.push(listener)
+  }
+
+  private peerOf(node: NodeId): Peer {
+    let peer = this.peers.get(node)
+    if (peer === undefined) {
+      peer = { out: this.links.newWriter(), in: this.links.newWriter(), flows: 0 }
+      this.peers.set(node, peer)
+    }
+    return peer
+  }
+}
