@@ -28,6 +28,8 @@ export interface InFlightRequest {
 }
 
 interface InFlightHooks {
+  /** Reports the number of requests in flight. */
+  onInFlight(requests: number): void
   /** Reloads the topic's route, which leads to a call of `reroute`. */
   refresh(topic: ProducerTopic): void
   /** Requeues the batch. `maybeArrived` is true if the broker may have received it. */
@@ -52,12 +54,14 @@ export class InFlightRequests {
 
   add(flight: InFlightRequest): void {
     this.requests.add(flight)
+    this.hooks.onInFlight(this.requests.size)
     this.timer ??= this.clock.after(UNCONNECTED_MS, () => this.checkStalled())
   }
 
   /** Stops tracking a completed request. */
   end(flight: InFlightRequest): void {
     this.requests.delete(flight)
+    this.hooks.onInFlight(this.requests.size)
     if (this.requests.size > 0) return
     this.timer?.cancel()
     this.timer = undefined

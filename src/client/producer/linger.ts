@@ -1,11 +1,27 @@
-// The linger timer. All batches of a producer have the same linger time, so one timer suffices: a
+// A fixed linger. All batches of a producer have the same linger time, so one timer suffices: a
 // new batch is never due before the running timer fires.
 
 import type { Clock, Timer } from '../../ports/clock.ts'
+import { AdaptiveLinger } from './adaptive-linger.ts'
 import type { ProducerBatch } from './batch.ts'
 import type { Lane } from './sender.ts'
 
-export class Linger {
+export interface Linger {
+  watch(lane: Lane, dueMs: number): void
+  /** Reports the number of requests in flight whenever it changes. */
+  onInFlight?(requests: number): void
+  stop(): void
+}
+
+export function lingerOf(
+  lingerMs: number | undefined,
+  clock: Clock,
+  onDue: (lane: Lane, batch: ProducerBatch) => void,
+): Linger {
+  return lingerMs === undefined ? new AdaptiveLinger(clock, onDue) : new FixedLinger(clock, onDue)
+}
+
+class FixedLinger implements Linger {
   private readonly clock: Clock
   private readonly onDue: (lane: Lane, batch: ProducerBatch) => void
   /** Lanes whose open batch is still lingering, without duplicates. */

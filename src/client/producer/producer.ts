@@ -21,7 +21,7 @@ import { aborted, deadlineIn } from '../timing.ts'
 import { ProducerBatch } from './batch.ts'
 import { deliveryTimeout, tooLarge } from './errors.ts'
 import { Generations } from './generations.ts'
-import { Linger } from './linger.ts'
+import { type Linger, lingerOf } from './linger.ts'
 import { LookupWarning } from './lookup-warning.ts'
 import { choosePartition } from './partitioning.ts'
 import {
@@ -77,11 +77,12 @@ export class BatchingProducer implements Producer {
     this.settings = settings
     this.onClosed = onClosed
     const { clock } = cluster.ports
-    this.linger = new Linger(clock, (lane, batch) => this.makeDue(lane, batch))
+    this.linger = lingerOf(settings.lingerMs, clock, (lane, batch) => this.makeDue(lane, batch))
     this.lookupWarning = new LookupWarning(cluster)
     this.sender = new Sender(
       cluster,
       {
+        onInFlight: (requests) => this.linger.onInFlight?.(requests),
         closeBatch: (lane) => this.closeBatch(lane),
         topicGone: (topic, error) => this.topicGone(topic as Topic, error),
       },
@@ -321,7 +322,7 @@ export class BatchingProducer implements Producer {
   private openBatch(lane: Lane): ProducerBatch {
     const { clock } = this.cluster.ports
     const nowMs = clock.monotonic()
-    const { codec, lingerMs, deliveryTimeoutMs } = this.settings
+    const { codec, lingerMs = 0, deliveryTimeoutMs } = this.settings
     const dueMs = nowMs + lingerMs
     const batch = new ProducerBatch(
       new BatchBuilder(lane.sizeHint),

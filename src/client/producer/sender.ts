@@ -59,6 +59,8 @@ export interface Lane {
 }
 
 export interface SenderHooks {
+  /** Reports the number of requests in flight. */
+  onInFlight?(requests: number): void
   /** Closes and queues the lane's open batch. */
   closeBatch(lane: Lane): void
   /** Fails all pending batches of a deleted topic. */
@@ -93,6 +95,7 @@ export class Sender {
     this.cluster = cluster
     this.hooks = hooks
     this.flights = new InFlightRequests(cluster.ports.clock, {
+      onInFlight: (requests) => hooks.onInFlight?.(requests),
       refresh: (topic) => void this.refresh(topic),
       requeue: ({ lane, batch }, maybeArrived) => {
         const error = new EastGuardError('CONNECTION_LOST', 'the partition leader has changed')

@@ -18,7 +18,8 @@ export interface ProducerSettings extends AnySerializers {
   readonly codec: Codec
   readonly maxBatchBytes: number
   readonly maxBatchRecords: number
-  readonly lingerMs: number
+  /** Undefined: adaptive. */
+  readonly lingerMs?: number | undefined
   /** Undefined: enabled when acks is 'all'. */
   readonly idempotent?: boolean | undefined
   readonly bufferBytes: number
@@ -37,7 +38,7 @@ const OPTIONS = z.object({
   codec: oneOf(CODECS).default('none'),
   maxBatchBytes: whole(BATCH_OVERHEAD_BYTES + 1, BATCH_BYTES_MAX).default(MIB),
   maxBatchRecords: whole(1, 1_000_000).default(20_000),
-  lingerMs: milliseconds(0).default(2),
+  lingerMs: milliseconds(0).optional(),
   idempotent: flag().optional(),
   bufferBytes: whole(1, Number.MAX_SAFE_INTEGER).default(32 * MIB),
   deliveryTimeoutMs: milliseconds(1).default(120_000),

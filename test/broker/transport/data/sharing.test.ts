@@ -79,7 +79,9 @@ async function waits(link: Link, bulk: boolean): Promise<readonly [number, numbe
   await pair.net.run(100)
   const aloneMs = quantile(pair.small.tookMs, 0.99)
   // What is queued, a turn more, and the network's window.
-  const aheadMs = ((256 + 128) * KIB + 2 * link.entryBytes + WINDOW_BYTES) / Math.min(link.bytesPerMs, WINDOW_BYTES / link.latencyMs)
+  const aheadMs =
+    ((256 + 128) * KIB + 2 * link.entryBytes + WINDOW_BYTES) /
+    Math.min(link.bytesPerMs, WINDOW_BYTES / link.latencyMs)
   const { p99Ms, share } = await saturate(pair)
   assert.ok(share > 0.8, `the large flow gets ${share} of the link`)
   return [aloneMs + aheadMs, p99Ms]

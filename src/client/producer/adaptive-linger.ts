@@ -1,0 +1,74 @@
+// The default linger. All open batches become due together, so each broker gets one request.
+//
+//   nothing in flight               send at the end of the event loop turn
+//   sent in reaction to a response  send once nothing is in flight: the callers await their sends,
+//                                   so waiting longer would add no records
+//   otherwise                       wait LINGER_MS_MAX, which also bounds the case above
+
+import type { Clock, Timer } from '../../ports/clock.ts'
+import type { ProducerBatch } from './batch.ts'
+import type { Lane } from './sender.ts'
+
+const LINGER_MS_MAX = 5
+
+export class AdaptiveLinger {
+  private readonly clock: Clock
+  private readonly onDue: (lane: Lane, batch: ProducerBatch) => void
+  private lanes: Lane[] = []
+  private timer: Timer | undefined
+  private inFlight = 0
+  private checkDue = false
+  /** A request ended in this turn. */
+  private responded = false
+  private sendWhenIdle = false
+
+  constructor(clock: Clock, onDue: (lane: Lane, batch: ProducerBatch) => void) {
+    this.clock = clock
+    this.onDue = onDue
+  }
+
+  /** Registers the lane's new batch. */
+  watch(lane: Lane): void {
+    const first = this.lanes.length === 0
+    if (this.responded || (first && this.inFlight === 0)) this.sendWhenIdle = true
+    if (first) this.checkAfterTurn()
+    if (!lane.lingering) this.lanes.push(lane)
+    lane.lingering = true
+  }
+
+  onInFlight(requests: number): void {
+    if (requests < this.inFlight) {
+      this.responded = true
+      this.checkAfterTurn()
+    }
+    this.inFlight = requests
+  }
+
+  stop(): void {
+    this.timer?.cancel()
+    this.timer = undefined
+    this.lanes = []
+  }
+
+  private checkAfterTurn(): void {
+    if (this.checkDue) return
+    this.checkDue = true
+    this.clock.nextTurn(() => {
+      this.checkDue = false
+      this.responded = false
+      if (this.lanes.length === 0) return
+      if (this.sendWhenIdle && this.inFlight === 0) this.release()
+      else this.timer ??= this.clock.after(LINGER_MS_MAX, () => this.release())
+    })
+  }
+
+  private release(): void {
+    const { lanes } = this
+    this.stop()
+    this.sendWhenIdle = false
+    for (const lane of lanes) {
+      lane.lingering = false
+      if (lane.queue.open !== undefined) this.onDue(lane, lane.queue.open)
+    }
+  }
+}
