@@ -36,3 +36,8 @@ export function residentBytes(pid: number | undefined): number {
   const match = /VmRSS:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))
   return Number(match?.[1] ?? 0) * 1024
 }
+
+/** Write system calls so far: to sockets and files, and to wake other threads. */
+export function writeCalls(pid: number | undefined): number {
+  return Number(/syscw: (\d+)/.exec(readFileSync(`/proc/${pid}/io`, 'utf8'))?.[1])
+}

@@ -1,13 +1,18 @@
 // Consumers of the SDK that read everything of some topics into a tally, from the beginning.
 
-import type { Consumer, EastGuard } from '../src/index.ts'
+import type { Consumer, EastGuard, GroupConsumer } from '../src/index.ts'
 import { pause } from '../test/support/time.ts'
 import type { Tally } from './tally.ts'
 
 const LOOK_MS = 20
+const GROUP_MEMBERS = 3
+const JOIN_MS = 60_000
+
+type Reader = Pick<Consumer, 'batches' | 'close'>
 
 export class TallyReaders {
-  private readonly consumers: readonly Consumer[]
+  private readonly consumers: readonly Reader[]
+  private readonly members: readonly GroupConsumer[]
   private readonly running: Promise<unknown>
   private readonly tally: Tally
 
@@ -17,15 +22,33 @@ export class TallyReaders {
     topics: readonly string[],
     tally: Tally,
     onRead: (intendedMs: number) => void = () => {},
+    group?: string,
   ) {
     this.tally = tally
-    this.consumers = topics.map((topic) => client.consumer({ topic, from: 'earliest' }))
+    this.members =
+      group === undefined
+        ? []
+        : Array.from({ length: GROUP_MEMBERS }, () => client.consumer({ group, topics }))
+    this.consumers =
+      group !== undefined
+        ? this.members
+        : topics.map((topic) => client.consumer({ topic, from: 'earliest' }))
     this.running = Promise.all(this.consumers.map((one) => this.readAll(one, onRead)))
     // Looked at by `close`.
     this.running.catch(() => {})
   }
 
-  private async readAll(consumer: Consumer, onRead: (intendedMs: number) => void): Promise<void> {
+  /** Resolves when every group member has partitions, and all `partitions` are assigned. */
+  async assigned(partitions: number): Promise<void> {
+    for (const endMs = performance.now() + JOIN_MS; performance.now() < endMs; ) {
+      const counts = this.members.map((member) => member.assignment().length)
+      if (!counts.includes(0) && counts.reduce((sum, n) => sum + n, 0) === partitions) return
+      await Promise.race([pause(LOOK_MS), this.running])
+    }
+    throw new Error(`the consumer group did not settle within ${JOIN_MS} ms`)
+  }
+
+  private async readAll(consumer: Reader, onRead: (intendedMs: number) => void): Promise<void> {
     for await (const { topic, partition, records } of consumer.batches()) {
       for (const { key, value } of records) {
         if (value === null) throw new Error('a record without a value was sent by nobody')

@@ -1,11 +1,11 @@
-// platform: what a company's platform would ask of three brokers: 40 topics, 420 partitions in as many ranges, each on all
-// brokers, keyed records of 800 bytes, acks=all, at an ordinary rate, at a busy one and at three times that. Producer and
-// consumers are the SDK's, in one process, each record consumed as it is produced; latency counts from when a record should
-// have been sent, to its acknowledgement and to its consumer. Nothing may be lost, and each key keeps its order.
+// platform: three brokers, 40 topics, 420 partitions, three replicas, keyed records of 800 bytes and
+// acks=all, at several fixed rates. A producer and a consumer group share one process. Latency counts
+// from the intended send time. No record may be lost, and each key must keep its order.
 
 import { pause } from '../../test/support/time.ts'
 import { latencyHistogram, openLoop, recordSince } from '../open-loop.ts'
-import { corePercentSince, processorUse } from '../process.ts'
+import { probeSyncLatency } from '../probes/sync-latency.ts'
+import { corePercentSince, processorUse, writeCalls } from '../process.ts'
 import { UseMeter } from '../replicas.ts'
 import { latencies, type Result } from '../report.ts'
 import { Tally } from '../tally.ts'
@@ -15,14 +15,12 @@ import { type Measured, withBrokers } from '../workload.ts'
 const BROKERS = 3
 const TOPICS = Number(process.env['BENCH_TOPICS'] ?? 40)
 const PARTITIONS = Number(process.env['BENCH_PARTITIONS'] ?? 420)
-const KEYS = 10_000
+/** A prime, so that every topic gets every key. */
+const KEYS = 10_007
 const VALUE_BYTES = 800
-/** Records per second, and for how many parts of the seconds given. */
-const PHASES: readonly (readonly [number, number])[] = [
-  [500, 1],
-  [3500, 1],
-  [10_500, 0.5],
-]
+/** Records per second. Each rate is one window of the given length. */
+const RATES = (process.env['BENCH_RATES'] ?? '500,3500,10500').split(',').map(Number)
+const RANGE_PER_PARTITION = process.env['BENCH_RANGES'] === 'partition'
 const WARMUP_PER_SECOND = 3500
 const WARMUP_MS = 8000
 const PATIENCE_MS = 30_000
@@ -30,15 +28,22 @@ const SETTLE_MS = 3000
 const REST_MS = 10_000
 
 export function platform(dir: string, seconds: number): Promise<Result[]> {
-  return withBrokers(dir, BROKERS, (measured) => measure(measured, seconds))
+  return withBrokers(dir, BROKERS, (measured) => measure(measured, dir, seconds))
 }
 
-async function measure(measured: Measured, seconds: number): Promise<Result[]> {
+async function measure(measured: Measured, dir: string, seconds: number): Promise<Result[]> {
   const { client, brokers } = measured
   const topics = await createTopics(measured)
   const tally = new Tally()
   let toConsumer = latencyHistogram()
-  const readers = new TallyReaders(client, topics, tally, (ms) => recordSince(toConsumer, ms))
+  const readers = new TallyReaders(
+    client,
+    topics,
+    tally,
+    (ms) => recordSince(toConsumer, ms),
+    'platform',
+  )
+  await readers.assigned(PARTITIONS)
   const producer = client.producer()
   const send = async (n: number, intendedMs: number): Promise<void> => {
     const { number, value } = tally.value(VALUE_BYTES, intendedMs)
@@ -49,13 +54,19 @@ async function measure(measured: Measured, seconds: number): Promise<Result[]> {
   // Connections are made, routes found and code compiled before anything counts.
   await openLoop(WARMUP_PER_SECOND, pause(WARMUP_MS), send)
   const results: Result[] = []
-  for (const [rate, parts] of PHASES) {
+  const writes = (): number => brokers.reduce((sum, { child }) => sum + writeCalls(child.pid), 0)
+  for (const rate of RATES) {
+    await readers.drained(PATIENCE_MS)
+    const stopProbe = await probeSyncLatency(dir)
     toConsumer = latencyHistogram()
     const meter = new UseMeter(brokers)
     meter.begin()
-    const until = pause(seconds * parts * 1000)
-    const { latency, errors, longestGapMs } = await openLoop(rate, until, send)
+    const writesBefore = writes()
+    const until = pause(seconds * 1000)
+    const { latency, sent, errors, longestGapMs } = await openLoop(rate, until, send)
     meter.end()
+    const writesPerRecord = (writes() - writesBefore) / sent
+    const disk = await stopProbe()
     const lost = await readers.drained(PATIENCE_MS)
     const what = `${rate.toLocaleString('en')}/s; brokers waited for a processor ${meter.starvedPercent.toFixed(0)} %`
     results.push(
@@ -71,10 +82,23 @@ async function measure(measured: Measured, seconds: number): Promise<Result[]> {
       },
       {
         name: 'platform',
-        case: `to the consumer, ${rate.toLocaleString('en')}/s; out of order: ${tally.misordered}`,
+        case: `to the consumer group, ${rate.toLocaleString('en')}/s; out of order: ${tally.misordered}`,
         unit: 'records',
         value: toConsumer.totalCount,
         ...latencies(toConsumer),
+      },
+      {
+        name: 'platform',
+        case: `CPU of all brokers; ${writesPerRecord.toFixed(2)} write calls per record`,
+        unit: 'µs/record',
+        value: (meter.used.reduce((sum, used) => sum + used.seconds, 0) * 1e6) / sent,
+      },
+      {
+        name: 'platform',
+        case: 'disk probe in the same window',
+        unit: 'syncs',
+        value: disk.totalCount,
+        ...latencies(disk),
       },
     )
   }
@@ -90,7 +114,7 @@ async function atRest({ brokers }: Measured): Promise<Result> {
   await pause(REST_MS)
   return {
     name: 'platform',
-    case: `at rest with ${PARTITIONS} ranges, the busiest of ${BROKERS} brokers`,
+    case: `at rest with ${PARTITIONS} partitions, the busiest of ${BROKERS} brokers`,
     unit: '% of a core',
     value: Math.max(...before.map(corePercentSince)),
   }
@@ -106,8 +130,7 @@ async function createTopics({ client }: Measured): Promise<readonly string[]> {
       const partitions = each + (i < more ? 1 : 0)
       const policy = {
         partitions,
-        rangeMode: 'fixed' as const,
-        ranges: partitions,
+        ...(RANGE_PER_PARTITION && { rangeMode: 'fixed' as const, ranges: partitions }),
         replicationFactor: BROKERS,
         minInsyncReplicas: 2,
       }

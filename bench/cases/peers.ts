@@ -1,0 +1,118 @@
+// peers: EastGuard beside Apache Kafka, NATS JetStream and Valkey Streams. The systems take turns,
+// each time with a new cluster and a new client process. Results are medians over the rounds.
+
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
+import Table from 'cli-table3'
+import { Command, InvalidArgumentError, Option } from 'commander'
+import { messageOf } from '../../src/base/errors.ts'
+import { install, isPeer, VERSIONS } from '../peers/install.ts'
+import { type Report, type Run, WORKLOADS } from '../peers/types.ts'
+
+const SYSTEMS = [
+  'eastguard',
+  'eastguard:ranges',
+  'eastguard:kafka',
+  'kafka',
+  'kafka:sync',
+  'nats',
+  'nats:sync',
+  'valkey:sync',
+]
+
+interface Options extends Omit<Run, 'system' | 'nodes'> {
+  readonly systems: readonly string[]
+  readonly brokers: string
+  readonly rounds: number
+  readonly json?: true
+}
+
+export async function peers(args: readonly string[]): Promise<void> {
+  const options = new Command('bench peers')
+    .option('--systems <list>', 'comma-separated', listOf(SYSTEMS), SYSTEMS)
+    .option('--workloads <list>', 'comma-separated', listOf(WORKLOADS), [...WORKLOADS])
+    .addOption(new Option('--brokers <n>', 'nodes and replicas').choices(['1', '3']).default('3'))
+    .option('--rounds <n>', 'runs of each system', positive, 3)
+    .option('--seconds <n>', 'length of each measurement', positive, 10)
+    .option('--warmup <factor>', 'scales the warm-up times', positive, 1)
+    .option('--dir <path>', 'a directory on the disk to measure', '.')
+    .option('--json', 'one JSON object per run and workload; the table goes to standard error')
+    .parse(args, { from: 'user' })
+    .opts<Options>()
+  const nodes = Number(options.brokers)
+  const systems = options.systems.filter((system) => isAvailable(system, nodes))
+  const rows = new Map<string, number[][]>()
+  for (let round = 1; round <= options.rounds; round++) {
+    for (const [column, system] of systems.entries()) {
+      process.stderr.write(`round ${round} of ${options.rounds}: ${labelOf(system)}\n`)
+      await runInChild({ ...options, nodes, system }, ({ workload, figures }) => {
+        const line = { system: labelOf(system), nodes, round, workload, ...figures }
+        if (options.json) process.stdout.write(`${JSON.stringify(line)}\n`)
+        for (const [unit, value] of Object.entries(figures)) {
+          const row = rows.get(`${workload}, ${unit}`) ?? systems.map((): number[] => [])
+          row[column]?.push(value)
+          rows.set(`${workload}, ${unit}`, row)
+        }
+      })
+    }
+  }
+  const head = ['median (min-max)', ...systems.map(labelOf)]
+  const table = new Table({ head, style: { head: [], border: [], compact: true } })
+  for (const [name, row] of rows) table.push([name, ...row.map(summary)])
+  const output = options.json ? process.stderr : process.stdout
+  output.write(`${table.toString()}\n`)
+}
+
+async function runInChild(run: Run, onReport: (report: Report) => void): Promise<void> {
+  const timeout = Math.ceil(1000 * (600 + 200 * run.warmup + 10 * run.seconds))
+  const child = fork(new URL('../peers/main.js', import.meta.url), [JSON.stringify(run)], {
+    timeout,
+  })
+  child.on('message', (report) => onReport(report as Report))
+  await once(child, 'close')
+  if (child.exitCode === 0) return
+  process.stderr.write(`${run.system} failed\n`)
+  process.exitCode = 1
+}
+
+function isAvailable(system: string, nodes: number): boolean {
+  const [name = ''] = system.split(':')
+  try {
+    if (name === 'valkey' && nodes > 1) throw new Error('it needs --brokers 1')
+    if (isPeer(name)) install(name)
+    return true
+  } catch (error) {
+    const reason = messageOf(error).replace(/^spawnSync (\S+) ENOENT$/, '$1 is not installed')
+    process.stderr.write(`skipping ${system}: ${reason}\n`)
+    return false
+  }
+}
+
+function labelOf(system: string): string {
+  const [name = ''] = system.split(':')
+  return isPeer(name) ? `${system} ${VERSIONS[name]}` : system
+}
+
+function summary(values: readonly number[]): string {
+  if (values.length === 0) return ''
+  const sorted = values.toSorted((a, b) => a - b)
+  const at = (index: number): number => sorted.at(index) as number
+  const median = (at((values.length - 1) >> 1) + at(values.length >> 1)) / 2
+  const [middle, min, max] = [median, at(0), at(-1)].map((value) => Number(value.toPrecision(3)))
+  return min === max ? `${middle}` : `${middle} (${min}-${max})`
+}
+
+function listOf(choices: readonly string[]): (text: string) => string[] {
+  return (text) => {
+    const names = text.split(',').map((name) => name.trim())
+    if (names.every((name) => choices.includes(name)))
+      return choices.filter((name) => names.includes(name))
+    throw new InvalidArgumentError(`Choose from ${choices.join(', ')}.`)
+  }
+}
+
+function positive(text: string): number {
+  const value = Number(text)
+  if (Number.isFinite(value) && value > 0) return value
+  throw new InvalidArgumentError('A positive number is needed.')
+}

@@ -1,0 +1,73 @@
+// The server processes of one run and their data. Both are removed when this process exits.
+
+import { type ChildProcess, spawn } from 'node:child_process'
+import { mkdtempSync, openSync, readFileSync, rmSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+import { PortPool } from '../../src/app/test-cluster/port-pool.ts'
+import { pause } from '../../test/support/time.ts'
+import { processorUse, residentBytes, writeCalls } from '../process.ts'
+
+export const HOST = '127.0.0.1'
+const RETRY_FOR_MS = 120_000
+
+export class Servers {
+  readonly dir: string
+  private readonly children: ChildProcess[] = []
+  private readonly pool = new PortPool()
+
+  constructor(parent: string) {
+    this.dir = mkdtempSync(resolve(parent, 'eastguard-bench-'))
+    process.on('exit', (code) => {
+      for (const child of this.children) child.kill('SIGKILL')
+      if (code === 1) for (const log of this.logs()) process.stderr.write(`${log.slice(-1500)}\n`)
+      rmSync(this.dir, { recursive: true, force: true, maxRetries: 10 })
+    })
+    for (const event of ['SIGINT', 'SIGTERM', 'disconnect'])
+      process.on(event, () => process.exit(130))
+  }
+
+  /** One free port for each name on each node. */
+  async ports<Name extends string>(
+    nodes: number,
+    ...names: Name[]
+  ): Promise<Record<Name, number>[]> {
+    const all = Array.from({ length: nodes }, () => ({}) as Record<Name, number>)
+    for (const node of all) for (const name of names) node[name] = await this.pool.take()
+    return all
+  }
+
+  launch(program: string, args: readonly string[]): void {
+    const log = openSync(join(this.dir, `${this.children.length}.log`), 'a')
+    this.children.push(spawn(program, args, { cwd: this.dir, stdio: ['ignore', log, log] }))
+  }
+
+  logs(): string[] {
+    return this.children.map((_, i) => readFileSync(join(this.dir, `${i}.log`), 'utf8'))
+  }
+
+  /** Retries until the attempt succeeds, a server exits or two minutes have passed. */
+  async retry<T>(attempt: () => Promise<T>): Promise<T> {
+    const deadline = performance.now() + RETRY_FOR_MS
+    for (;;) {
+      try {
+        return await attempt()
+      } catch (error) {
+        const exited = this.children.some((child) => (child.exitCode ?? child.signalCode) !== null)
+        if (exited || performance.now() > deadline) throw error
+        await pause(100)
+      }
+    }
+  }
+
+  get cpuSeconds(): number {
+    return this.children.reduce((sum, { pid }) => sum + processorUse(pid).seconds, 0)
+  }
+
+  get writeCalls(): number {
+    return this.children.reduce((sum, { pid }) => sum + writeCalls(pid), 0)
+  }
+
+  get residentMiB(): number {
+    return this.children.reduce((sum, { pid }) => sum + residentBytes(pid), 0) / 2 ** 20
+  }
+}

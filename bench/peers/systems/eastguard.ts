@@ -1,0 +1,70 @@
+// EastGuard with default settings. Variant `ranges` has a range per partition. Variant `kafka` uses
+// the Kafka listener, with the same client code as Apache Kafka.
+
+import { execFile } from 'node:child_process'
+import { fileURLToPath } from 'node:url'
+import { promisify } from 'node:util'
+import { EastGuard } from '../../../src/index.ts'
+import { HOST } from '../servers.ts'
+import type { StartSystem, System } from '../types.ts'
+import { kafkaClient } from './kafka-client.ts'
+
+const BIN = fileURLToPath(new URL('../../../bin/', import.meta.url))
+
+export const startEastGuard: StartSystem = async (servers, nodes, variant) => {
+  const ports = await servers.ports(nodes, 'client', 'cluster', 'data', 'http', 'kafka')
+  const launch = async ({ kafka, ...own }: (typeof ports)[number]): Promise<void> => {
+    const founder = ports[0]?.cluster
+    servers.launch(process.execPath, [
+      `${BIN}eastguard.js`,
+      'server',
+      `--data-dir=${own.client}`,
+      `--host=${HOST}`,
+      `--host-label=broker-${own.client}`,
+      ...Object.entries(own).map(([kind, port]) => `--${kind}-port=${port}`),
+      ...(variant === 'kafka' ? [`--kafka-port=${kafka}`] : []),
+      ...(own.cluster === founder ? [] : [`--join-seed-nodes=${HOST}:${founder}`]),
+    ])
+    await servers.retry(async () => {
+      const response = await fetch(`http://${HOST}:${own.http}/readyz`)
+      if (!response.ok) throw new Error(await response.text())
+    })
+  }
+  for (const group of [ports.slice(0, 1), ports.slice(1)]) await Promise.all(group.map(launch))
+  const seeds = ports.map(({ client }) => `${HOST}:${client}`)
+  const wait = [`${BIN}eg-cli.js`, 'describe-cluster', '--wait=120', `--seeds=${seeds.join()}`]
+  return {
+    ...(variant === 'kafka'
+      ? kafkaClient(
+          servers,
+          ports.map(({ kafka }) => kafka),
+        )
+      : sdkClient(seeds, variant === 'ranges')),
+    settle: () => promisify(execFile)(process.execPath, wait),
+    // No broker fails here, so each of these rolls replaced a follower that was only late.
+    counts: () => ({
+      'follower-failed log lines':
+        servers
+          .logs()
+          .join('')
+          .match(/follower-failed.*/g)?.length ?? 0,
+    }),
+  }
+}
+
+function sdkClient(seeds: string[], rangePerPartition: boolean): System {
+  const client = new EastGuard({ seeds })
+  const producer = client.producer({ acks: 'all' })
+  return {
+    create(topic, partitions) {
+      const ranges = rangePerPartition && { rangeMode: 'fixed' as const, ranges: partitions }
+      const policy = { partitions, replicationFactor: seeds.length, ...ranges }
+      return client.admin().createTopic(topic, { policy })
+    },
+    send: (topic, key, value) => producer.send({ topic, key: key ?? null, value }),
+    async consume(topic, count) {
+      let left = count
+      for await (const _ of client.consumer({ topic })) if (--left === 0) break
+    },
+  }
+}

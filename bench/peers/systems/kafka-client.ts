@@ -1,0 +1,75 @@
+// The client for both Apache Kafka and EastGuard's Kafka listener.
+
+import { Admin, Consumer, type MessageToProduce, Producer } from '@platformatic/kafka'
+import { HOST, type Servers } from '../servers.ts'
+import type { System } from '../types.ts'
+
+const CALLS_IN_FLIGHT = 2
+/** At 1 KiB each, these stay below message.max.bytes. */
+const RECORDS_PER_CALL = 900
+
+interface Waiting {
+  readonly message: MessageToProduce
+  readonly resolve: (value: undefined) => void
+  readonly reject: (error: Error) => void
+}
+
+export function kafkaClient(servers: Servers, ports: readonly number[]): System {
+  const bootstrapBrokers = ports.map((port) => `${HOST}:${port}`)
+  const common = {
+    clientId: 'bench',
+    bootstrapBrokers,
+    timeout: 30_000,
+    retries: 50,
+    retryDelay: 100,
+    metadataMaxAge: 300_000,
+  }
+  const admin = new Admin(common)
+  const send = batching(new Producer({ ...common, acks: -1 }))
+  return {
+    async create(topic, partitions) {
+      await admin.createTopics({ topics: [topic], partitions, replicas: ports.length })
+      await servers.retry(() => send(topic, undefined, Buffer.alloc(1)))
+    },
+    send,
+    async consume(topic, count) {
+      const consumer = new Consumer({ ...common, groupId: `bench-${count}` })
+      const stream = await consumer.consume({
+        topics: [topic],
+        mode: 'earliest',
+        autocommit: false,
+        maxWaitTime: 100,
+      })
+      let left = count
+      await new Promise<void>((resolve, reject) => {
+        stream.on('error', reject).on('data', () => --left === 0 && resolve())
+      })
+      void consumer.close(true)
+    },
+  }
+}
+
+/** The library sends a request per call. Like Java's client, this batches while calls are busy. */
+function batching(producer: Producer): System['send'] {
+  const waiting: Waiting[] = []
+  let calls = 0
+  function drain(): void {
+    while (waiting.length > 0 && calls < CALLS_IN_FLIGHT) {
+      const taken = waiting.splice(0, RECORDS_PER_CALL)
+      calls++
+      producer.send({ messages: taken.map(({ message }) => message) }, (error) => {
+        calls--
+        for (const { resolve, reject } of taken) {
+          if (error) reject(error)
+          else resolve(undefined)
+        }
+        setImmediate(drain)
+      })
+    }
+  }
+  return (topic, key, value) =>
+    new Promise((resolve, reject) => {
+      const message = key === undefined ? { topic, value } : { topic, key: Buffer.from(key), value }
+      if (waiting.push({ message, resolve, reject }) === 1) setImmediate(drain)
+    })
+}

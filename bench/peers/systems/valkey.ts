@@ -1,0 +1,45 @@
+// Valkey Streams on one node, with a stream per partition and a sync before every response.
+
+import { crc32 } from 'node:zlib'
+import { peerClient, peerPath } from '../install.ts'
+import { HOST } from '../servers.ts'
+import type { StartSystem } from '../types.ts'
+
+/** The parts in use of a client that is installed on demand. */
+interface Client {
+  on(event: 'error', listener: () => void): Client
+  xadd(stream: string, id: '*', field: string, value: Buffer): Promise<unknown>
+  xrangeBuffer(...args: (string | number)[]): Promise<[id: Buffer, fields: Buffer[]][]>
+}
+
+export const startValkey: StartSystem = async (servers) => {
+  const Valkey = peerClient('valkey', 'iovalkey') as new (options: object) => Client
+  const [{ port }] = (await servers.ports(1, 'port')) as [{ port: number }]
+  const settings = {
+    bind: HOST,
+    port,
+    save: '',
+    appendonly: 'yes',
+    appendfsync: 'always',
+    'auto-aof-rewrite-percentage': 0,
+  }
+  const flags = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, `${value}`])
+  servers.launch(peerPath('valkey', 'server/bin/valkey-server'), flags)
+  // Connections are refused until the server listens. A failed command rejects by itself.
+  const client = new Valkey({ host: HOST, port, enableAutoPipelining: true }).on('error', () => {})
+  const partitions = new Map<string, number>()
+  return {
+    create: async (topic, count) => partitions.set(topic, count),
+    send(topic, key, value) {
+      const partition = key === undefined ? 0 : crc32(key) % (partitions.get(topic) ?? 1)
+      return client.xadd(`${topic}.${partition}`, '*', 'v', value)
+    },
+    async consume(topic, count) {
+      for (let left = count, from = '-'; left > 0; ) {
+        const entries = await client.xrangeBuffer(`${topic}.0`, from, '+', 'COUNT', 1000)
+        left -= entries.length
+        from = `(${String(entries.at(-1)?.[0])}`
+      }
+    },
+  }
+}
