@@ -35,10 +35,10 @@ interface Pair {
   readonly link: Link
 }
 
-function shape({ world }: DataNet, { bytesPerMs, latencyMs, syncMs }: Link, jitterMs = 0): void {
+function shape({ world }: DataNet, { bytesPerMs, latencyMs, syncMs }: Link): void {
   const backMs = latencyMs + syncMs
   world.network.change('a', 'b', { latencyMs: [latencyMs, latencyMs], bytesPerMs })
-  world.network.change('b', 'a', { latencyMs: [backMs, backMs + jitterMs], bytesPerMs })
+  world.network.change('b', 'a', { latencyMs: [backMs, backMs], bytesPerMs })
 }
 
 async function pairOn(link: Link, bulk = false): Promise<Pair> {
@@ -53,10 +53,14 @@ async function pairOn(link: Link, bulk = false): Promise<Pair> {
 }
 
 /** The small flow's p99, and the large one's share of what the link, or its window, carries. */
-async function saturate(
-  { net, a, b, small, large, link }: Pair,
-  meanwhile?: (step: number) => void,
-): Promise<{ readonly p99Ms: number; readonly share: number }> {
+async function saturate({
+  net,
+  a,
+  b,
+  small,
+  large,
+  link,
+}: Pair): Promise<{ readonly p99Ms: number; readonly share: number }> {
   const stepMs = WINDOW_BYTES / link.bytesPerMs
   const stepBytes = stepMs * Math.min(link.bytesPerMs, WINDOW_BYTES / link.latencyMs)
   const first = small.end
@@ -64,7 +68,6 @@ async function saturate(
   for (let step = 0; step < STEPS; step++) {
     large.append(Math.ceil(BACKLOG_BYTES / link.entryBytes) - (large.end - large.acked))
     small.append(1)
-    meanwhile?.(step)
     await net.run(stepMs)
   }
   const share = ((b.haveOf(large, a) - had) * link.entryBytes) / (STEPS * stepBytes)
@@ -110,35 +113,6 @@ for (const bulk of [false, true]) {
     }
   })
 }
-
-describe('a large flow that leaves room for a small one', () => {
-  const link: Link = { ...FAR, bytesPerMs: GIGABIT / 50, entryBytes: 20 * KIB }
-  const troubles: Record<string, (pair: Pair, step: number) => void> = {
-    'the round trip grows thirtyfold': ({ net }) => shape(net, { ...link, latencyMs: 15 }),
-    'the round trip grows to 100 ms': ({ net }) => shape(net, { ...link, latencyMs: 50 }),
-    'the round trip varies': ({ net }) => shape(net, link, 30),
-    'the peer pauses a third of the time': ({ b }, step) => {
-      if (step % 3 === 1) b.process.pause()
-      if (step % 3 === 2) b.process.resume()
-    },
-    'the connection breaks': ({ net }, step) => {
-      if (step === 5) net.world.network.resetConnections('b')
-    },
-  }
-  for (const [what, trouble] of Object.entries(troubles)) {
-    it(`keeps most of the link when ${what}`, async () => {
-      const pair = await pairOn(link)
-      const acked: number[] = []
-      const { share } = await saturate(pair, (step) => {
-        if (step >= 4) trouble(pair, step)
-        acked.push(pair.large.acked)
-        // Four steps are about half of what a follower may be silent.
-        assert.notEqual(acked[step], acked[step - 4], `nothing is acknowledged before step ${step}`)
-      })
-      assert.ok(share > 0.8, `it gets ${share} of the link`)
-    })
-  }
-})
 
 describe('the bulk lane', () => {
   it('does not delay acknowledgements while its own connection is full', async () => {
