@@ -44,7 +44,7 @@ export function kafkaClient(servers: Servers, ports: readonly number[]): System 
       await new Promise<void>((resolve, reject) => {
         stream.on('error', reject).on('data', () => --left === 0 && resolve())
       })
-      void consumer.close(true)
+      consumer.close(true, () => {})
     },
   }
 }
