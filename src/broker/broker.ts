@@ -14,6 +14,9 @@ import { registerGauges } from './gauges.ts'
 import { MaintenanceScheduler } from './maintenance/maintenance-scheduler.ts'
 import { StorageGarbageCollector } from './maintenance/storage-garbage-collector.ts'
 import { SystemMaintenance } from './maintenance/system-maintenance.ts'
+import { exportMetrics } from './monitoring/exporter.ts'
+import { Monitor } from './monitoring/monitor.ts'
+import { clusterReports } from './monitoring/reports.ts'
 import { KafkaGroupCoordinator } from './offsets/kafka-groups/coordinator.ts'
 import { nativeMembers } from './offsets/native-members.ts'
 import { OffsetCoordinator } from './offsets/offset-coordinator.ts'
@@ -70,6 +73,7 @@ export class Broker {
   private readonly systemMaintenance: SystemMaintenance
   private readonly unlisten: () => void
   private readonly lifecycle: TopicLifecycle
+  private readonly monitor: Monitor
   private stopped = false
 
   /** Requires caught-up metadata, a recovered store and a completed `settleRecovered`. */
@@ -144,7 +148,20 @@ export class Broker {
       reads: this.reads,
       isStopped: () => this.stopped,
     })
-    this.api = secureApi(this.createApi(), parts, runtimes)
+    const services = this.createApi()
+    const { records } = services
+    this.monitor = new Monitor({
+      ...parts,
+      options,
+      control: this.control,
+      context,
+      runtimes,
+      offsets,
+      records,
+    })
+    this.api = secureApi(this.monitor.requests.measure(services), parts, runtimes)
+    exportMetrics(parts.ports.metrics, this.monitor)
+    this.monitor.start()
     registerGauges(parts, context, repairs)
     this.maintenance.start()
     this.systemMaintenance.start()
@@ -168,6 +185,7 @@ export class Broker {
     const local = recordsApi({ partitions, topics, store, reads })
     const records = routedRecords(local, partitions, router)
     const replicaIndex = this.context.replicaIndex
+    const cluster = clusterApi({ ...parts, options, topics, control, scrubber, replicaIndex })
     return {
       identity: { nodeId, clusterId, version },
       records,
@@ -185,7 +203,10 @@ export class Broker {
       ),
       groups: this.groups.api,
       kafkaGroups: this.kafkaGroups.api,
-      cluster: clusterApi({ ...parts, options, topics, control, scrubber, replicaIndex }),
+      cluster: {
+        ...cluster,
+        ...clusterReports(this.data.calls, () => this.monitor, cluster.brokers),
+      },
     }
   }
 
@@ -209,6 +230,7 @@ export class Broker {
     if (this.stopped) return
     this.stopped = true
     this.unlisten()
+    this.monitor.stop()
     this.compactor.stop()
     this.kafkaGroups.stop()
     this.systemMaintenance.stop()

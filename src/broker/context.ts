@@ -1,7 +1,10 @@
 // Creates the services that a broker's ranges share.
 
+import type { Counter, Metrics } from '../ports/metrics.ts'
 import { reachable } from './admin/describe-cluster.ts'
 import type { BrokerOptions } from './common/options.ts'
+import { timeoutCounter, type WaitingState } from './common/timeouts.ts'
+import { TrafficMeter } from './common/traffic.ts'
 import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
 import { LeaderTicker } from './range/leader-ticker.ts'
@@ -58,20 +61,37 @@ export function makeContext(
     stored,
     damaged,
     totals: { batches: 0, bytes: 0 },
-    counters: {
-      rolls: metrics.counter('eastguard_segment_rolls_total', 'Completed segment rolls'),
-      endsWithoutFollowers: metrics.counter(
-        'eastguard_segment_ends_without_followers_total',
-        'Segment rolls started because followers failed',
-      ),
-      endsTakenBack: metrics.counter(
-        'eastguard_segment_ends_taken_back_total',
-        'Attempts to cancel a segment roll that timed out',
-      ),
-      heldTimeouts: metrics.counter(
-        'eastguard_produce_wait_timeouts_total',
-        'Produce requests that timed out while their range was not writable',
-      ),
-    },
+    traffic: new TrafficMeter(),
+    counters: makeCounters(metrics),
+  }
+}
+
+function makeCounters(metrics: Metrics): RangeContext['counters'] {
+  const countTimeout = timeoutCounter(metrics)
+  const timeouts = (state: WaitingState, name: string, help: string): Counter => {
+    const counter = metrics.counter(name, help)
+    return {
+      add(amount) {
+        counter.add(amount)
+        countTimeout(state)
+      },
+    }
+  }
+  return {
+    rolls: metrics.counter('eastguard_segment_rolls_total', 'Completed segment rolls'),
+    endsWithoutFollowers: metrics.counter(
+      'eastguard_segment_ends_without_followers_total',
+      'Segment rolls started because followers failed',
+    ),
+    endsTakenBack: timeouts(
+      'roll',
+      'eastguard_segment_ends_taken_back_total',
+      'Attempts to cancel a segment roll that timed out',
+    ),
+    heldTimeouts: timeouts(
+      'produce_queue',
+      'eastguard_produce_wait_timeouts_total',
+      'Produce requests that timed out while their range was not writable',
+    ),
   }
 }

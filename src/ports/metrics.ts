@@ -1,6 +1,8 @@
 // Metric names are snake_case with the unit last (`eastguard_wal_sync_seconds`). Make them once, at
 // start; the hot path then only adds numbers.
 
+import type { MetricFamily } from '../base/metric-family.ts'
+
 export interface Counter {
   add(amount: number): void
 }
@@ -13,6 +15,9 @@ export interface Metrics {
   /** `read` is called when the metrics are collected. */
   gauge(name: string, help: string, read: () => number): void
   histogram(name: string, help: string, buckets: readonly number[]): Histogram
+  family(family: MetricFamily): void
+  /** The current value of a gauge; undefined if there is none by that name. */
+  readGauge(name: string): number | undefined
   /** All metrics in the Prometheus text format. */
   render(): Promise<string>
 }

@@ -8,6 +8,7 @@ import type {
 } from '../../model/cluster-admin.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { NodeRole } from '../../model/metadata.ts'
+import type { Alert, BrokerSample } from '../../model/monitoring.ts'
 import type { QuorumStatus } from '../../model/raft-status.ts'
 import type { ResizeRequest } from '../../model/resize.ts'
 import type { ScrubStatus } from '../../model/scrub.ts'
@@ -33,6 +34,10 @@ export interface ClusterApi {
   describe(context: RequestContext): Promise<DescribeClusterResponse>
   /** Ranges led, replicas and bytes of each broker that has not been removed. */
   usage(context: RequestContext): Promise<readonly BrokerUsage[]>
+  /** The alerts of all brokers, firing ones first. */
+  alerts(context: RequestContext): Promise<readonly Alert[]>
+  /** Traffic and latency totals of each broker that responds. */
+  sample(context: RequestContext): Promise<readonly BrokerSample[]>
   /** Drains, reinstates or removes a broker. Rejects with UNKNOWN_BROKER or METADATA_CONFLICT. */
   setRole(context: RequestContext, nodeId: NodeId, role: NodeRole): Promise<NodeRole>
   /**

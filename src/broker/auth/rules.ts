@@ -6,7 +6,15 @@ import type { ClusterApi } from '../api/cluster.ts'
 import type { RecordsApi } from '../api/records.ts'
 import type { TopicsApi } from '../api/topics.ts'
 import { findOffsetsRule, openReaderRule, produceRule } from './record-rules.ts'
-import { audited, onTopic, type Rules, requires, requiresSync, unrestricted } from './rule.ts'
+import {
+  audited,
+  onGroup,
+  onTopic,
+  type Rules,
+  requires,
+  requiresSync,
+  unrestricted,
+} from './rule.ts'
 
 export const RECORD_RULES: Rules<RecordsApi> = {
   produce: produceRule,
@@ -53,6 +61,14 @@ export const CLUSTER_RULES: Rules<ClusterApi> = {
   brokers: requiresSync(() => []),
   quorum: requiresSync(() => []),
   resizeRanges: audited(([topic]) => [onTopic('reshape', topic)]),
+  alerts: (call, guard, name) => async (context) => {
+    guard.check(context, name, [])
+    return (await call(context)).filter(
+      ({ scope, subject }) =>
+        scope !== 'group' || guard.allows(context, onGroup('describe', subject)),
+    )
+  },
+  sample: requires(() => []),
   usage: requires(() => []),
   setRole: audited(() => [ADMINISTER]),
   // Forcing an end can lose records.

@@ -9,6 +9,7 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { LogStore } from '../../storage/types.ts'
+import type { TrafficMeter } from '../common/traffic.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { RangeFollower } from './follower.ts'
 import type { LeaderTicker } from './leader-ticker.ts'
@@ -58,6 +59,7 @@ export interface RangeContext {
   readonly hwStaleMs: number
   /** Plain counters for the hot path, read when metrics are collected. */
   readonly totals: { batches: number; bytes: number }
+  readonly traffic: TrafficMeter
   readonly counters: {
     readonly rolls: Counter
     readonly endsWithoutFollowers: Counter

@@ -32,7 +32,7 @@ import { isStale } from './staleness.ts'
 
 export type CursorDeps = Pick<
   RangeContext,
-  'clock' | 'damaged' | 'leased' | 'metadata' | 'nodeId' | 'reachable' | 'store'
+  'clock' | 'damaged' | 'leased' | 'metadata' | 'nodeId' | 'reachable' | 'store' | 'traffic'
 >
 
 const NOTHING: readonly Entry[] = []
@@ -214,6 +214,9 @@ export class Cursor implements PartitionReader {
   }
 
   advance(entries: readonly Entry[]): void {
+    for (const { recordCount, batch } of entries) {
+      this.context.traffic.onConsumed(this.runtime, recordCount, batch.length)
+    }
     const last = entries[entries.length - 1]
     if (last !== undefined) this.offset = last.baseOffset + last.recordCount
   }

@@ -25,7 +25,7 @@ interface Dependencies {
   space(): Promise<DiskSpace>
 }
 
-export function clusterApi(deps: Dependencies): ClusterApi {
+export function clusterApi(deps: Dependencies): Omit<ClusterApi, 'alerts' | 'sample'> {
   const { options, metadata, store, topics, control, replicaIndex, scrubber } = deps
   return {
     brokers() {

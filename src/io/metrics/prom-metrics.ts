@@ -2,11 +2,14 @@
 // process.
 
 import * as prom from 'prom-client'
+import { type MetricFamily, renderFamily } from '../../base/metric-family.ts'
 import type { Counter, Histogram, Metrics } from '../../ports/metrics.ts'
 
 /** `processMetrics` adds Node's memory, event loop and GC metrics. Enable it once per process. */
 export function promMetrics(processMetrics: boolean): Metrics {
   const own = new prom.Registry()
+  const families: MetricFamily[] = []
+  const gauges = new Map<string, () => number>()
   if (processMetrics) addProcessMetrics(own)
   return {
     counter(name: string, help: string): Counter {
@@ -14,6 +17,7 @@ export function promMetrics(processMetrics: boolean): Metrics {
       return { add: (amount) => counter.inc(amount) }
     },
     gauge(name: string, help: string, read: () => number): void {
+      gauges.set(name, read)
       const gauge: prom.Gauge = new prom.Gauge({
         name,
         help,
@@ -30,7 +34,9 @@ export function promMetrics(processMetrics: boolean): Metrics {
       })
       return { observe: (value) => histogram.observe(value) }
     },
-    render: () => own.metrics(),
+    family: (family) => void families.push(family),
+    readGauge: (name) => gauges.get(name)?.(),
+    render: async () => [await own.metrics(), ...families.map(renderFamily)].join('\n'),
   }
 }
 

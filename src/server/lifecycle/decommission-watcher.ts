@@ -3,7 +3,6 @@
 //
 //   member ── role set to removed ──> not ready ── empty for EMPTY_MS ──> onEmpty (once)
 
-import type { NodeId } from '../../model/ids.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 
@@ -60,29 +59,4 @@ export class DecommissionWatcher {
     this.emptySince = held > 0 ? undefined : (this.emptySince ?? now)
     return this.emptySince !== undefined && now - this.emptySince >= EMPTY_MS
   }
-}
-
-interface Segment {
-  readonly replicas: readonly NodeId[]
-  readonly tail: { readonly holders: readonly NodeId[] } | undefined
-}
-
-interface Topic {
-  readonly ranges: readonly { readonly segments: readonly Segment[] }[]
-}
-
-/**
- * Counts the segments of which `node` holds a replica, or tail entries that the replicas may still
- * lack.
- */
-export function segmentsHeld(topics: Iterable<Topic>, node: NodeId): number {
-  let count = 0
-  for (const { ranges } of topics) {
-    for (const { segments } of ranges) {
-      for (const { replicas, tail } of segments) {
-        if (replicas.includes(node) || tail?.holders.includes(node) === true) count++
-      }
-    }
-  }
-  return count
 }

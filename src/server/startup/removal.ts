@@ -1,8 +1,9 @@
 // Starts monitoring whether this broker has been removed from the cluster.
 
 import type { ShardedLog } from '../../broker/metadata/sharded-log.ts'
+import { segmentsHeld } from '../../core/metadata/segments-held.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
-import { DecommissionWatcher, segmentsHeld } from '../lifecycle/decommission-watcher.ts'
+import { DecommissionWatcher } from '../lifecycle/decommission-watcher.ts'
 import type { ServerOptions } from '../types.ts'
 
 /** Undefined without an `onRemoved` hook. */

@@ -1,10 +1,12 @@
 // Metrics as plain sums, rendered in the same text format as the real ones.
 
 import { assert } from '../../base/assert.ts'
+import { renderFamily } from '../../base/metric-family.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 
 export function simMetrics(): Metrics {
   const readers = new Map<string, () => string>()
+  const gauges = new Map<string, () => number>()
   const add = (name: string, help: string, kind: string, body: () => string): void => {
     assert(!readers.has(name), `the metric ${name} is made once`)
     readers.set(name, () => `# HELP ${name} ${help}\n# TYPE ${name} ${kind}\n${body()}`)
@@ -19,7 +21,15 @@ export function simMetrics(): Metrics {
         },
       }
     },
-    gauge: (name, help, read) => add(name, help, 'gauge', () => `${name} ${read()}\n`),
+    gauge: (name, help, read) => {
+      add(name, help, 'gauge', () => `${name} ${read()}\n`)
+      gauges.set(name, read)
+    },
+    readGauge: (name) => gauges.get(name)?.(),
+    family: (family) => {
+      assert(!readers.has(family.name), `the metric ${family.name} is made once`)
+      readers.set(family.name, () => renderFamily(family))
+    },
     histogram: (name, help, buckets) => {
       const counts = buckets.map(() => 0)
       let count = 0

@@ -1,0 +1,101 @@
+// Exposes the monitor's measurements as metrics.
+
+import type { Series } from '../../base/metric-family.ts'
+import type { Metrics } from '../../ports/metrics.ts'
+import { NAMED_SERIES_MAX, OTHER } from '../common/traffic.ts'
+import type { Monitor } from './monitor.ts'
+
+export function exportMetrics(metrics: Metrics, monitor: Monitor): void {
+  exportHealth(metrics, monitor)
+  exportTopicsAndGroups(metrics, monitor)
+  const { byRequest } = monitor.requests
+  metrics.family({
+    name: 'eastguard_request_duration_seconds',
+    help: 'Time from accepting a request to its result; for produce, per batch',
+    type: 'histogram',
+    read: () => [...byRequest].flatMap(([request, stats]) => stats.series(request)),
+  })
+  metrics.family({
+    name: 'eastguard_request_errors_total',
+    help: 'Requests that failed, including redirects',
+    type: 'counter',
+    read: () =>
+      Array.from(byRequest, ([request, { errors }]) => ({ labels: { request }, value: errors })),
+  })
+}
+
+function exportHealth(metrics: Metrics, monitor: Monitor): void {
+  const { cluster } = monitor
+  metrics.gauge(
+    'eastguard_ranges_under_replicated',
+    'Ranges of the cluster with too few live replicas',
+    () => cluster().underReplicated,
+  )
+  metrics.gauge(
+    'eastguard_ranges_unavailable',
+    'Ranges of the cluster that cannot be written or fully read',
+    () => cluster().unavailable,
+  )
+  metrics.gauge('eastguard_shards_unavailable', 'Shards of the cluster without a leader', () => {
+    const { shards, shardsLed } = cluster()
+    return shards - shardsLed
+  })
+  metrics.gauge('eastguard_metadata_queue_depth', 'Metadata work in flight or queued', () =>
+    monitor.queueDepth(),
+  )
+  metrics.gauge('eastguard_segments_damaged', 'Local replicas known to be damaged', () =>
+    monitor.damagedSegments(),
+  )
+  metrics.gauge('eastguard_disk_total_bytes', 'Size of the disk', () => monitor.diskTotalBytes)
+  metrics.family({
+    name: 'eastguard_drain_remaining',
+    help: 'Shards and segments left on a draining or removed broker',
+    type: 'gauge',
+    read: () =>
+      cluster().drains.map(({ broker, remaining }) => ({
+        labels: { broker: String(broker) },
+        value: remaining,
+      })),
+  })
+}
+
+function exportTopicsAndGroups(metrics: Metrics, { traffic, storage, lag }: Monitor): void {
+  for (const [field, name, help] of [
+    ['producedRecords', 'produced_records', 'Records acknowledged to producers'],
+    ['producedBytes', 'produced_bytes', 'Bytes of batches acknowledged to producers'],
+    ['consumedRecords', 'consumed_records', 'Records delivered to consumers'],
+    ['consumedBytes', 'consumed_bytes', 'Bytes of batches delivered to consumers'],
+  ] as const) {
+    metrics.family({
+      name: `eastguard_topic_${name}_total`,
+      help,
+      type: 'counter',
+      read: () =>
+        traffic.byTopic().map(([topic, totals]) => ({ labels: { topic }, value: totals[field] })),
+    })
+  }
+  metrics.family({
+    name: 'eastguard_topic_size_bytes',
+    help: 'Size of the replicas on this broker',
+    type: 'gauge',
+    read: () => largest('topic', [...storage().bytesByTopic]),
+  })
+  metrics.family({
+    name: 'eastguard_group_lag_records',
+    help: 'Records after the committed offsets of a group that this broker coordinates',
+    type: 'gauge',
+    read: () =>
+      largest(
+        'group',
+        Array.from(lag.groups, ([group, { records }]) => [group, records]),
+      ),
+  })
+}
+
+/** One series for each of the largest values, and one for the sum of the rest. */
+export function largest(label: string, values: readonly [string, number][]): readonly Series[] {
+  const kept = values.toSorted((a, b) => b[1] - a[1])
+  const rest = kept.splice(NAMED_SERIES_MAX)
+  if (rest.length > 0) kept.push([OTHER, rest.reduce((sum, [, value]) => sum + value, 0)])
+  return kept.map(([name, value]) => ({ labels: { [label]: name }, value }))
+}

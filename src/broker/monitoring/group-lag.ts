@@ -1,0 +1,81 @@
+// Measures the lag of the groups that this broker coordinates.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { GroupState } from '../../core/offsets/rules.ts'
+import { NO_OFFSET } from '../../model/offsets.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { RecordsApi } from '../api/records.ts'
+import { type RequestContext, requestContext } from '../api/request-context.ts'
+import type { MetadataLog } from '../metadata/types.ts'
+import type { OffsetCoordinator } from '../offsets/offset-coordinator.ts'
+import { Trend } from './trend.ts'
+
+/** A round starts no further group after this many partitions; the next round continues. */
+const ROUND_PARTITIONS_MAX = 2048
+const CONCURRENT_LOOKUPS = 64
+
+export interface GroupLag {
+  /** Records after the committed offsets, summed over the group's partitions. */
+  readonly records: number
+  readonly trend: Pick<Trend, 'rises'>
+}
+
+interface Dependencies {
+  readonly clock: Clock
+  readonly metadata: MetadataLog
+  readonly offsets: Pick<OffsetCoordinator, 'localGroups'>
+  readonly records: Pick<RecordsApi, 'findOffsets'>
+  readonly isStopped: () => boolean
+}
+
+export class GroupLagMeter {
+  readonly groups: Map<string, { records: number; trend: Trend }> = new Map()
+  private readonly deps: Dependencies
+  private readonly context: RequestContext = { ...requestContext(), routing: 'remote-reads' }
+  private next = 0
+
+  constructor(deps: Dependencies) {
+    this.deps = deps
+  }
+
+  async measure(): Promise<void> {
+    const { offsets, clock, isStopped } = this.deps
+    const groups = await offsets.localGroups()
+    const names = new Set(groups.map(({ header }) => header.group))
+    for (const name of this.groups.keys()) if (!names.has(name)) this.groups.delete(name)
+    const first = this.next % Math.max(1, groups.length)
+    let partitions = 0
+    for (const group of [...groups.slice(first), ...groups.slice(0, first)]) {
+      if (partitions >= ROUND_PARTITIONS_MAX || isStopped()) return
+      partitions += Math.max(1, group.positions.size)
+      this.next++
+      const records = await this.lagOf(group)
+      if (records === undefined) continue
+      const trend = this.groups.get(group.header.group)?.trend ?? new Trend()
+      trend.add(records, clock.monotonic())
+      this.groups.set(group.header.group, { records, trend })
+    }
+  }
+
+  /** Undefined if a partition is unavailable, because a partial sum would look like progress. */
+  private async lagOf({ positions }: GroupState): Promise<number | undefined> {
+    const { metadata, records } = this.deps
+    const committed = [...positions.values()].filter(
+      ({ topicId, offset }) => offset !== NO_OFFSET && metadata.state.topics.has(topicId),
+    )
+    let lag = 0
+    while (committed.length > 0) {
+      const chunk = committed.splice(-CONCURRENT_LOOKUPS)
+      const ends = await records.findOffsets(
+        this.context,
+        chunk.map(({ topicId, partition }) => ({ topicId, partition, at: 'latest' })),
+      )
+      for (const [at, { offset }] of chunk.entries()) {
+        const end = ends[at]
+        if (end === undefined || end instanceof EastGuardError) return undefined
+        lag += Math.max(0, end.offset - offset)
+      }
+    }
+    return lag
+  }
+}

@@ -1,0 +1,161 @@
+// Takes this broker's periodic measurements and evaluates the alert rules on them.
+
+import type { Alert, BrokerSample } from '../../model/monitoring.ts'
+import type { Timer } from '../../ports/clock.ts'
+import type { DiskSpace } from '../../ports/disk.ts'
+import type { LogStore } from '../../storage/types.ts'
+import { localDamageAlerts } from '../admin/describe-cluster.ts'
+import type { RecordsApi } from '../api/records.ts'
+import { msUntilAlignedTick } from '../common/aligned-tick.ts'
+import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
+import { timeoutCounter } from '../common/timeouts.ts'
+import type { TrafficMeter } from '../common/traffic.ts'
+import type { MetadataLog } from '../metadata/types.ts'
+import type { OffsetCoordinator } from '../offsets/offset-coordinator.ts'
+import type { RangeContext } from '../range/context.ts'
+import type { TopicRuntimes } from '../range/topic-runtimes.ts'
+import type { CoordinatorClient } from '../range/types.ts'
+import { AlertTracker } from './alert-tracker.ts'
+import { type ClusterState, clusterStateOf } from './cluster-state.ts'
+import { GroupLagMeter } from './group-lag.ts'
+import { RequestMeter } from './requests.ts'
+import { brokerConditions, clusterConditions, groupConditions } from './rules.ts'
+import { type StorageState, storageStateOf } from './storage-state.ts'
+import { Trend } from './trend.ts'
+
+const TICK_MS = 15_000
+/** Alerts per broker. Only group alerts can reach it, and they come last. */
+const ALERTS_MAX = 1000
+const QUEUE_GAUGES = [
+  'eastguard_metadata_proposals',
+  'eastguard_ranges_waiting',
+  'eastguard_sealed_segments_waiting',
+]
+
+interface Dependencies {
+  readonly options: BrokerOptions
+  readonly ports: BrokerPorts
+  readonly metadata: MetadataLog
+  readonly store: LogStore
+  readonly control: CoordinatorClient
+  readonly context: Pick<RangeContext, 'replicaIndex' | 'traffic'>
+  readonly runtimes: TopicRuntimes
+  readonly offsets: OffsetCoordinator
+  readonly records: RecordsApi
+  space(): Promise<DiskSpace>
+}
+
+export class Monitor {
+  readonly requests: RequestMeter
+  readonly traffic: TrafficMeter
+  readonly lag: GroupLagMeter
+  readonly cluster: () => ClusterState
+  readonly storage: () => StorageState
+  /** 0 until it has been measured. */
+  diskTotalBytes = 0
+  private readonly deps: Dependencies
+  private readonly tracker: AlertTracker
+  private readonly queueTrend = new Trend()
+  private timer: Timer | undefined
+  private isMeasuringLag = false
+
+  constructor(deps: Dependencies) {
+    const { clock, log, metrics } = deps.ports
+    this.deps = deps
+    this.traffic = deps.context.traffic
+    this.requests = new RequestMeter(clock, this.traffic, deps.runtimes)
+    this.lag = new GroupLagMeter({ ...deps, clock, isStopped: () => this.timer === undefined })
+    this.cluster = clusterStateOf(deps)
+    this.storage = storageStateOf(deps.store, deps.metadata, clock)
+    const countTimeout = timeoutCounter(metrics)
+    this.tracker = new AlertTracker({
+      onFired({ name: alert, subject, message, hint }) {
+        if (alert === 'DrainStalled') countTimeout('drain')
+        // Membership already warns about a failed broker, and a stopped one needs no warning.
+        const level = alert === 'BrokerDown' ? 'info' : 'warn'
+        log[level]('an alert fired', { alert, subject, why: message, hint })
+      },
+      onCleared: ({ name: alert, subject }) => log.info('an alert cleared', { alert, subject }),
+    })
+  }
+
+  start(): void {
+    this.schedule()
+    void this.measureDisk()
+  }
+
+  stop(): void {
+    this.timer?.cancel()
+    this.timer = undefined
+  }
+
+  /** Metadata changes in flight, plus the ranges and segments that wait for the coordinator. */
+  queueDepth(): number {
+    const { metrics } = this.deps.ports
+    return QUEUE_GAUGES.reduce((sum, name) => sum + (metrics.readGauge(name) ?? 0), 0)
+  }
+
+  /** A lower bound: scrubs, reads and range loads may find the same damage. */
+  damagedSegments(): number {
+    const { ports, context } = this.deps
+    return Math.max(
+      ports.metrics.readGauge('eastguard_scrub_unrepaired_segments') ?? 0,
+      localDamageAlerts(context.replicaIndex).length,
+      this.storage().damaged,
+    )
+  }
+
+  /** Evaluates the rules and returns the alerts that this broker sees. */
+  alerts(): readonly Alert[] {
+    const { options, metadata, store, ports } = this.deps
+    const freeShare = this.diskTotalBytes === 0 ? 1 : store.freeBytes / this.diskTotalBytes
+    const conditions = [
+      ...clusterConditions(this.cluster()),
+      ...brokerConditions({
+        number: metadata.state.nodes.get(options.nodeId)?.number ?? 0,
+        queue: { depth: this.queueDepth(), rises: this.queueTrend.rises },
+        disk: { freeShare, isFull: store.isFull },
+        damaged: this.damagedSegments(),
+      }),
+      ...groupConditions(this.lag.groups),
+    ]
+    return this.tracker.update(conditions.slice(0, ALERTS_MAX), ports.clock.monotonic())
+  }
+
+  sample(): BrokerSample {
+    const { nodeId, boot } = this.deps.options
+    const timeMs = this.deps.ports.clock.monotonic()
+    const produceLatency = [...this.requests.produce.buckets]
+    return { nodeId, boot, timeMs, ...this.traffic.total, produceLatency }
+  }
+
+  private schedule(): void {
+    const { clock } = this.deps.ports
+    this.timer = clock.after(msUntilAlignedTick(clock, TICK_MS), () => {
+      this.schedule()
+      this.queueTrend.add(this.queueDepth(), clock.monotonic())
+      this.traffic.forgetDeleted()
+      this.alerts()
+      void this.measureDisk()
+      if (!this.isMeasuringLag) void this.measureLag()
+    })
+  }
+
+  private async measureDisk(): Promise<void> {
+    try {
+      this.diskTotalBytes = (await this.deps.space()).totalBytes
+    } catch (error) {
+      this.deps.ports.log.debug('could not measure the disk size', { err: error })
+    }
+  }
+
+  private async measureLag(): Promise<void> {
+    this.isMeasuringLag = true
+    try {
+      await this.lag.measure()
+    } catch (error) {
+      this.deps.ports.log.debug('could not measure group lag', { err: error })
+    }
+    this.isMeasuringLag = false
+  }
+}

@@ -1,0 +1,157 @@
+// Measures the latency of client requests, and produce traffic, by wrapping BrokerApi calls.
+
+import type { ErrorCode } from '../../base/errors.ts'
+import type { Series } from '../../base/metric-family.ts'
+import { BATCH_HEADER_BYTES, recordCount } from '../../model/batch/header.ts'
+import { LATENCY_BUCKETS_SECONDS } from '../../model/monitoring.ts'
+import type { Redirect } from '../../model/redirect.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { OffsetsApi } from '../api/offsets.ts'
+import type { RecordsApi } from '../api/records.ts'
+import type { TopicsApi } from '../api/topics.ts'
+import type { ProduceSink } from '../common/sinks.ts'
+import type { MeteredTopic, TrafficMeter } from '../common/traffic.ts'
+import type { TopicRuntimes } from '../range/topic-runtimes.ts'
+
+const IDLE_SINKS_MAX = 4096
+
+interface MeasuredApi {
+  readonly records: RecordsApi
+  readonly topics: TopicsApi
+  readonly offsets: OffsetsApi
+}
+
+class RequestStats {
+  readonly buckets: number[] = [...LATENCY_BUCKETS_SECONDS.map(() => 0), 0]
+  errors = 0
+  private seconds = 0
+
+  observe(ms: number): void {
+    const seconds = ms / 1000
+    let at = 0
+    while (seconds > (LATENCY_BUCKETS_SECONDS[at] ?? Number.POSITIVE_INFINITY)) at++
+    this.buckets[at] = (this.buckets[at] ?? 0) + 1
+    this.seconds += seconds
+  }
+
+  series(request: string): readonly Series[] {
+    let count = 0
+    const buckets = this.buckets.map((inBucket, at) => {
+      count += inBucket
+      const le = String(LATENCY_BUCKETS_SECONDS[at] ?? '+Inf')
+      return { suffix: '_bucket', labels: { request, le }, value: count }
+    })
+    return [
+      ...buckets,
+      { suffix: '_sum', labels: { request }, value: this.seconds },
+      { suffix: '_count', labels: { request }, value: count },
+    ]
+  }
+}
+
+export class RequestMeter {
+  readonly produce: RequestStats = new RequestStats()
+  readonly byRequest: Map<string, RequestStats> = new Map([['produce', this.produce]])
+  private readonly clock: Clock
+  private readonly traffic: TrafficMeter
+  private readonly runtimes: TopicRuntimes
+  /** Reused, so that timing a batch allocates nothing. */
+  private readonly idle: TimedSink[] = []
+
+  constructor(clock: Clock, traffic: TrafficMeter, runtimes: TopicRuntimes) {
+    this.clock = clock
+    this.traffic = traffic
+    this.runtimes = runtimes
+  }
+
+  measure<Api extends MeasuredApi>(api: Api): Api {
+    const { records, topics, offsets } = api
+    return {
+      ...api,
+      records: {
+        ...records,
+        produce: this.timedProduce(records),
+        findOffsets: this.timed('list_offsets', records.findOffsets.bind(records)),
+      },
+      topics: {
+        ...topics,
+        create: this.timed('create_topic', topics.create.bind(topics)),
+        describe: this.timed('describe_topic', topics.describe.bind(topics)),
+      },
+      offsets: {
+        ...offsets,
+        commit: this.timed('commit_offsets', offsets.commit.bind(offsets)),
+        fetch: this.timed('fetch_offsets', offsets.fetch.bind(offsets)),
+      },
+    }
+  }
+
+  private timed<Args extends unknown[], Result>(
+    request: string,
+    call: (...args: Args) => Promise<Result>,
+  ): typeof call {
+    const stats = new RequestStats()
+    this.byRequest.set(request, stats)
+    return async (...args) => {
+      const startMs = this.clock.monotonic()
+      try {
+        return await call(...args)
+      } catch (error) {
+        stats.errors++
+        throw error
+      } finally {
+        stats.observe(this.clock.monotonic() - startMs)
+      }
+    }
+  }
+
+  private timedProduce(records: RecordsApi): RecordsApi['produce'] {
+    return (context, id, idAt, partition, min, max, batch, acks, timeoutMs, sink, slot) => {
+      const timed = this.idle.pop() ?? new TimedSink(this)
+      timed.target = sink
+      timed.topic = this.runtimes.find(id, idAt)
+      timed.startMs = this.clock.monotonic()
+      timed.bytes = batch.length
+      // The batch has not been validated yet.
+      timed.records = batch.length < BATCH_HEADER_BYTES ? 0 : recordCount(batch)
+      records.produce(context, id, idAt, partition, min, max, batch, acks, timeoutMs, timed, slot)
+    }
+  }
+
+  /** Records the outcome of a batch and returns the listener's sink. */
+  finish(timed: TimedSink, isStored: boolean): ProduceSink | undefined {
+    const { target, topic } = timed
+    this.produce.observe(this.clock.monotonic() - timed.startMs)
+    if (!isStored) this.produce.errors++
+    else if (topic !== undefined) this.traffic.onProduced(topic, timed.records, timed.bytes)
+    timed.target = undefined
+    timed.topic = undefined
+    if (this.idle.length < IDLE_SINKS_MAX) this.idle.push(timed)
+    return target
+  }
+}
+
+class TimedSink implements Required<ProduceSink> {
+  target: ProduceSink | undefined
+  topic: MeteredTopic | undefined
+  startMs = 0
+  records = 0
+  bytes = 0
+  private readonly meter: RequestMeter
+
+  constructor(meter: RequestMeter) {
+    this.meter = meter
+  }
+
+  produced(slot: number, baseOffset: number, logTimeMs: number): void {
+    this.meter.finish(this, true)?.produced(slot, baseOffset, logTimeMs)
+  }
+
+  refused(slot: number, code: ErrorCode, message: string, redirect?: Redirect): void {
+    this.meter.finish(this, false)?.refused(slot, code, message, redirect)
+  }
+
+  allowsAnyFirstSequence(slot: number): boolean {
+    return this.target?.allowsAnyFirstSequence?.(slot) ?? false
+  }
+}

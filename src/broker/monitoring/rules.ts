@@ -1,0 +1,151 @@
+// The alert rules. Messages name no topics, because every logged-in user may read them.
+
+import type { Alert } from '../../model/monitoring.ts'
+import type { ClusterState } from './cluster-state.ts'
+import type { GroupLag } from './group-lag.ts'
+
+const DISK_FREE_SHARE_MIN = 0.15
+/** Below these values a rise is noise. */
+const QUEUE_DEPTH_MIN = 10
+const LAG_MIN = 1000
+/** Consecutive rising windows. */
+const QUEUE_RISES = 3
+const LAG_RISES = 5
+
+export type AlertName =
+  | 'RangesUnavailable'
+  | 'ShardsUnavailable'
+  | 'UnderReplicated'
+  | 'BrokerDown'
+  | 'DrainStalled'
+  | 'MetadataQueueRising'
+  | 'DiskFilling'
+  | 'DamageFound'
+  | 'LagGrowing'
+
+interface Rule extends Pick<Alert, 'severity' | 'scope' | 'hint'> {
+  /** How long the condition must hold before the alert fires. */
+  readonly forMs: number
+}
+
+export const RULES: Readonly<Record<AlertName, Rule>> = {
+  RangesUnavailable: {
+    severity: 'critical',
+    scope: 'cluster',
+    forMs: 15_000,
+    hint: 'describe-cluster names the ranges and the cause; start the brokers that hold them',
+  },
+  ShardsUnavailable: {
+    severity: 'critical',
+    scope: 'cluster',
+    forMs: 15_000,
+    hint: 'start the missing brokers or repair the network; a shard needs a majority',
+  },
+  UnderReplicated: {
+    severity: 'warning',
+    scope: 'cluster',
+    forMs: 120_000,
+    hint: 'start the missing brokers, or add a broker',
+  },
+  BrokerDown: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 0,
+    hint: 'check its log and network, and start it; if it is gone for good, run remove-broker',
+  },
+  DrainStalled: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 300_000,
+    hint: 'start or remove the missing brokers, add a broker, or run drain-broker --undo',
+  },
+  MetadataQueueRising: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 0,
+    hint: 'create topics more slowly, use larger segments, or add a broker',
+  },
+  DiskFilling: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 0,
+    hint: 'shorten retention, enlarge the disk, or add a broker',
+  },
+  DamageFound: {
+    severity: 'critical',
+    scope: 'broker',
+    forMs: 0,
+    hint: 'run scrub to list and repair the segments, and check the disk',
+  },
+  LagGrowing: {
+    severity: 'warning',
+    scope: 'group',
+    forMs: 0,
+    hint: 'restart or add consumers, or delete the group if it is no longer used',
+  },
+}
+
+export interface Condition {
+  readonly name: AlertName
+  readonly subject: string
+  readonly message: string
+  /** A change restarts the rule's waiting time. */
+  readonly progress?: number
+}
+
+export interface BrokerState {
+  readonly number: number
+  readonly queue: { readonly depth: number; readonly rises: number }
+  readonly disk: { readonly freeShare: number; readonly isFull: boolean }
+  readonly damaged: number
+}
+
+export function* clusterConditions(cluster: ClusterState): Generator<Condition> {
+  for (const [name, what, count] of [
+    ['RangesUnavailable', 'ranges that cannot be written or fully read', cluster.unavailable],
+    ['ShardsUnavailable', 'metadata shards without a leader', cluster.shards - cluster.shardsLed],
+    ['UnderReplicated', 'ranges with too few live replicas', cluster.underReplicated],
+  ] as const) {
+    if (count > 0) yield { name, subject: '', message: `${what}: ${count}` }
+  }
+  const obstacles: string[] = []
+  for (const { nodeNumber, role, state, diskFull } of cluster.brokers) {
+    if (role !== 'member') continue
+    if (diskFull) obstacles.push(`the disk of broker ${nodeNumber} is full`)
+    if (state !== 'dead' && state !== 'left') continue
+    const message = `broker ${nodeNumber} ${state === 'left' ? 'was stopped' : 'is down'}`
+    obstacles.push(message)
+    yield { name: 'BrokerDown', subject: String(nodeNumber), message }
+  }
+  for (const { broker, remaining } of cluster.drains) {
+    if (remaining === 0) continue
+    const held = `shards and segments left on broker ${broker}: ${remaining}`
+    const message = [held, ...obstacles].join('; ')
+    yield { name: 'DrainStalled', subject: String(broker), message, progress: remaining }
+  }
+}
+
+export function* brokerConditions(broker: BrokerState): Generator<Condition> {
+  const { queue, disk, damaged } = broker
+  const subject = String(broker.number)
+  if (queue.rises >= QUEUE_RISES && queue.depth >= QUEUE_DEPTH_MIN) {
+    const message = `the metadata queue of broker ${subject} has risen to ${queue.depth}`
+    yield { name: 'MetadataQueueRising', subject, message }
+  }
+  if (disk.isFull || disk.freeShare < DISK_FREE_SHARE_MIN) {
+    const used = disk.isFull ? 'full' : `${Math.round(100 - disk.freeShare * 100)}% full`
+    yield { name: 'DiskFilling', subject, message: `the disk of broker ${subject} is ${used}` }
+  }
+  if (damaged > 0) {
+    const message = `damaged segments on broker ${subject}: ${damaged}`
+    yield { name: 'DamageFound', subject, message }
+  }
+}
+
+export function* groupConditions(groups: ReadonlyMap<string, GroupLag>): Generator<Condition> {
+  for (const [subject, { records, trend }] of groups) {
+    if (trend.rises < LAG_RISES || records < LAG_MIN) continue
+    const message = `the lag of group ${subject} has grown to ${records} records`
+    yield { name: 'LagGrowing', subject, message }
+  }
+}
