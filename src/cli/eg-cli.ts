@@ -4,11 +4,13 @@
 
 import { createInterface } from 'node:readline'
 import { EastGuard } from '../app/client.ts'
+import type { Environment } from '../app/config/environment.ts'
 import { packageVersion } from '../app/version.ts'
 import { readCredentials, takeCredentialFlags } from './credentials.ts'
-import { EXIT_PIPE_CLOSED } from './failure.ts'
+import { EXIT_PIPE_CLOSED, exitCodeOf, printFailure } from './failure.ts'
 import { localityFromEnv } from './locality.ts'
 import { terminalOutput } from './output.ts'
+import { takeProfileFlag, withProfile } from './profiles.ts'
 import { ask } from './shell/ask.ts'
 import { runRepl } from './shell/repl.ts'
 import { Clients, runCommand, type Session } from './shell/run.ts'
@@ -50,17 +52,23 @@ async function askOnce(question: string, interrupt: AbortController): Promise<bo
 }
 
 async function main(): Promise<number> {
-  const tls = takeTlsFlags(process.argv.slice(2))
+  const profile = takeProfileFlag(process.argv.slice(2))
+  const tls = takeTlsFlags(profile.rest)
   const login = takeCredentialFlags(tls.rest)
   const { seeds, json, words } = leadingOptions(login.rest)
   const isHelp =
-    words[0] === 'help' || words.some((word) => /^(--help|-h|--version|-V)$/.test(word))
+    words[0] === 'help' ||
+    words[0] === 'completion' ||
+    words.some((word) => /^(--help|-h|--version|-V)$/.test(word))
+  let env: Environment
+  try {
+    env = isHelp ? process.env : withProfile(profile.flags['--profile'], process.env)
+  } catch (error) {
+    printFailure(terminalOutput(json || words.includes('--json')), error)
+    return exitCodeOf(error)
+  }
   // A failure is reported by the first command that connects.
-  const credentials = await readCredentials(
-    login.flags,
-    process.env,
-    process.stdin.isTTY && !isHelp,
-  ).then(
+  const credentials = await readCredentials(login.flags, env, process.stdin.isTTY && !isHelp).then(
     (found) => () => found,
     (error: unknown) => () => {
       throw error
@@ -73,14 +81,14 @@ async function main(): Promise<number> {
   const session: Session = {
     version: packageVersion(),
     out,
-    env: process.env,
-    seeds: seeds ?? process.env['EASTGUARD_SEEDS'],
+    env,
+    seeds: seeds ?? env['EASTGUARD_SEEDS'],
     connect: (list, log) =>
       new EastGuard({
         seeds: list,
         clientName: 'eg-cli',
         credentials: credentials(),
-        tls: tlsFromFlags(tls.flags, process.env),
+        tls: tlsFromFlags(tls.flags, env),
         ...localityFromEnv(process.env),
         log,
       }),

@@ -85,14 +85,14 @@ test('who writes a value or an option in another form is shown the right one', a
     /'7dys' is not a value of retention_ms; write a duration such as 7d/,
   )
   assert.match(
-    await told('create-topic', 'x', '--replication-factor', '3'),
-    /the number of replicas is given after the name: create-topic <topic> 3/,
+    await told('create-topic', 'x', '2', '--replication-factor', '3'),
+    /the replication factor is given as both 2 and 3/,
   )
   assert.match(
     await told('alter-topic', 'x', '--replication-factor=3'),
     /is given by --config replication_factor=3/,
   )
-  assert.doesNotMatch((await rig.run(['help', 'create-topic'])).out, /--replication-factor/)
+  assert.doesNotMatch((await rig.run(['help', 'alter-topic'])).out, /--replication-factor/)
 })
 
 test('a record that is too large is answered with what the command line can do about it', async () => {

@@ -16,6 +16,8 @@ interface Ran {
 export class Rig {
   readonly client: FakeClient = new FakeClient()
   readonly seeds: (readonly string[])[] = []
+  /** Set it to use a real cluster. */
+  connect: Session['connect'] = () => this.client
 
   async run(words: readonly string[], stdin?: Readable): Promise<Ran> {
     return this.with(false, (session, clients) =>
@@ -50,7 +52,7 @@ export class Rig {
       connect: (list, log) => {
         this.seeds.push(list)
         this.client.log = log
-        return this.client
+        return this.connect(list, log)
       },
       confirm: undefined,
     }

@@ -1,7 +1,7 @@
 // The consume command. Bounded prefetch and back-pressure from standard output keep its memory use
 // constant.
 
-import type { Command } from 'commander'
+import { type Command, Option } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
 import { printableJson } from '../../base/printable.ts'
 import type {
@@ -19,13 +19,16 @@ import { UsageError } from '../failure.ts'
 import { RawLines } from '../lines.ts'
 import { type Json, jsonBytes, type Output, showBytes } from '../output.ts'
 import { duration, wholeNumber } from './arguments.ts'
+import { resolveWindow, type WindowOptions } from './consume-window.ts'
+import { compileFormat, showHeaders, showTime } from './record-format.ts'
 import { parseTimestamp } from './timestamp.ts'
 import { unreadableHandler } from './unreadable.ts'
 import { WaitNotice } from './wait-notice.ts'
 
-interface ConsumeOptions {
+interface ConsumeOptions extends WindowOptions {
   readonly group?: string
-  readonly partition?: number
+  readonly format?: string
+  readonly headers?: true
   readonly offset?: number
   readonly follow?: true
   readonly raw?: true
@@ -44,9 +47,23 @@ export function addConsumeCommand(program: Command, context: () => CommandContex
       'earliest',
     )
     .argument('[count]', 'stop after this many records, waiting if necessary', wholeNumber(1))
-    .option('--group <G>', 'join this consumer group, resume at its offsets and commit')
-    .option('--partition <P>', 'read this partition only', wholeNumber(0))
-    .option('--offset <N>', 'begin at this offset (with --partition)', wholeNumber(0))
+    .option('-g, --group <G>', 'join this consumer group, resume at its offsets and commit')
+    .option('-p, --partition <P>', 'read this partition only', wholeNumber(0))
+    .option('-o, --offset <N>', 'begin at this offset (with --partition)', wholeNumber(0))
+    .addOption(
+      new Option('--last <N>', 'begin N records before the end of each partition')
+        .argParser(wholeNumber(1))
+        .conflicts(['group', 'offset']),
+    )
+    .addOption(
+      new Option('--until <@TIMESTAMP>', 'stop before this time').conflicts(['group', 'follow']),
+    )
+    .addOption(
+      new Option('-f, --format <text>', "print records as in '%t %p %o %T %k %s %h\\n'").conflicts(
+        'raw',
+      ),
+    )
+    .addOption(new Option('--headers', 'show headers too').conflicts(['raw', 'format']))
     .option('--follow', 'wait for further records at the end')
     .option('--skip-unreadable', 'report and skip undecodable batches and lost records')
     .option('--raw', 'write values only, each followed by a newline')
@@ -80,18 +97,21 @@ async function consume(
 ): Promise<void> {
   const { out, client, signal, call } = context
   const start = startOf(out, from, options)
+  const write = recordWriter(out, options)
   // Fail fast on an unreachable cluster or unknown topic; the consumer would keep retrying.
   const { timeoutMs = Infinity } = options
   await client.admin().describeTopic(topic, {
     ...call,
     timeoutMs: Math.min(call.timeoutMs ?? Infinity, timeoutMs),
   })
+  const window = await resolveWindow(context, topic, options)
   const countWaits = !context.atPrompt || start === 'latest' || options.timeoutMs !== undefined
-  const endless = options.follow === true || (count !== undefined && countWaits)
+  const endless =
+    options.follow === true || (count !== undefined && countWaits && options.until === undefined)
   const consumer = openConsumer(client, options, {
     topic,
     stopAtEnd: !endless,
-    from: start,
+    from: window.from ?? start,
     signal,
     ...(options.follow === true ? {} : { unavailableTimeoutMs: UNAVAILABLE_MS }),
     ...(options.timeoutMs === undefined ? {} : { idleTimeoutMs: options.timeoutMs }),
@@ -100,7 +120,6 @@ async function consume(
   })
   await using _closing = consumer
   const progress = out.terminal || options.follow === true ? undefined : out.progress(0, 'records')
-  const raw = options.raw === true ? new RawLines(out) : undefined
   let left = count ?? Number.POSITIVE_INFINITY
   let done = 0
   const notice = new WaitNotice(out, endless && options.follow !== true ? count : undefined)
@@ -108,8 +127,8 @@ async function consume(
   try {
     for await (const batch of consumer.batches()) {
       notice.cancel()
-      const records = batch.records.length > left ? batch.records.slice(0, left) : batch.records
-      await writeRecords(out, records, raw)
+      const records = window.clip(batch, consumer).slice(0, left)
+      await write(records)
       if (records.length === left) await commitLast(consumer, records)
       left -= records.length
       done += records.length
@@ -159,6 +178,9 @@ function startOf(out: Output, from: string, options: ConsumeOptions): ConsumeFro
       '--group cannot be combined with --partition or --offset; use reset-offsets to move a group',
     )
   }
+  if (options.last !== undefined && from !== 'earliest') {
+    throw new UsageError(`--last cannot be combined with the start position '${from}'`)
+  }
   if (options.offset !== undefined) {
     if (options.partition === undefined) throw new UsageError('--offset needs --partition')
     return { offset: options.offset }
@@ -172,31 +194,34 @@ function startOf(out: Output, from: string, options: ConsumeOptions): ConsumeFro
   throw new UsageError(`'${from}' is not earliest, latest or @TIMESTAMP`)
 }
 
-async function writeRecords(
+function recordWriter(
   out: Output,
-  records: readonly ConsumerRecord[],
-  raw: RawLines | undefined,
-): Promise<void> {
-  if (raw !== undefined) {
-    for (const { value } of records) {
-      const full = raw.line(value)
-      if (full !== undefined) await full
+  options: ConsumeOptions,
+): (records: readonly ConsumerRecord[]) => Promise<void> {
+  if (options.format !== undefined) {
+    if (out.json) throw new UsageError('--format cannot be combined with --json')
+    const format = compileFormat(options.format, out.terminal)
+    return (records) => out.write(format(records))
+  }
+  if (options.raw === true) {
+    const raw = new RawLines(out)
+    return async (records) => {
+      for (const { value } of records) {
+        const full = raw.line(value)
+        if (full !== undefined) await full
+      }
+      await raw.flush()
     }
-    await raw.flush()
-    return
   }
-  let text = ''
-  for (const record of records) {
-    text += out.json ? `${printableJson(recordJson(record))}\n` : `${recordLine(record)}\n`
-  }
-  await out.write(text)
+  const line = (record: ConsumerRecord): string =>
+    `${out.json ? printableJson(recordJson(record)) : recordLine(record, options)}\n`
+  return (records) => out.write(records.map(line).join(''))
 }
 
-function recordLine({ partition, offset, timestamp, key, value }: ConsumerRecord): string {
-  // A producer can send a timestamp outside the range of Date.
-  const date = new Date(timestamp)
-  const time = Number.isNaN(date.getTime()) ? timestamp : date.toISOString()
-  return `${partition}:${offset}  ${time}  ${showBytes(key)}  ${showBytes(value)}`
+function recordLine(record: ConsumerRecord, { headers }: ConsumeOptions): string {
+  const { partition, offset, key, value } = record
+  const line = `${partition}:${offset}  ${showTime(record)}  ${showBytes(key)}  ${showBytes(value)}`
+  return headers ? `${line}  ${showHeaders(record) || '-'}` : line
 }
 
 function recordJson(record: ConsumerRecord): Json {

@@ -87,7 +87,7 @@ export class KeyField {
 }
 
 /** The line without a UTF-8 byte order mark and without the CR of a CRLF line end. */
-function contentOf(line: Uint8Array): Buffer {
+export function contentOf(line: Uint8Array): Buffer {
   const start = line[0] === 0xef && line[1] === 0xbb && line[2] === 0xbf ? 3 : 0
   let end = line.length
   while (end > start && line[end - 1] === CR) end--

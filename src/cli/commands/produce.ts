@@ -13,17 +13,18 @@ import type { CommandContext } from '../context.ts'
 import { throwIfInterrupted, UsageError } from '../failure.ts'
 import { linesOf, utf16Encoding } from '../lines.ts'
 import { type Output, plural } from '../output.ts'
+import { normalizedText } from '../shell/script-lines.ts'
 import { wholeNumber } from './arguments.ts'
-import { KeyField } from './key-field.ts'
+import type { Header, InputRecord } from './json-record.ts'
+import { headerOption, type InputOptions, lineParser } from './record-input.ts'
 
 const CHUNKS_WAITING_MAX = 8
 const FORMAT_SAMPLE_BYTES = 65_536
 const LINE_BYTES_MAX: number = 64 * MIB
 
-interface ProduceOptions {
-  readonly keyField?: number
-  readonly tombstone?: true
-  readonly delimiter: string
+interface ProduceOptions extends InputOptions {
+  readonly header?: readonly Header[]
+  readonly repartition?: true
   readonly file?: string
   readonly partition?: number
   readonly codec: Codec
@@ -38,14 +39,28 @@ export function addProduceCommand(program: Command, context: () => CommandContex
     .option('--key-field <N>', 'the key is the N-th field of the line, from 1', wholeNumber(1))
     .option('--delimiter <C>', 'field separator', '\t')
     .option('--tombstone', 'write null values; the key is the whole line, or its --key-field')
+    .addOption(
+      new Option('-K, --key-separator <S>', 'lines are key, separator, value').conflicts(
+        'keyField',
+      ),
+    )
+    .addOption(
+      new Option('--jsonl', 'lines are records as printed by consume --json').conflicts([
+        'keyField',
+        'keySeparator',
+        'tombstone',
+      ]),
+    )
+    .option('--repartition', "with --jsonl: ignore the records' partitions")
+    .addOption(headerOption())
     .option('--file <path>', 'read this file instead of standard input')
-    .option('--partition <P>', 'write to this partition', wholeNumber(0))
+    .option('-p, --partition <P>', 'write to this partition', wholeNumber(0))
     .addOption(new Option('--codec <codec>', 'compression').choices(CODECS).default('none'))
     .addOption(new Option('--acks <acks>', "default: the topic's").choices(ACKS))
     .addHelpText(
       'after',
       `
-The value is the whole line without its newline, any bytes; the last line needs no newline. With --key-field a line that
+By default the value is the line without its newline, any bytes; the last line needs no newline. With --key-field a line that
 has no such field stops the command. When it fails it says how many records were stored.`,
     )
     .action(async (topic: string, options: ProduceOptions) => {
@@ -59,11 +74,10 @@ async function produce(
   options: ProduceOptions,
 ): Promise<void> {
   const { out, client, signal, call } = context
-  const { keyField, delimiter, partition, tombstone } = options
-  const keys = keyField === undefined ? undefined : new KeyField(keyField, delimiter, out)
+  const parser = lineParser(options, out)
   const input = inputOf(context, options.file)
   // Fail fast on an unreachable cluster or unknown topic; the producer would keep retrying.
-  await client.admin().describeTopic(topic, call)
+  const { policy } = await client.admin().describeTopic(topic, call)
   const producer = client.producer({
     codec: options.codec,
     maxBatchBytes: BATCH_BYTES_MAX,
@@ -78,18 +92,20 @@ async function produce(
   // Ends the wait for further input.
   signal.addEventListener('abort', () => input.destroy(), { once: true })
   try {
-    for await (const lines of linesOf(input, LINE_BYTES_MAX)) {
+    for await (const lines of linesOf(
+      options.jsonl ? normalizedText(input) : input,
+      LINE_BYTES_MAX,
+    )) {
       const records: ProducerRecord[] = []
       for (const line of lines) {
         if (++lineNumber === 1) warnAboutFormat(out, line)
-        const key =
-          keys === undefined
-            ? tombstone
-              ? wholeLineKey(line)
-              : null
-            : keys.keyOf(line, lineNumber)
-        if (key === undefined) continue
-        records.push({ topic, key, value: tombstone ? null : line, partition })
+        const record = parser.parse(line, lineNumber)
+        if (record === undefined) continue
+        const { key, timestamp } = record
+        const value = options.tombstone ? null : record.value
+        const partition = partitionOf(record, options, policy.partitions, lineNumber)
+        const headers = record.headers?.concat(options.header ?? []) ?? options.header
+        records.push({ topic, key, value, headers, timestamp, partition })
         bytes += line.length + 1
       }
       if (records.length > 0) await feeder.send(records)
@@ -110,16 +126,23 @@ async function produce(
     input.destroy()
     await producer.close()
   }
-  keys?.finish()
+  parser.finish?.()
   const seconds = (performance.now() - started) / 1000
   if (out.json) await out.document({ topic, records: feeder.stored, bytes, seconds })
   else out.note(`${plural(feeder.stored, 'record')} stored in ${seconds.toFixed(1)} s`)
 }
 
-/** Drops the CR of a CRLF line end. Undefined for an empty line. */
-function wholeLineKey(line: Uint8Array): Uint8Array | undefined {
-  const key = line.at(-1) === 0x0d ? line.subarray(0, -1) : line
-  return key.length > 0 ? key : undefined
+function partitionOf(
+  { partition }: InputRecord,
+  options: ProduceOptions,
+  partitions: number,
+  line: number,
+): number | undefined {
+  if (options.partition !== undefined || options.repartition) return options.partition
+  if (partition === undefined || partition < partitions) return partition
+  throw new UsageError(
+    `line ${line}: the topic has no partition ${partition}; add --repartition to partition by key`,
+  )
 }
 
 function inputOf({ stdin }: CommandContext, file: string | undefined): Readable {

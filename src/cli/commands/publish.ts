@@ -5,8 +5,13 @@ import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { ACKS, type Acks } from '../../model/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
+import { wholeNumber } from './arguments.ts'
+import type { Header } from './json-record.ts'
+import { headerOption } from './record-input.ts'
 
 interface PublishOptions {
+  readonly partition?: number
+  readonly header?: readonly Header[]
   readonly acks?: Acks
   readonly tombstone?: true
 }
@@ -22,6 +27,8 @@ export function addPublishCommand(program: Command, context: () => CommandContex
     .argument('<key>', "decides the partition; '' writes a record without a key")
     .argument('[message]')
     .option('--tombstone', 'write a null value, which deletes the key from a compacted topic')
+    .option('-p, --partition <P>', 'write to this partition', wholeNumber(0))
+    .addOption(headerOption())
     .addOption(new Option('--acks <acks>', "default: the topic's").choices(ACKS))
     .action(
       async (topic: string, key: string, message: string | undefined, options: PublishOptions) => {
@@ -42,7 +49,13 @@ export function addPublishCommand(program: Command, context: () => CommandContex
           ...(options.acks === undefined ? {} : { acks: options.acks }),
         })
         const place = await producer.send(
-          { topic, key: key === '' ? null : key, value },
+          {
+            topic,
+            key: key === '' ? null : key,
+            value,
+            headers: options.header,
+            partition: options.partition,
+          },
           { signal },
         )
         if (out.json) {

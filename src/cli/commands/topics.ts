@@ -38,6 +38,8 @@ export function addTopicCommands(program: Command, context: () => CommandContext
 
 interface CreateOptions {
   readonly partitions?: number
+  readonly replicationFactor?: number
+  readonly replicas?: number
   readonly ranges?: number
   readonly mode?: 'auto' | 'fixed'
   readonly ifNotExists?: true
@@ -51,7 +53,7 @@ function addCreate(program: Command, context: () => CommandContext): void {
     .argument('<topic>', 'its name: 1 to 249 of A-Z a-z 0-9 . _ -')
     .argument('[replication-factor]', 'replicas of each record', wholeNumber(1))
     .option(
-      '--partitions <P>',
+      '-p, --partitions <P>',
       'number of partitions; it can be raised later, never lowered',
       wholeNumber(1),
     )
@@ -64,7 +66,8 @@ function addCreate(program: Command, context: () => CommandContext): void {
     )
     .option('--if-not-exists', 'succeed when the topic exists with an equal policy')
     .option('--config <name=value>', CONFIG_HELP, collect)
-    .addOption(misplacedReplicas((count) => `after the name: create-topic <topic> ${count}`))
+    .option('-r, --replication-factor <N>', 'the same as the number after the name', wholeNumber(1))
+    .addOption(new Option('--replicas <N>').argParser(wholeNumber(1)).hideHelp())
     .addHelpText(
       'after',
       `
@@ -72,7 +75,14 @@ The number after the name is the replication factor. For three partitions, use
 'create-topic my_topic --partitions 3'. The replication factor defaults to
 default_replication_factor (3), capped at the number of brokers.`,
     )
-    .action(async (name: string, replicas: number | undefined, options: CreateOptions) => {
+    .action(async (name: string, number: number | undefined, options: CreateOptions) => {
+      const given = [number, options.replicationFactor, options.replicas]
+      const [replicas, other] = new Set(given.filter((count) => count !== undefined))
+      if (other !== undefined) {
+        throw new UsageError(
+          `the replication factor is given as both ${replicas} and ${other}; use -p for partitions`,
+        )
+      }
       const { out, client, call } = context()
       const mode = options.mode ?? (options.ranges === undefined ? undefined : 'fixed')
       const topic = await client.admin().createTopic(name, {
@@ -95,9 +105,9 @@ default_replication_factor (3), capped at the number of brokers.`,
 }
 
 /** A hidden --replication-factor option that points Kafka users to the right syntax. */
-function misplacedReplicas(where: (count: string) => string): Option {
-  return new Option('--replication-factor <N>').hideHelp().argParser((count) => {
-    throw new UsageError(`the number of replicas is given ${where(count)}`)
+function misplacedReplicas(): Option {
+  return new Option('-r, --replication-factor <N>').hideHelp().argParser((count) => {
+    throw new UsageError(`the number of replicas is given by --config replication_factor=${count}`)
   })
 }
 
@@ -159,8 +169,8 @@ function addAlter(program: Command, context: () => CommandContext): void {
     .description("change a topic's policy")
     .argument('<topic>')
     .option('--config <name=value>', CONFIG_HELP, collect)
-    .option('--partitions <P>', 'raise the number of partitions', wholeNumber(1))
-    .addOption(misplacedReplicas((count) => `by --config replication_factor=${count}`))
+    .option('-p, --partitions <P>', 'raise the number of partitions', wholeNumber(1))
+    .addOption(misplacedReplicas())
     .action(async (name: string, options: AlterOptions) => {
       const { out, client, call } = context()
       const changes = policyOf(options.config ?? [])

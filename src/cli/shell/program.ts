@@ -4,6 +4,7 @@
 import type { Command } from 'commander'
 import { addClusterCommands } from '../commands/cluster.ts'
 import { addCompactCommand } from '../commands/compact.ts'
+import { addCompletionCommand } from '../commands/completion.ts'
 import { addConsumeCommand } from '../commands/consume.ts'
 import { addDeleteRecordsCommand } from '../commands/delete-records.ts'
 import { addForceEndCommand } from '../commands/force-end.ts'
@@ -19,6 +20,7 @@ import { addUserCommands } from '../commands/users.ts'
 import type { CommandContext } from '../context.ts'
 import { addCredentialFlags } from '../credentials.ts'
 import { rootCommand, throwErrors } from '../grammar.ts'
+import { addProfileFlag } from '../profiles.ts'
 import { addTlsFlags } from '../tls-flags.ts'
 
 export interface GlobalOptions {
@@ -44,6 +46,7 @@ export function buildProgram(
     .option('--json', 'results as JSON, for programs')
     .helpCommand('help [command]', 'explain a command')
     .showSuggestionAfterError()
+  addProfileFlag(program)
   addTlsFlags(program)
   addCredentialFlags(program)
   const give = (): CommandContext => context(program.opts<GlobalOptions>())
@@ -61,6 +64,7 @@ export function buildProgram(
   addPerfCommand(program, give)
   addUserCommands(program, give)
   addGrantCommands(program, give)
+  addCompletionCommand(program, print)
   throwErrors(program, print)
   return program
 }

@@ -12,8 +12,12 @@ export const SCRIPT_LINE_BYTES_MAX: number = BATCH_BYTES_MAX
 
 /** Throws RECORD_TOO_LARGE as soon as a line exceeds the limit. */
 export async function* scriptLines(input: Chunks): AsyncGenerator<Uint8Array> {
-  for await (const lines of linesOf(withLineFeeds(asUtf8(input)), SCRIPT_LINE_BYTES_MAX))
-    yield* lines
+  for await (const lines of linesOf(normalizedText(input), SCRIPT_LINE_BYTES_MAX)) yield* lines
+}
+
+/** Converts text to UTF-8 with LF line ends. */
+export function normalizedText(input: Chunks): AsyncGenerator<Buffer> {
+  return withLineFeeds(asUtf8(input))
 }
 
 async function* asUtf8(input: Chunks): AsyncGenerator<Buffer> {

@@ -28,7 +28,9 @@ function split(line: string, atPrompt: boolean): string[] {
   // The command and its arguments, without options and their values.
   const operands: string[] = []
   for (let at = find(line, /\S/g, 0); at < line.length; ) {
-    const option = line.startsWith('--', at) || /^--(acks|seeds)$/.test(words.at(-1) ?? '')
+    const option =
+      /^(--|-[Hp]\s)/.test(line.slice(at, at + 3)) ||
+      /^(--(acks|seeds|header|partition)|-[Hp])$/.test(words.at(-1) ?? '')
     const data =
       atPrompt && !option && operands[0] === 'publish' && [2, 3].includes(operands.length)
     if (line[at] === '#' && !data) break
