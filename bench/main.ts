@@ -1,9 +1,10 @@
-// npm run bench -- append|tiny|replicated|platform|failover|elastic|sharing|tail|catchup|metadata|sdk|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
+// npm run bench -- append|tiny|replicated|platform|failover|elastic|compaction|sharing|tail|catchup|metadata|sdk|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
 
 import { Argument, Command, InvalidArgumentError, Option } from 'commander'
 import { catchup } from './cases/catchup.ts'
+import { compaction } from './cases/compaction.ts'
 import { elastic } from './cases/elastic.ts'
 import { failover } from './cases/failover.ts'
 import { metadata } from './cases/metadata.ts'
@@ -26,6 +27,7 @@ const CASES: Readonly<
   platform,
   failover,
   elastic,
+  compaction,
   sharing,
   tail,
   catchup,

@@ -162,6 +162,26 @@ test('delete-records trims a topic once it is confirmed and unambiguous', async 
   })
 })
 
+test('compact leaves the keys that no tombstone has deleted', async () => {
+  await eg([
+    'create-topic',
+    'kv',
+    '--config',
+    'cleanup.policy=compact',
+    '--config',
+    'delete_retention_ms=0',
+  ])
+  const file = join(dir, 'keys.txt')
+  await writeFile(file, 'a\t1\nb\t2\nc\t3\na\t4\n')
+  await eg(['produce', 'kv', '--key-field', '1', '--file', file])
+  await writeFile(file, 'b\r\n')
+  await eg(['produce', 'kv', '--tombstone', '--file', file])
+  await eg(['publish', 'kv', 'c', '--tombstone'])
+  assert.match((await eg(['compact', 'kv'])).out.toString(), /compacted topic kv/)
+  const { out } = await eg(['consume', 'kv', '--json'])
+  assert.match(out.toString(), /^[^\n]*"a\\t4"[^\n]*\n$/)
+})
+
 test('a deleted topic is gone', async () => {
   await eg(['create-topic', 'gone'])
   assert.equal((await eg(['delete-topic', 'gone', '--yes'])).code, 0)

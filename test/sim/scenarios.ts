@@ -4,6 +4,11 @@
 import { createHash } from 'node:crypto'
 import { type ClusterPlan, clusterPlan } from '../../src/sim/cluster/plan.ts'
 import { runCluster } from '../../src/sim/cluster/scenario.ts'
+import {
+  type CompactionPlan,
+  compactionPlan,
+  runCompaction,
+} from '../../src/sim/compaction/scenario.ts'
 import { type GroupPlan, groupPlan } from '../../src/sim/groups/plan.ts'
 import { runGroups } from '../../src/sim/groups/scenario.ts'
 import { type MembershipPlan, membershipPlan } from '../../src/sim/membership/plan.ts'
@@ -90,6 +95,10 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   groups: {
     planOf: groupPlan,
     run: (plan) => watched((loop) => runGroups(plan as GroupPlan, loop)),
+  },
+  compaction: {
+    planOf: compactionPlan,
+    run: (plan) => watched((loop) => runCompaction(plan as CompactionPlan, loop)),
   },
   elastic: { ...replication, planOf: elasticPlan },
 }

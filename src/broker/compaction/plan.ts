@@ -151,7 +151,10 @@ function groupInputs(
 /** The offset below which tombstones may be removed; 0 if none may. */
 export function tombstoneHorizon({ topic, nowMs }: Plan, checkpoint: CleanerCheckpoint): number {
   const { deleteRetentionMs } = compactionPolicy(topic.policy)
-  return nowMs - checkpoint.tombstoneTimeMs >= deleteRetentionMs ? checkpoint.tombstoneOffset : 0
+  // The commit time can be slightly ahead of `nowMs`, which is a lower estimate.
+  return Math.max(0, nowMs - checkpoint.tombstoneTimeMs) >= deleteRetentionMs
+    ? checkpoint.tombstoneOffset
+    : 0
 }
 
 /** The partition's first offset that is neither compacted nor deleted. */

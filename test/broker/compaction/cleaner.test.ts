@@ -1,0 +1,140 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { utf8 } from '../../../src/base/bytes.ts'
+import { type CleanerInput, PartitionCleaner } from '../../../src/broker/compaction/cleaner.ts'
+import { KeyMap, seededHash } from '../../../src/broker/compaction/key-map.ts'
+import {
+  batchEndOffset,
+  LOG_APPEND_TIME,
+  readRecords,
+  type StoredRecord,
+} from '../../../src/model/batch/decode.ts'
+import { BatchBuilder } from '../../../src/model/batch/encode.ts'
+import {
+  attributes,
+  baseOffset,
+  batchCrcMatches,
+  placeBatch,
+} from '../../../src/model/batch/header.ts'
+import { holeBatch, isHole } from '../../../src/model/batch/hole.ts'
+import { setLogAppendTime } from '../../../src/model/batch/validate.ts'
+import { simCompute } from '../../../src/sim/ports/compute.ts'
+import { withByte } from '../../support/batches.ts'
+import { seedCount } from '../../support/seed-count.ts'
+
+type Log = readonly Uint8Array[]
+
+const endOf = (log: Log): number => Math.max(0, ...log.map(batchEndOffset))
+const holesOf = (log: Log): number[][] =>
+  log.filter(isHole).map((hole) => [baseOffset(hole), batchEndOffset(hole)])
+
+function recordsOf(log: Log): StoredRecord[] {
+  return log
+    .filter((batch) => !isHole(batch))
+    .flatMap((batch) =>
+      readRecords(batch).map((record) => ({
+        ...record,
+        type: attributes(batch) & LOG_APPEND_TIME,
+      })),
+    )
+}
+
+async function pass(
+  log: Log,
+  from: number,
+  input: Partial<CleanerInput>,
+): Promise<{ log: Log; cleanOffset: number }> {
+  const cleaner = new PartitionCleaner({
+    partition: 0,
+    compute: simCompute,
+    keys: new KeyMap(1024, seededHash(1)),
+    logStart: 0,
+    tombstoneHorizon: 0,
+    batchBytes: 200,
+    async *read(start) {
+      yield* log.filter((batch) => batchEndOffset(batch) > start)
+    },
+    pause: async () => {},
+    ...input,
+  })
+  const output: Uint8Array[] = []
+  await cleaner.mapKeys(from, endOf(log))
+  await cleaner.copy(0, endOf(log), { epoch: 1, add: async (_, batch) => void output.push(batch) })
+  assert.ok(output.every(batchCrcMatches))
+  assert.deepEqual([...output.map(baseOffset), endOf(log)], [0, ...output.map(batchEndOffset)])
+  return { log: output, cleanOffset: cleaner.cleanOffset }
+}
+
+const bytes = fc.option(fc.uint8Array(), { freq: 3 })
+const record = fc.record({
+  key: fc.option(fc.constantFrom('', 'a', 'b', 'ab', 'ba', 'abc', 'x'.repeat(150)).map(utf8)),
+  value: bytes,
+  headers: fc.array(fc.record({ key: fc.string(), value: bytes }), { maxLength: 2 }),
+  timestamp: fc.integer({ min: -1, max: 2 ** 45 }),
+})
+const logs = fc.array(fc.tuple(fc.array(record), fc.boolean())).map((batches) => {
+  const log: Uint8Array[] = []
+  for (const [records, logAppendTime] of batches) {
+    const builder = new BatchBuilder()
+    for (const { key, value, headers, timestamp } of records)
+      builder.append(key, value, headers, timestamp)
+    const batch = records.length === 0 ? holeBatch(3) : builder.finish()
+    if (logAppendTime) setLogAppendTime(batch, log.length)
+    placeBatch(batch, endOf(log), 1)
+    log.push(batch)
+  }
+  return log
+})
+
+test('compaction agrees with a plain map, in several passes and when all hashes collide', () =>
+  fc.assert(
+    fc.asyncProperty(
+      logs,
+      fc.constantFrom(64, 128, 4096),
+      fc.boolean(),
+      async (log, budget, collide) => {
+        const keys = new KeyMap(budget, collide ? () => 7 : seededHash(budget))
+        const all = recordsOf(log)
+        const newest = new Map(all.map(({ key, offset }) => [key?.join(), offset]))
+        const expected = all.filter(
+          ({ key, offset }) => key === null || newest.get(key.join()) === offset,
+        )
+        let state = { log: log as Log, cleanOffset: 0 }
+        while (state.cleanOffset < endOf(log)) {
+          const from = state.cleanOffset
+          state = await pass(state.log, from, { keys })
+          assert.ok(state.cleanOffset > from)
+        }
+        assert.deepEqual(recordsOf(state.log), expected)
+        state = await pass(state.log, state.cleanOffset, { keys, tombstoneHorizon: 20 })
+        assert.deepEqual(
+          recordsOf(state.log),
+          expected.filter(
+            ({ key, value, offset }) => key === null || value !== null || offset >= 20,
+          ),
+        )
+        assert.deepEqual(holesOf(state.log), holesOf(log))
+      },
+    ),
+    { seed: 1, numRuns: seedCount(2000) },
+  ))
+
+function oneRecord(): Uint8Array {
+  const builder = new BatchBuilder()
+  builder.append(utf8('k'), utf8('v'))
+  return builder.finish()
+}
+
+test('a gap wider than a batch can span is covered by several batches', async () => {
+  const batch = oneRecord()
+  placeBatch(batch, 2 ** 33, 1)
+  const { log } = await pass([batch], 2 ** 33, { logStart: 2 ** 33 })
+  assert.deepEqual(recordsOf(log), recordsOf([batch]))
+})
+
+test('an undecodable batch stops the pass and is named', () =>
+  assert.rejects(pass([withByte(oneRecord(), 22, 1)], 0, {}), {
+    code: 'DECODE_FAILED',
+    message: /partition 0, offset 0/,
+  }))
