@@ -2,6 +2,8 @@
 // `retriable` means that the same request may succeed later. docs/reference/errors.md is generated
 // from this file.
 
+import { STARTUP_ERRORS } from './startup-errors.ts'
+
 export interface ErrorKind {
   readonly number: number
   readonly retriable: boolean
@@ -10,7 +12,7 @@ export interface ErrorKind {
   readonly hint: string
 }
 
-export const ERRORS = {
+const REQUEST_ERRORS = {
   // The connection and its frames.
   FRAME_TOO_LARGE: {
     number: 1,
@@ -418,44 +420,12 @@ export const ERRORS = {
     meaning: 'a newer consumer joined the group with the same instance id',
     hint: 'give each running consumer its own instanceId',
   },
-  // Broker start-up and configuration.
-  INVALID_CONFIG: {
-    number: 120,
-    retriable: false,
-    meaning: 'the configuration is not valid',
-    hint: 'see docs/reference/config.md',
-  },
-  DATA_DIR_IN_USE: {
-    number: 121,
-    retriable: false,
-    meaning: 'another process uses this data directory',
-    hint: 'stop it, or use another data_dir',
-  },
-  DATA_DIR_UNUSABLE: {
-    number: 122,
-    retriable: false,
-    meaning: 'the data directory cannot be used',
-    hint: 'check path, owner and mount',
-  },
-  DATA_DIR_NEWER: {
-    number: 123,
-    retriable: false,
-    meaning: 'the data directory was written by a newer version',
-    hint: 'start that version, or use another data_dir',
-  },
-  DATA_DIR_MISMATCH: {
-    number: 124,
-    retriable: false,
-    meaning: 'the data directory is inconsistent, or is an outdated copy',
-    hint: 'restore the whole data directory, or start a new broker on an empty one',
-  },
-  DISK_FAILED: {
-    number: 125,
-    retriable: false,
-    meaning: 'the disk failed',
-    hint: 'check the disk; the broker stops to protect its data',
-  },
 } as const
+
+export const ERRORS: typeof REQUEST_ERRORS & typeof STARTUP_ERRORS = {
+  ...REQUEST_ERRORS,
+  ...STARTUP_ERRORS,
+}
 
 export type ErrorCode = keyof typeof ERRORS
 
