@@ -1,14 +1,21 @@
 // What this release supports in a cluster of mixed releases. CONTRIBUTING.md says when to change it.
 
 import type { CommandLevels } from '../broker/metadata/types.ts'
+import type { VersionRange } from '../model/versions.ts'
+import { DATA_VERSIONS } from '../wire/data/frame.ts'
+import { PEER_VERSIONS } from '../wire/peer/hello.ts'
 
 export interface Capabilities {
   /** The highest feature level supported. */
   readonly featureLevel: number
   readonly commandLevels: CommandLevels
+  readonly peerVersions: VersionRange
+  readonly dataVersions: VersionRange
 }
 
 export const CAPABILITIES: Capabilities = {
   featureLevel: 1,
   commandLevels: {},
+  peerVersions: PEER_VERSIONS,
+  dataVersions: DATA_VERSIONS,
 }

@@ -19,6 +19,7 @@ export function dataLinks(
     directory: { addressOf: (node) => discovery.dataAddressOf(node) },
     settings: DATA_SETTINGS,
     memory: memoryOf(options),
+    versions: options.settings.capabilities?.dataVersions,
     receive,
     onRefusedAsOld: (by) => options.onRefusedAsOld(by),
   })

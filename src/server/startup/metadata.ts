@@ -115,6 +115,7 @@ function linksOf(options: MetadataOptions, receive: Receive): ControlTransport {
     receive,
     settings: CONTROL_TRANSPORT_SETTINGS,
     memory: memoryOf(options),
+    versions: options.settings.capabilities?.peerVersions,
     onWallClock: (node, wallMs) => wallClocks.onPeerClock(node, wallMs),
     onRefusedAsOld: (by) => options.onRefusedAsOld(by),
   })

@@ -14,6 +14,7 @@ import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import { ENVELOPE_BYTES } from '../../model/entry.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { MIB } from '../../model/policy.ts'
+import type { VersionRange } from '../../model/versions.ts'
 import type { EncodedEntries } from './entries.ts'
 import type { DataMessage } from './types.ts'
 
@@ -36,6 +37,7 @@ const KINDS: readonly DataMessage['kind'][] = [
 /** 'EGDL', the data port's magic number. */
 export const DATA_MAGIC = 0x4547444c
 export const DATA_VERSION = 3
+export const DATA_VERSIONS: VersionRange = { min: 3, max: DATA_VERSION }
 
 const FIRST_KIND = 32
 /** Target frame size, to limit head-of-line blocking. A larger entry gets its own frame. */

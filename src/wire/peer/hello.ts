@@ -2,12 +2,14 @@
 // its own identity or a refusal.
 //
 //   hello     u32 magic │ u16 version │ 16B cluster id │ 16B node id │ starts │ 16B target node id
+//             │ u8 newer versions
 //             on the data port also: u8 1 for the bulk lane, else 0
 //   welcome   u32 magic │ u16 version │ 16B cluster id │ 16B node id │ starts
 //   refusal   u8 reason │ text message
 //
 //   starts    u8 count (1 to 32) │ { u64 boot count │ 8B boot id }      recent boots, newest last
 //
+// A hello offers `version` to `version + newer versions`, and the welcome has the chosen one.
 // Magic and version have fixed offsets. Later versions may append fields, which readers ignore.
 
 import { assert } from '../../base/assert.ts'
@@ -16,13 +18,15 @@ import { type ByteReader, type ByteWriter, Truncated } from '../../base/cursor.t
 import { readClusterId, readNodeId, writeId } from '../../model/id-bytes.ts'
 import type { ClusterId, NodeId } from '../../model/ids.ts'
 import { START_ID_BYTES, STARTS_MAX, type Start, type Starts } from '../../model/starts.ts'
+import type { VersionRange } from '../../model/versions.ts'
 import { readChoice, writeChoice } from './fields.ts'
 import { FRAME, frameOf } from './frame.ts'
 
 /** 'EGPL', the cluster port's magic number. Detects connections to the wrong port. */
 export const PEER_MAGIC = 0x4547504c
-/** Raise on any incompatible message, command or snapshot. Only equal versions connect. */
+/** Raise for a new or changed message. See Compatibility in CONTRIBUTING.md. */
 export const PEER_VERSION = 3
+export const PEER_VERSIONS: VersionRange = { min: 3, max: PEER_VERSION }
 /** Frame size limit during the handshake. */
 export const PEER_HELLO_BYTES_MAX = 1024
 
@@ -34,7 +38,10 @@ export interface Identity {
 }
 
 export interface Hello extends Identity {
+  /** The oldest version that the dialer supports. */
   readonly version: number
+  /** The newest, if it supports several. */
+  readonly versionMax?: number
   /** The node the dialer expects; the address may have been reassigned. */
   readonly to: NodeId
   /** The connection belongs to the data port's bulk lane. */
@@ -71,13 +78,21 @@ export function helloFrame(hello: Hello, magic: number = PEER_MAGIC): Uint8Array
   return frameOf(FRAME.HELLO, (w) => {
     writeIdentity(w, magic, hello.version, hello)
     writeId(w, hello.to)
+    w.u8((hello.versionMax ?? hello.version) - hello.version)
     if (magic !== PEER_MAGIC) w.bool(hello.bulk === true)
   })
 }
 export function readHello(r: ByteReader, magic: number = PEER_MAGIC): Hello {
-  const hello = { ...readIdentity(r, magic), to: readNodeId(r) }
+  const head = { ...readIdentity(r, magic), to: readNodeId(r) }
+  // The hello of release 0.0.1 ends here.
+  const newer = r.left > 0 ? r.u8() : 0
+  const hello = newer > 0 ? { ...head, versionMax: head.version + newer } : head
   const [lane] = r.raw(r.left)
   return magic !== PEER_MAGIC && lane === 1 ? { ...hello, bulk: true } : hello
+}
+
+export function offeredVersions({ version, versionMax = version }: Hello): VersionRange {
+  return { min: version, max: versionMax }
 }
 
 export function welcomeFrame(welcome: Welcome, magic: number = PEER_MAGIC): Uint8Array {

@@ -8,9 +8,10 @@ import { assert } from '../../../base/assert.ts'
 import { Truncated } from '../../../base/cursor.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { StartMemory } from '../../../model/starts.ts'
+import type { VersionRange } from '../../../model/versions.ts'
 import type { Address, Listener } from '../../../ports/streams.ts'
 import { PEER_FRAME_BYTES_MAX } from '../../../wire/peer/frame.ts'
-import { type Identity, PEER_MAGIC, PEER_VERSION } from '../../../wire/peer/hello.ts'
+import { type Identity, PEER_MAGIC, PEER_VERSIONS } from '../../../wire/peer/hello.ts'
 import { readMessagesFrame } from '../../../wire/peer/read-frame.ts'
 import type { PeerMessage } from '../../../wire/peer/types.ts'
 import { Links } from '../links/links.ts'
@@ -32,6 +33,8 @@ export interface ControlTransportOptions {
   receive(from: NodeId, messages: readonly PeerMessage[]): void
   readonly settings: ControlTransportSettings
   readonly memory: StartMemory
+  /** Default: PEER_VERSIONS. */
+  readonly versions?: VersionRange | undefined
   /** Reports a peer's wall clock before its first message and on every ping. */
   onWallClock?(node: NodeId, wallMs: number): void
   /**
@@ -45,7 +48,6 @@ export type LinkListener = (node: NodeId, up: boolean) => void
 
 const PROTOCOL: Protocol<PeerMessage> = {
   magic: PEER_MAGIC,
-  version: PEER_VERSION,
   frameBytesMax: PEER_FRAME_BYTES_MAX,
   decoder: () => (frame, from, to, way) => {
     if (way === 'out') throw new Truncated('unexpected messages on an outbound link')
@@ -69,6 +71,7 @@ export class ControlTransport {
       port: 'cluster',
       counters: this.counters,
       protocol: PROTOCOL,
+      versions: options.versions ?? PEER_VERSIONS,
       writerFor: (node, way) => (way === 'out' ? this.writerFor(node) : new PongWriter()),
       receive: (from, _boot, messages) => options.receive(from, messages),
       onLinkChanged: (node, way, up) => {

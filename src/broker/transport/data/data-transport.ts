@@ -9,8 +9,9 @@
 import { Truncated } from '../../../base/cursor.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { StartMemory } from '../../../model/starts.ts'
+import type { VersionRange } from '../../../model/versions.ts'
 import type { Address, Listener } from '../../../ports/streams.ts'
-import { DATA_FRAME_BYTES_MAX, DATA_MAGIC, DATA_VERSION } from '../../../wire/data/frame.ts'
+import { DATA_FRAME_BYTES_MAX, DATA_MAGIC, DATA_VERSIONS } from '../../../wire/data/frame.ts'
 import { readDataMessage } from '../../../wire/data/payload-messages.ts'
 import type { DataControlMessage, DataMessage } from '../../../wire/data/types.ts'
 import type { Identity } from '../../../wire/peer/hello.ts'
@@ -27,6 +28,8 @@ export interface DataTransportOptions {
   readonly directory: Directory
   readonly settings: DataSettings
   readonly memory: StartMemory
+  /** Default: DATA_VERSIONS. */
+  readonly versions?: VersionRange | undefined
   /** Receives each message. Exceptions are not caught. */
   receive: DataReceiver
   /** See `LinksOptions.onRefusedAsOld`. */
@@ -35,7 +38,6 @@ export interface DataTransportOptions {
 
 const PROTOCOL: Protocol<DataMessage> = {
   magic: DATA_MAGIC,
-  version: DATA_VERSION,
   frameBytesMax: DATA_FRAME_BYTES_MAX,
   decoder: () => (frame, _from, _to, way) => {
     const message = readDataMessage(frame)
@@ -71,6 +73,7 @@ export class DataTransport implements DataLinks {
       port: 'data',
       counters,
       protocol: PROTOCOL,
+      versions: options.versions ?? DATA_VERSIONS,
       onRefusedAsOld: (by) => options.onRefusedAsOld(by),
     })
     this.links = links

@@ -17,6 +17,7 @@ import { pongFrame } from '../../../wire/peer/frame.ts'
 import {
   type Hello,
   type HelloRefusal,
+  offeredVersions,
   refusalFrame,
   welcomeFrame,
 } from '../../../wire/peer/hello.ts'
@@ -148,7 +149,9 @@ export class Inbound<M> {
     this.state = 'greeted'
     this.silentTicks = 0
     this.frames.onHandshake(hello.nodeId)
-    const welcome = { version: protocol.version, ...identity }
+    // `refusalOf` has checked that the ranges overlap.
+    const version = Math.min(offeredVersions(hello).max, options.versions.max)
+    const welcome = { version, ...identity }
     this.connection.write([welcomeFrame(welcome, protocol.magic)])
     this.owner.onHandshake(this, hello)
     this.writer = options.writerFor(hello.nodeId, 'in')

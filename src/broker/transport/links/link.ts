@@ -126,7 +126,8 @@ export class Link<M> {
           this.end(error?.message ?? 'connection closed by the peer')
       },
     })
-    const hello = { version: protocol.version, ...identity, to: this.to, bulk: this.shared.bulk }
+    const { min: version, max: versionMax } = this.options.versions
+    const hello = { version, versionMax, ...identity, to: this.to, bulk: this.shared.bulk }
     connection.write([helloFrame(hello, protocol.magic)])
   }
 
@@ -156,7 +157,11 @@ export class Link<M> {
   }
 
   private onWelcome(connection: Connection, welcome: Welcome): void {
-    const { identity, ports } = this.options
+    const { identity, ports, versions } = this.options
+    const { version } = welcome
+    if (version < versions.min || version > versions.max) {
+      return this.onProtocolError(`protocol version ${version} was not offered`)
+    }
     if (welcome.nodeId !== this.to || welcome.clusterId !== identity.clusterId) {
       return this.end(
         `the address belongs to node ${welcome.nodeId} of cluster ${welcome.clusterId}`,
@@ -181,7 +186,12 @@ export class Link<M> {
     connection.write([this.nextPing()])
     this.writer.open(connection)
     const { bootCount } = start
-    ports.log.info('connected to a broker', { node: this.to, port: this.options.port, bootCount })
+    ports.log.info('connected to a broker', {
+      node: this.to,
+      port: this.options.port,
+      bootCount,
+      version,
+    })
     this.options.onLinkChanged(this.to, 'out', true, this.peerBoot)
   }
 

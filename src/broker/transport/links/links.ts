@@ -11,9 +11,10 @@ import { assert } from '../../../base/assert.ts'
 import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import { isInBootHistory, newestStart, type Starts } from '../../../model/starts.ts'
+import { highestCommonVersion, showVersions } from '../../../model/versions.ts'
 import type { Timer } from '../../../ports/clock.ts'
 import type { Address, Connection, Listener } from '../../../ports/streams.ts'
-import type { Hello, HelloRefusal } from '../../../wire/peer/hello.ts'
+import { type Hello, type HelloRefusal, offeredVersions } from '../../../wire/peer/hello.ts'
 import { msUntilAlignedTick } from '../../common/aligned-tick.ts'
 import { Inbound, type InboundOwner } from './inbound.ts'
 import { closeUnused, Link, type LinkState } from './link.ts'
@@ -177,10 +178,11 @@ export class Links<M> {
   }
 
   private refusalOf(hello: Hello): HelloRefusal | undefined {
-    const { identity, protocol } = this.options
+    const { identity, versions } = this.options
     const { clusterId, nodeId } = identity
-    if (hello.version !== protocol.version) {
-      const text = `unsupported protocol version ${hello.version}, expected ${protocol.version}`
+    const offered = offeredVersions(hello)
+    if (highestCommonVersion(offered, versions) === undefined) {
+      const text = `unsupported protocol version ${showVersions(offered)}, expected ${showVersions(versions)}`
       return { reason: 'version', text }
     }
     if (hello.clusterId !== clusterId) {

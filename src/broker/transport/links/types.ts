@@ -3,6 +3,7 @@
 import type { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Start, StartMemory, Starts } from '../../../model/starts.ts'
+import type { VersionRange } from '../../../model/versions.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { Log } from '../../../ports/log.ts'
 import type { Counter, Metrics } from '../../../ports/metrics.ts'
@@ -31,7 +32,6 @@ export type Direction = 'out' | 'in'
 export interface Protocol<M> {
   /** Handshake magic number; detects connections to the wrong port. */
   readonly magic: number
-  readonly version: number
   readonly frameBytesMax: number
   /** Creates one connection's decoder for message frames. The decoder throws Truncated. */
   decoder(): (frame: Uint8Array, from: NodeId, to: NodeId, way: Direction) => readonly M[]
@@ -60,6 +60,8 @@ export interface LinksOptions<M> {
   readonly memory: StartMemory
   readonly counters: LinkCounters
   readonly protocol: Protocol<M>
+  /** The protocol versions to offer and accept. */
+  readonly versions: VersionRange
   /** Handles the bulk lane, a second set of connections on the same port. */
   readonly bulk?: LaneHandlers<M>
   /** Supplies a writer: once per outbound link and once per inbound connection. */

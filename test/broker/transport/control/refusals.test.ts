@@ -83,6 +83,7 @@ describe('a broker refuses, and says why', () => {
     ', but reached': () => ({ to: nodeId('e'.repeat(32)) }),
     'unsupported protocol version 1': () => ({ version: 1 }),
     'unsupported protocol version 9': () => ({ version: 9 }),
+    'unsupported protocol version 1 to 2': () => ({ version: 1, versionMax: 2 }),
   }
   for (const [why, wrong] of Object.entries(cases)) {
     it(`who says wrongly: ${why}`, async () => {
