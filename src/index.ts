@@ -52,6 +52,7 @@ export type { Grant, Identity, Quota, UserInfo, Verdict } from './model/access/t
 export type { BrokerUsage } from './model/broker-usage.ts'
 export type { CompactionProgress } from './model/compaction.ts'
 export type { BrokerView, NodeRole, RangeView, SegmentView, TopicView } from './model/metadata.ts'
+export type { Alert } from './model/monitoring.ts'
 export type { GroupKind, GroupMember, GroupSummary } from './model/offsets.ts'
 export type { Acks, Tier, TopicPolicy } from './model/policy.ts'
 export type { ScrubFinding } from './model/scrub.ts'

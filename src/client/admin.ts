@@ -7,6 +7,7 @@ import { FORCE_END_DRY_RUN } from '../model/cluster-admin.ts'
 import type { CompactionProgress } from '../model/compaction.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { NodeRole, RangeView, TopicView } from '../model/metadata.ts'
+import type { Alert } from '../model/monitoring.ts'
 import type { GroupSummary } from '../model/offsets.ts'
 import type { ResizeRequest } from '../model/resize.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../model/system-topics.ts'
@@ -20,6 +21,7 @@ import { DESCRIBE_TOPICS_MAX, describeTopics } from '../wire/native/describe-top
 import { describeUsage } from '../wire/native/describe-usage.ts'
 import { forceEnd } from '../wire/native/force-end.ts'
 import { listGroups } from '../wire/native/group-offsets.ts'
+import { listAlerts } from '../wire/native/list-alerts.ts'
 import { LIST_TOPICS_MAX, listTopics } from '../wire/native/list-topics.ts'
 import { resizeRanges } from '../wire/native/resize-ranges.ts'
 import { setBrokerRole } from '../wire/native/set-broker-role.ts'
@@ -237,6 +239,11 @@ export class ClusterAdmin implements Admin {
       nodeId: welcome?.nodeId ?? '',
       brokerVersion: welcome?.brokerVersion ?? '',
     }
+  }
+
+  async listAlerts(options: CallOptions = {}): Promise<readonly Alert[]> {
+    const deadline = this.deadline('listAlerts', options)
+    return (await this.cluster.call('listing alerts', listAlerts, {}, deadline)).alerts
   }
 
   async describeUsage(options: CallOptions = {}): Promise<readonly BrokerUsage[]> {

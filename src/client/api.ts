@@ -7,6 +7,7 @@ import type { BrokerUsage } from '../model/broker-usage.ts'
 import type { CompactionProgress } from '../model/compaction.ts'
 import type { NodeId } from '../model/ids.ts'
 import type { BrokerView, NodeRole, RangeIssue, RangeView, TopicView } from '../model/metadata.ts'
+import type { Alert } from '../model/monitoring.ts'
 import type { GroupSummary } from '../model/offsets.ts'
 import type { Acks, TopicPolicy } from '../model/policy.ts'
 import type { ScrubCounts, ScrubStatus } from '../model/scrub.ts'
@@ -405,6 +406,8 @@ export interface Admin {
   describeCluster(options?: CallOptions): Promise<ClusterInfo>
   /** Ranges led, replicas and bytes per broker. */
   describeUsage(options?: CallOptions): Promise<readonly BrokerUsage[]>
+  /** The pending and firing alerts of the whole cluster, firing ones first. */
+  listAlerts(options?: CallOptions): Promise<readonly Alert[]>
   /**
    * 'draining' moves a broker's replicas to other brokers, 'member' undoes that, and 'removed'
    * drains it permanently. Resolves when the role is committed, before the data has moved. Rejects

@@ -27,6 +27,7 @@ import {
   listGroups,
   resetOffsets,
 } from '../../src/wire/native/group-offsets.ts'
+import { listAlerts } from '../../src/wire/native/list-alerts.ts'
 import { AT_LATEST, listOffsets } from '../../src/wire/native/list-offsets.ts'
 import { listTopics } from '../../src/wire/native/list-topics.ts'
 import type { Message } from '../../src/wire/native/message.ts'
@@ -163,6 +164,7 @@ const CASES: Partial<Record<OperationName, Case>> = {
   ),
 
   DESCRIBE_CLUSTER: needing([], describeCluster, () => ({})),
+  LIST_ALERTS: needing([], listAlerts, () => ({})),
   DESCRIBE_USAGE: needing([], describeUsage, () => ({})),
   SET_BROKER_ROLE: needing(['admin cluster'], setBrokerRole, ({ nodeId }) => ({
     nodeId,

@@ -198,6 +198,7 @@ export class FakeClient implements Client {
         ...this.health,
         bytes: 0,
       }),
+      listAlerts: async () => [],
       describeUsage: async () => [],
       setBrokerRole: async (_node, role) => {
         this.roles.push(role)

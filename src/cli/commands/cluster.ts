@@ -110,6 +110,13 @@ async function setRole(context: CommandContext, named: string, role: NodeRole): 
   const broker = brokerNamed(named, brokers)
   await client.admin().setBrokerRole(broker.nodeId, role, call)
   const { nodeId, nodeNumber, displayName } = broker
+  for (const other of brokers) {
+    const isDown = other.state === 'dead' || other.state === 'left'
+    if (role === 'member' || other === broker || other.role !== 'member' || !isDown) continue
+    out.warn(
+      `broker ${other.nodeNumber} is down; moving the replicas may have to wait until it is started or removed`,
+    )
+  }
   if (out.json) await out.document({ node_id: nodeId, node_number: nodeNumber, role })
   else await out.line(`broker ${nodeNumber} (${displayName || nodeId}) ${DONE[role]}`)
 }

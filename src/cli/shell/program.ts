@@ -10,6 +10,7 @@ import { addDeleteRecordsCommand } from '../commands/delete-records.ts'
 import { addForceEndCommand } from '../commands/force-end.ts'
 import { addGrantCommands } from '../commands/grants.ts'
 import { addGroupCommands } from '../commands/groups.ts'
+import { addHealthCommand } from '../commands/health.ts'
 import { addPerfCommand } from '../commands/perf.ts'
 import { addProduceCommand } from '../commands/produce.ts'
 import { addPublishCommand } from '../commands/publish.ts'
@@ -54,6 +55,7 @@ export function buildProgram(
   addRangeCommands(program, give)
   addGroupCommands(program, give)
   addClusterCommands(program, give)
+  addHealthCommand(program, give)
   addDeleteRecordsCommand(program, give)
   addCompactCommand(program, give)
   addForceEndCommand(program, give)

@@ -31,6 +31,7 @@ import { describeUsage } from '../../../src/wire/native/describe-usage.ts'
 import { fetch } from '../../../src/wire/native/fetch.ts'
 import { forceEnd } from '../../../src/wire/native/force-end.ts'
 import { hello } from '../../../src/wire/native/hello.ts'
+import { listAlerts } from '../../../src/wire/native/list-alerts.ts'
 import { listOffsets } from '../../../src/wire/native/list-offsets.ts'
 import { listTopics } from '../../../src/wire/native/list-topics.ts'
 import type { Message } from '../../../src/wire/native/message.ts'
@@ -210,6 +211,25 @@ export const MESSAGES: readonly MessageCase[] = [
       topics: fc.array(
         fc.record({ name: text, topicId, partitions: u32, ranges: u32, replicationFactor: u8 }),
         { maxLength: 4 },
+      ),
+    }),
+  ),
+  messageCase(
+    'LIST_ALERTS',
+    listAlerts,
+    empty,
+    fc.record({
+      alerts: fc.array(
+        fc.record({
+          name: text,
+          severity: fc.constantFrom('warning', 'critical'),
+          state: fc.constantFrom('pending', 'firing'),
+          scope: fc.constantFrom('cluster', 'broker', 'group'),
+          subject: text,
+          message: text,
+          hint: text,
+          activeMs: u32,
+        }),
       ),
     }),
   ),

@@ -1,0 +1,37 @@
+// `eg-cli health`: lists the cluster's alerts and fails if one is firing.
+
+import type { Command } from 'commander'
+import type { CommandContext } from '../context.ts'
+import { plural } from '../output.ts'
+
+export function addHealthCommand(program: Command, context: () => CommandContext): void {
+  program
+    .command('health')
+    .description('list alerts; exit with 1 if one is firing')
+    .action(() => health(context()))
+}
+
+async function health({ out, client, call }: CommandContext): Promise<void> {
+  const alerts = await client.admin().listAlerts(call)
+  const firing = alerts.filter(({ state }) => state === 'firing').length
+  if (out.json) {
+    await out.document({
+      healthy: firing === 0,
+      alerts: alerts.map(({ activeMs, ...alert }) => ({ ...alert, active_ms: activeMs })),
+    })
+  } else if (alerts.length === 0) {
+    await out.line('healthy: no alerts')
+  } else {
+    await out.table(
+      ['alert', 'state', 'severity', 'for', 'details'],
+      alerts.map((a) => [a.name, a.state, a.severity, age(a.activeMs), a.message]),
+    )
+    for (const hint of new Set(alerts.map((a) => `${a.name}: ${a.hint}`))) out.note(hint)
+  }
+  if (firing > 0) throw new Error(`${plural(firing, 'alert')} firing; see docs/operate/alerts.md`)
+}
+
+function age(ms: number): string {
+  if (ms < 120_000) return `${Math.floor(ms / 1000)} s`
+  return ms < 7_200_000 ? `${Math.floor(ms / 60_000)} min` : `${Math.floor(ms / 3_600_000)} h`
+}
