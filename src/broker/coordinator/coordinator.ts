@@ -18,6 +18,7 @@ import { shardOfTopic } from '../../model/shards.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { LeaseRequest, SegmentMessage, ShardAt } from '../../wire/peer/segments.ts'
 import { msUntilAlignedTick } from '../common/aligned-tick.ts'
+import { timeoutCounter } from '../common/timeouts.ts'
 import { SegmentLoad } from '../metadata/segment-load.ts'
 import { BrokerStatusTracker } from './broker-status-tracker.ts'
 import { EffectExecutor } from './effect-executor.ts'
@@ -234,7 +235,9 @@ export class Coordinator {
     const changed = this.brokers.refresh(this.now)
     if (this.refreshLostBrokers() || changed) this.brokersChanged()
     for (const led of this.led.values()) {
-      if (led.expireLeases(this.now, timing)) this.unscanned.add(led)
+      if (!led.expireLeases(this.now, timing)) continue
+      this.unscanned.add(led)
+      timeoutCounter(this.options.ports.metrics)('lease')
     }
     this.scanShards()
     this.sealed.tick()
@@ -400,7 +403,7 @@ export class Coordinator {
     const { boot, seq, oldestSyncMs } = request
     const withheld = this.withheldFrom(from)
     const sure =
-      withheld.length > WITHHELD_MAX ? [] : request.shards.filter((one) => this.canGrant(one))
+      withheld.length > WITHHELD_MAX ? [] : request.shards.filter((one) => this.canGrant(from, one))
     const asked = { from, boot, oldestSyncMs, shards: sure.map(({ shard }) => shard) }
     const { shards: confirmed, stuck } = this.grantor.request(asked, this.now)
     if (!stuck) this.stuck.delete(from)
@@ -420,10 +423,18 @@ export class Coordinator {
     this.onStatusReport(from, request)
   }
 
-  /** Whether this broker holds the shard's Raft lease and has caught up with its log. */
-  private canGrant({ shard }: ShardAt): boolean {
-    const { shards } = this.options
-    return shard < shards.count && this.ledOf(shard) !== undefined && shards.holdsLease(shard)
+  /** Whether this broker holds the shard's Raft lease, and both brokers have caught up. */
+  private canGrant(node: NodeId, { shard, index }: ShardAt): boolean {
+    const { shards, timing, ports } = this.options
+    const led = shard < shards.count ? this.ledOf(shard) : undefined
+    if (led === undefined || !shards.holdsLease(shard)) return false
+    const latest = shards.copyOf(shard).appliedIndex
+    const lag = led.metadataLag.check(node, index, latest, this.now, timing.leaseTtlMs)
+    if (lag === 'detected') {
+      timeoutCounter(ports.metrics)('metadata_lag')
+      ports.log.warn('withholding a lease from a broker: its metadata lags', { node, shard })
+    }
+    return lag === 'none'
   }
 
   private withheldFrom(leader: NodeId): readonly SegmentKey[] {

@@ -20,6 +20,7 @@ import type { NodeId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment-key.ts'
 import type { Counter, Metrics } from '../../ports/metrics.ts'
 import type { SegmentMessage } from '../../wire/peer/segments.ts'
+import { timeoutCounter } from '../common/timeouts.ts'
 import type { LedShard } from './led-shard.ts'
 import type { RangeTask } from './range-reconcile-queue.ts'
 import type { SealedTask } from './sealed-reconcile-queue.ts'
@@ -189,9 +190,10 @@ export class EffectExecutor {
 
   private log(
     { topicName: topic }: EffectSource,
-    { level, text, detail, shared = false }: LogEffect,
+    { level, text, detail, shared = false, timedOut }: LogEffect,
   ): void {
-    const { clock, log } = this.options.ports
+    const { clock, log, metrics } = this.options.ports
+    if (timedOut !== undefined) timeoutCounter(metrics)(timedOut)
     const sinceLast = shared ? this.shared.next(text, clock.monotonic()) : 0
     if (sinceLast === undefined) return
     const more = sinceLast === 0 ? {} : { alsoSinceLastLine: sinceLast }

@@ -3,6 +3,7 @@
 
 import type { Topic } from '../../core/metadata/types.ts'
 import type { LeaseGrantor } from '../../core/segment/lease-grantor.ts'
+import { MetadataLagDetector } from '../../core/segment/metadata-lag-detector.ts'
 import type { SegmentTiming } from '../../core/segment/types.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 
@@ -27,6 +28,7 @@ interface LedShardOptions {
 export class LedShard {
   readonly shard: number
   readonly term: number
+  readonly metadataLag: MetadataLagDetector = new MetadataLagDetector()
   private readonly grantor: LeaseGrantor
   private readonly leading = new Map<NodeId, Leading>()
   /** Leaders of open segments, by topic. */
@@ -71,6 +73,7 @@ export class LedShard {
   /** Restarts all lease periods after a process pause, during which renewals were missed. */
   onResumed(nowMs: number): void {
     this.grantor.onElected(this.shard, nowMs)
+    this.metadataLag.clear()
   }
 
   isLeaseExpired(node: NodeId): boolean {

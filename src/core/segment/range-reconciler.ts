@@ -283,7 +283,7 @@ export class RangeReconciler {
 
   private onRollRequestTimeout(reason: RollReason | undefined, nowMs: number): void {
     const text = 'roll request to the segment leader timed out'
-    this.report.log('warn', text, { leader: this.open.leader, why: reason?.why })
+    this.report.warn(text, { leader: this.open.leader, why: reason?.why }, 'roll_request')
     if (reason?.urgent === true) this.fence(leaderFailed('the roll request timed out'), nowMs)
   }
 
@@ -430,11 +430,11 @@ export class RangeReconciler {
     const others = replicas.filter((node) => node !== holder)
     const text =
       failed.length === 0 ? 'the transfer timed out' : 'some replicas did not store the snapshot'
-    this.report.log('warn', `staging the next segment failed: ${text}`, {
-      holder,
-      replicas,
-      failed,
-    })
+    this.report.warn(
+      `staging the next segment failed: ${text}`,
+      { holder, replicas, failed },
+      failed.length === 0 ? 'staging' : undefined,
+    )
     if (staging.plan.cramped === true) return this.open.onFullDiskStagingFailed(nowMs)
     if (failed.length === 0 || failed.length >= others.length) this.open.onHolderFailed(holder)
     for (const { node } of failed) this.avoided.recordFailure(node, nowMs)

@@ -85,6 +85,8 @@ export interface LogEffect {
   readonly detail: Readonly<Record<string, unknown>>
   /** Many ranges may log this line at once for the same cause. */
   readonly shared?: boolean
+  /** The state whose time-out this line reports. */
+  readonly timedOut?: 'roll_request' | 'staging' | undefined
 }
 
 export type ReconcilerEffect =

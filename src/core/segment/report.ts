@@ -21,6 +21,11 @@ export class ReconcilerLog {
     this.lines.push({ kind: 'log', level, text, detail: { ...this.about(), ...detail } })
   }
 
+  warn(text: string, detail: Detail, timedOut: LogEffect['timedOut']): void {
+    const fields = { ...this.about(), ...detail }
+    this.lines.push({ kind: 'log', level: 'warn', text, detail: fields, timedOut })
+  }
+
   /** Sets the current fault and logs it if it changed. */
   reportFault(text: string, detail: Detail = {}): void {
     if (this.trouble === text) return

@@ -45,6 +45,18 @@ describe('a segment leader', () => {
     assert.deepEqual(world.open({ topicId })?.firstOffsets, [7, 7])
   })
 
+  it('is replaced once its metadata has lagged for longer than a lease', async () => {
+    const world = new World(2)
+    const topicId = world.create('a', [2, 1])
+    await world.run(500)
+    world.machine(2).stalledAtIndex = world.state.appliedIndex
+    await world.run(3 * leaseGraceMs)
+    assert.deepEqual(world.rolls, [], 'an idle log leaves nothing to apply')
+    world.create('b', [1])
+    await world.run(leaseTtlMs + leaseGraceMs + 1000)
+    assert.equal(world.replicasOf(topicId)[0], 1)
+  })
+
   it('whose disk is stuck is not confirmed', async () => {
     const world = new World(2)
     const topicId = world.create('a', [2, 1])

@@ -35,6 +35,8 @@ export class Machine {
   control: ControlPlane | undefined
   oldestSyncMs: number = 0
   diskFull: boolean = false
+  /** The applied index that it reports while its metadata is stalled. */
+  stalledAtIndex: number | undefined
   paused: boolean = false
   /** For each staging, which are done one after the other; 0: in no time. */
   stageMs: number = 0
@@ -109,7 +111,10 @@ export class Machine {
       sampleRates: () => [],
       ledShards: () => {
         const shards = new Set(this.led().map(({ topicId }) => shardOfTopic(topicId, SHARDS)))
-        return [...shards].map((shard) => ({ shard, index: world.state.appliedIndex }))
+        return [...shards].map((shard) => ({
+          shard,
+          index: this.stalledAtIndex ?? world.state.appliedIndex,
+        }))
       },
     }
   }

@@ -38,6 +38,7 @@ export interface Offer {
 
 export interface ProposalsHost {
   readonly clock: Clock
+  countTimeout(state: 'metadata_proposal'): void
   /** Proposer id, unique to this boot. */
   readonly proposer: string
   readonly timeoutMs: number
@@ -231,6 +232,7 @@ export class Proposals {
   }
 
   private giveUp(id: ProposalId, pending: Pending): void {
+    this.host.countTimeout('metadata_proposal')
     if (pending.offered !== undefined) return this.rejectAsUnknown(id, pending)
     this.refuse(pending, pending.why)
   }

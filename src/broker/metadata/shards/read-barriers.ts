@@ -13,6 +13,7 @@ const RETRY_MS = 50
 
 export interface ReadBarriersHost {
   readonly clock: Clock
+  countTimeout(state: 'metadata_read'): void
   readonly timeoutMs: number
   /** Request ids start after this number. */
   readonly asked: number
@@ -94,6 +95,7 @@ export class ReadBarriers {
     for (const [id, read] of this.reads) {
       if (now >= read.deadlineMs) {
         this.reads.delete(id)
+        this.host.countTimeout('metadata_read')
         const why = read.index === undefined ? 'no leader responded' : 'this broker lags behind'
         for (const one of read.waiting) one.reject(unavailable(read.shard, why))
       } else if (read.index === undefined && now >= read.dueMs) this.send(id, read)

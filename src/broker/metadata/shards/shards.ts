@@ -28,6 +28,7 @@ import type {
 } from '../../../wire/peer/types.ts'
 import { afterPendingIo } from '../../common/after-pending-io.ts'
 import { msUntilAlignedTick } from '../../common/aligned-tick.ts'
+import { timeoutCounter } from '../../common/timeouts.ts'
 import { FeedFollower } from './feed-follower.ts'
 import { LeaderCache } from './leader-cache.ts'
 import { LeaderlessMonitor } from './leaderless.ts'
@@ -81,6 +82,7 @@ export class Shards {
     })
     const asking = {
       clock,
+      countTimeout: timeoutCounter(options.ports.metrics),
       timeoutMs: options.timeoutMs,
       leaderOf: (shard: number) => this.leaderOf(shard),
       anyone: () => this.nextPeer(),

@@ -31,7 +31,7 @@ export type GroupStore = Pick<
   OffsetCoordinator,
   'load' | 'save' | 'commit' | 'reset' | 'groupsIn' | 'localGroups' | 'membersOf'
 >
-type Ports = Pick<BrokerPorts, 'clock' | 'log' | 'random'>
+type Ports = Pick<BrokerPorts, 'clock' | 'log' | 'metrics' | 'random'>
 
 export class KafkaGroupCoordinator {
   readonly api: KafkaGroupsApi = {

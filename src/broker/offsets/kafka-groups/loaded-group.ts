@@ -7,6 +7,7 @@ import type { Reply } from '../../../core/kafka-group/members.ts'
 import type { StoredGroup } from '../../../model/offsets.ts'
 import type { Timer } from '../../../ports/clock.ts'
 import type { BrokerPorts } from '../../common/options.ts'
+import { timeoutCounter } from '../../common/timeouts.ts'
 import type { OffsetCoordinator } from '../offset-coordinator.ts'
 import { fromStored, toStored } from './record.ts'
 
@@ -16,7 +17,7 @@ const TIMER_MS_MAX = 60_000
 export type Operation<Result> = (core: ClassicGroup, now: number, reply: Reply<Result>) => void
 
 interface Dependencies {
-  readonly ports: Pick<BrokerPorts, 'clock' | 'log'>
+  readonly ports: Pick<BrokerPorts, 'clock' | 'log' | 'metrics'>
   readonly store: Pick<OffsetCoordinator, 'save'>
   onUnloaded(): void
 }
@@ -38,11 +39,13 @@ export class LoadedGroup {
     this.group = group
     this.deps = deps
     this.version = stored?.version ?? 0
-    const { clock, log } = deps.ports
+    const { clock, log, metrics } = deps.ports
     this.core = new ClassicGroup(
       fromStored(stored),
       clock.monotonic(),
       ({ memberId, clientHost }, reason) => {
+        if (reason === 'session timeout') timeoutCounter(metrics)('kafka_session')
+        if (reason === 'rebalance timeout') timeoutCounter(metrics)('kafka_rebalance')
         const level = reason === 'left' ? 'debug' : 'warn'
         log[level](`removed a member of a Kafka group: ${reason}`, { group, memberId, clientHost })
       },

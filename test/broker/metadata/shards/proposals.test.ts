@@ -23,6 +23,7 @@ function ask(onlyTerm?: number, leaderTerm: () => number = () => TERM): Asked {
   const clock = manualClock()
   const offers: (Offer & { readonly to: NodeId })[] = []
   const proposals = new Proposals({
+    countTimeout: () => {},
     clock,
     proposer: 'p',
     timeoutMs: 2000,
