@@ -12,6 +12,7 @@ import { assert } from '../base/assert.ts'
 import { EastGuardError } from '../base/errors.ts'
 import type { Entry } from '../model/entry.ts'
 import type { TopicId } from '../model/ids.ts'
+import { LATENCY_BUCKETS_SECONDS } from '../model/monitoring.ts'
 import { keyText, type SegmentKey } from '../model/segment-key.ts'
 import type { Clock, Timer } from '../ports/clock.ts'
 import { type Disk, DiskError, type DiskFault } from '../ports/disk.ts'
@@ -168,6 +169,11 @@ class Store implements LogStore {
     await rememberDamage(recovery, recovered)
     await this.inventory.begin(unsealed, expected.segments, found.endLsn)
     for (const segment of recovered.values()) this.segments.set(segment)
+    const syncs = this.env.metrics?.histogram(
+      'eastguard_wal_sync_seconds',
+      'Time to write and sync a group commit',
+      LATENCY_BUCKETS_SECONDS,
+    )
     this.wal = await beginDataWal(found, {
       disk,
       clock: this.env.clock,
@@ -177,6 +183,7 @@ class Store implements LogStore {
       fileBytes: this.env.options.walFileBytes,
       identity: this.env.identity,
       onSpace: () => this.roomAgain(),
+      onSynced: (ms) => syncs?.observe(ms / 1000),
       onRotated: () => {
         if (this.wal !== undefined) this.engine.onWalRotated()
       },

@@ -46,6 +46,8 @@ export interface LogOptions {
   readonly identity: LogIdentity
   /** Space may be available again, so a rejected append can be retried. */
   onSpace(): void
+  /** A group commit took this long to write and sync. */
+  onSynced?(ms: number): void
   /** Another file has become the current one. */
   onRotated(): void
   /** A write or sync failed: nothing more is reported, the process must stop. Called once. */

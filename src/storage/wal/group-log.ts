@@ -273,6 +273,7 @@ export class GroupLog<Target, Item> {
   private complete(endLsn: number, floor: number): void {
     this.group++
     this.syncedEnd = endLsn
+    this.options.onSynced?.(this.syncAgeMs)
     this.busySince = this.clock.monotonic()
     this.floorReached(floor)
     this.hooks.synced()
