@@ -160,7 +160,11 @@ export class Broker {
       records,
     })
     this.api = secureApi(this.monitor.requests.measure(services), parts, runtimes)
-    exportMetrics(parts.ports.metrics, this.monitor)
+    exportMetrics(
+      parts.ports.metrics,
+      this.monitor,
+      options.metricsNames ?? parts.auth === undefined,
+    )
     this.monitor.start()
     registerGauges(parts, context, repairs)
     this.maintenance.start()

@@ -51,6 +51,7 @@ export interface ServerSettings
       | 'defaultReplicationFactor'
       | 'retentionCheckMs'
       | 'offsetsRetentionMs'
+      | 'metricsNames'
       | 'scrub'
       | 'compaction'
       | 'producerIdExpiryMs'

@@ -142,6 +142,7 @@ export function settingsOf(config: ResolvedConfig): ServerSettings {
     hostLabel: config.hostLabel,
     defaultReplicationFactor: config.defaultReplicationFactor,
     autoBalance: config.autoBalance === 'on',
+    metricsNames: config.metricsNames === 'auto' ? undefined : config.metricsNames === 'on',
     offsetsRetentionMs: config.offsetsRetentionMs,
     retentionCheckMs: config.retentionCheckMs,
     compaction: {

@@ -77,6 +77,8 @@ export interface BrokerOptions extends ReplicationOptions {
   /** The default topic policy for a replication factor. */
   readonly defaultPolicy: (replicationFactor: number) => TopicPolicy
   readonly defaultReplicationFactor: number
+  /** Whether metrics name topics and groups. Absent: only without authentication. */
+  readonly metricsNames?: boolean | undefined
   readonly retentionCheckMs: number
   /** Absent: committed offsets never expire. */
   readonly offsetsRetentionMs?: number | undefined

@@ -5,9 +5,9 @@ import type { Metrics } from '../../ports/metrics.ts'
 import { NAMED_SERIES_MAX, OTHER } from '../common/traffic.ts'
 import type { Monitor } from './monitor.ts'
 
-export function exportMetrics(metrics: Metrics, monitor: Monitor): void {
+export function exportMetrics(metrics: Metrics, monitor: Monitor, showNames: boolean): void {
   exportHealth(metrics, monitor)
-  exportTopicsAndGroups(metrics, monitor)
+  exportTopicsAndGroups(metrics, monitor, showNames)
   const { byRequest } = monitor.requests
   metrics.family({
     name: 'eastguard_request_duration_seconds',
@@ -59,7 +59,13 @@ function exportHealth(metrics: Metrics, monitor: Monitor): void {
   })
 }
 
-function exportTopicsAndGroups(metrics: Metrics, { traffic, storage, lag }: Monitor): void {
+function exportTopicsAndGroups(
+  metrics: Metrics,
+  { traffic, storage, lag }: Monitor,
+  showNames: boolean,
+): void {
+  const limit = showNames ? NAMED_SERIES_MAX : 0
+  const topics = () => (showNames ? traffic.byTopic() : [[OTHER, traffic.total] as const])
   for (const [field, name, help] of [
     ['producedRecords', 'produced_records', 'Records acknowledged to producers'],
     ['producedBytes', 'produced_bytes', 'Bytes of batches acknowledged to producers'],
@@ -70,15 +76,14 @@ function exportTopicsAndGroups(metrics: Metrics, { traffic, storage, lag }: Moni
       name: `eastguard_topic_${name}_total`,
       help,
       type: 'counter',
-      read: () =>
-        traffic.byTopic().map(([topic, totals]) => ({ labels: { topic }, value: totals[field] })),
+      read: () => topics().map(([topic, totals]) => ({ labels: { topic }, value: totals[field] })),
     })
   }
   metrics.family({
     name: 'eastguard_topic_size_bytes',
     help: 'Size of the replicas on this broker',
     type: 'gauge',
-    read: () => largest('topic', [...storage().bytesByTopic]),
+    read: () => largest('topic', limit, [...storage().bytesByTopic]),
   })
   metrics.family({
     name: 'eastguard_group_lag_records',
@@ -87,15 +92,20 @@ function exportTopicsAndGroups(metrics: Metrics, { traffic, storage, lag }: Moni
     read: () =>
       largest(
         'group',
+        limit,
         Array.from(lag.groups, ([group, { records }]) => [group, records]),
       ),
   })
 }
 
 /** One series for each of the largest values, and one for the sum of the rest. */
-export function largest(label: string, values: readonly [string, number][]): readonly Series[] {
+export function largest(
+  label: string,
+  limit: number,
+  values: readonly [string, number][],
+): readonly Series[] {
   const kept = values.toSorted((a, b) => b[1] - a[1])
-  const rest = kept.splice(NAMED_SERIES_MAX)
+  const rest = kept.splice(limit)
   if (rest.length > 0) kept.push([OTHER, rest.reduce((sum, [, value]) => sum + value, 0)])
   return kept.map(([name, value]) => ({ labels: { [label]: name }, value }))
 }

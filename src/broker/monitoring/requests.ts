@@ -6,6 +6,7 @@ import { BATCH_HEADER_BYTES, recordCount } from '../../model/batch/header.ts'
 import { LATENCY_BUCKETS_SECONDS } from '../../model/monitoring.ts'
 import type { Redirect } from '../../model/redirect.ts'
 import type { Clock } from '../../ports/clock.ts'
+import type { KafkaGroupsApi } from '../api/kafka-groups.ts'
 import type { OffsetsApi } from '../api/offsets.ts'
 import type { RecordsApi } from '../api/records.ts'
 import type { TopicsApi } from '../api/topics.ts'
@@ -19,6 +20,7 @@ interface MeasuredApi {
   readonly records: RecordsApi
   readonly topics: TopicsApi
   readonly offsets: OffsetsApi
+  readonly kafkaGroups: KafkaGroupsApi
 }
 
 class RequestStats {
@@ -65,7 +67,7 @@ export class RequestMeter {
   }
 
   measure<Api extends MeasuredApi>(api: Api): Api {
-    const { records, topics, offsets } = api
+    const { records, topics, offsets, kafkaGroups } = api
     return {
       ...api,
       records: {
@@ -77,6 +79,10 @@ export class RequestMeter {
         ...topics,
         create: this.timed('create_topic', topics.create.bind(topics)),
         describe: this.timed('describe_topic', topics.describe.bind(topics)),
+      },
+      kafkaGroups: {
+        ...kafkaGroups,
+        commit: this.timed('commit_offsets', kafkaGroups.commit.bind(kafkaGroups)),
       },
       offsets: {
         ...offsets,
@@ -90,7 +96,7 @@ export class RequestMeter {
     request: string,
     call: (...args: Args) => Promise<Result>,
   ): typeof call {
-    const stats = new RequestStats()
+    const stats = this.byRequest.get(request) ?? new RequestStats()
     this.byRequest.set(request, stats)
     return async (...args) => {
       const startMs = this.clock.monotonic()

@@ -102,6 +102,7 @@ function brokerOptions(
     advertisedKafka: advertisedKafkaAddress(settings, bound.kafka),
     defaultPolicy: settings.defaultPolicy,
     defaultReplicationFactor: settings.defaultReplicationFactor,
+    metricsNames: settings.metricsNames,
     offsetsRetentionMs: settings.offsetsRetentionMs,
     retentionCheckMs: settings.retentionCheckMs,
     compaction: settings.compaction,

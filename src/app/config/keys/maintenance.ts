@@ -89,6 +89,14 @@ export const MAINTENANCE_KEYS = {
     raising: 'lets more work finish; a stop may take longer',
     lowering: 'stops sooner; clients may have to retry',
   },
+  metrics_names: {
+    kind: 'choice',
+    default: 'auto',
+    choices: ['auto', 'on', 'off'],
+    aliases: { true: 'on', false: 'off' },
+    section: 'Maintenance',
+    what: 'Whether /metrics, which needs no login, names topics and groups. If not, it shows their sums. auto names them unless clients must log in.',
+  },
   log_level: {
     kind: 'choice',
     default: 'info',
