@@ -1,0 +1,165 @@
+# Run with: promtool test rules alerts.test.yml
+# An entry without exp_alerts expects no alert at that time.
+rule_files: [alerts.yml]
+evaluation_interval: 15s
+tests:
+  - interval: 1m
+    input_series:
+      - series: eastguard_ranges_unavailable{job="eastguard",instance="a"}
+        values: '0 1 1 0'
+    alert_rule_test:
+      - { alertname: EastGuardRangesUnavailable, eval_time: 1m }
+      - { alertname: EastGuardRangesUnavailable, eval_time: 3m }
+      - alertname: EastGuardRangesUnavailable
+        eval_time: 75s
+        exp_alerts:
+          - exp_labels: { severity: critical, job: 'eastguard' }
+            exp_annotations:
+              summary: Some ranges cannot be written or fully read.
+              runbook: docs/operate/alerts.md#rangesunavailable
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_shards_unavailable{job="eastguard",instance="a"}
+        values: '0 1 1 0'
+    alert_rule_test:
+      - { alertname: EastGuardShardsUnavailable, eval_time: 1m }
+      - { alertname: EastGuardShardsUnavailable, eval_time: 3m }
+      - alertname: EastGuardShardsUnavailable
+        eval_time: 75s
+        exp_alerts:
+          - exp_labels: { severity: critical, job: 'eastguard' }
+            exp_annotations:
+              summary: Some metadata shards have no leader.
+              runbook: docs/operate/alerts.md#shardsunavailable
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_ranges_under_replicated{job="eastguard",instance="a"}
+        values: '0 2 2 2 0'
+      - series: eastguard_ranges_under_replicated{job="eastguard",instance="b"}
+        values: '0 2 2 2 0'
+    alert_rule_test:
+      - { alertname: EastGuardUnderReplicated, eval_time: 165s }
+      - { alertname: EastGuardUnderReplicated, eval_time: 4m }
+      - alertname: EastGuardUnderReplicated
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard' }
+            exp_annotations:
+              summary: Some ranges have had too few replicas for 2 minutes.
+              runbook: docs/operate/alerts.md#underreplicated
+
+  - interval: 1m
+    input_series:
+      - series: up{job="eastguard",instance="a"}
+        values: '1 0 0 1'
+      - series: up{job="other"}
+        values: '0x3'
+    alert_rule_test:
+      - { alertname: EastGuardBrokerDown, eval_time: 90s }
+      - { alertname: EastGuardBrokerDown, eval_time: 3m }
+      - alertname: EastGuardBrokerDown
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: A broker cannot be scraped.
+              runbook: docs/operate/alerts.md#brokerdown
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_drain_remaining{job="eastguard",instance="a",broker="4"}
+        values: '20-1x6 14x6 0x9'
+    alert_rule_test:
+      - { alertname: EastGuardDrainStalled, eval_time: 6m }
+      - { alertname: EastGuardDrainStalled, eval_time: 9m }
+      - { alertname: EastGuardDrainStalled, eval_time: 22m }
+      - alertname: EastGuardDrainStalled
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', broker: '4' }
+            exp_annotations:
+              summary: A drain has made no progress for 5 minutes.
+              runbook: docs/operate/alerts.md#drainstalled
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_metadata_queue_depth{job="eastguard",instance="a"}
+        values: '20x3 30 40 50 50 50'
+      - series: eastguard_metadata_queue_depth{job="eastguard",instance="small"}
+        values: '0+1x8'
+    alert_rule_test:
+      - { alertname: EastGuardMetadataQueueRising, eval_time: 330s }
+      - { alertname: EastGuardMetadataQueueRising, eval_time: 450s }
+      - alertname: EastGuardMetadataQueueRising
+        eval_time: 390s
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: The metadata queue has risen for 3 minutes in a row.
+              runbook: docs/operate/alerts.md#metadataqueuerising
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_disk_free_bytes{job="eastguard",instance="a"}
+        values: '16 14 50'
+      - series: eastguard_disk_total_bytes{job="eastguard",instance="a"}
+        values: '100x2'
+    alert_rule_test:
+      - { alertname: EastGuardDiskFilling, eval_time: 30s }
+      - { alertname: EastGuardDiskFilling, eval_time: 2m }
+      - alertname: EastGuardDiskFilling
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: A disk is more than 85% full or refuses writes.
+              runbook: docs/operate/alerts.md#diskfilling
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_segments_damaged{job="eastguard",instance="a"}
+        values: '0 1 0'
+    alert_rule_test:
+      - { alertname: EastGuardDamageFound, eval_time: 30s }
+      - { alertname: EastGuardDamageFound, eval_time: 2m }
+      - alertname: EastGuardDamageFound
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: A broker holds damaged segments.
+              runbook: docs/operate/alerts.md#damagefound
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_scrub_repaired_total{job="eastguard",instance="a"}
+        values: '0 0 1x70'
+    alert_rule_test:
+      - { alertname: EastGuardDamageRepaired, eval_time: 1m }
+      - { alertname: EastGuardDamageRepaired, eval_time: 65m }
+      - alertname: EastGuardDamageRepaired
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: The scrub repaired damage; the disk may be failing.
+              runbook: docs/operate/alerts.md#damagerepaired
+
+  - interval: 1m
+    input_series:
+      - series: eastguard_group_lag_records{job="eastguard",instance="a",group="slow"}
+        values: '0 0+1000x5 4000'
+      - series: eastguard_group_lag_records{job="eastguard",instance="a",group="steady"}
+        values: '9000x7'
+    alert_rule_test:
+      - { alertname: EastGuardLagGrowing, eval_time: 330s }
+      - { alertname: EastGuardLagGrowing, eval_time: 450s }
+      - alertname: EastGuardLagGrowing
+        eval_time: 390s
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a', group: 'slow' }
+            exp_annotations:
+              summary: The lag of a group has grown for 5 minutes in a row.
+              runbook: docs/operate/alerts.md#laggrowing

@@ -1,0 +1,91 @@
+# Alerting rules. Scrape each cluster as one job whose name starts with "eastguard".
+groups:
+  - name: eastguard
+    rules:
+      - alert: EastGuardRangesUnavailable
+        expr: max by (job) (eastguard_ranges_unavailable) > 0
+        for: 15s
+        labels: { severity: critical }
+        annotations:
+          summary: Some ranges cannot be written or fully read.
+          runbook: docs/operate/alerts.md#rangesunavailable
+
+      - alert: EastGuardShardsUnavailable
+        expr: max by (job) (eastguard_shards_unavailable) > 0
+        for: 15s
+        labels: { severity: critical }
+        annotations:
+          summary: Some metadata shards have no leader.
+          runbook: docs/operate/alerts.md#shardsunavailable
+
+      - alert: EastGuardUnderReplicated
+        expr: max by (job) (eastguard_ranges_under_replicated) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: Some ranges have had too few replicas for 2 minutes.
+          runbook: docs/operate/alerts.md#underreplicated
+
+      - alert: EastGuardBrokerDown
+        expr: up{job=~"eastguard.*"} == 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: A broker cannot be scraped.
+          runbook: docs/operate/alerts.md#brokerdown
+
+      - alert: EastGuardDrainStalled
+        expr: |
+          max by (job, broker) (
+            eastguard_drain_remaining > 0 and changes(eastguard_drain_remaining[2m]) == 0
+          )
+        for: 3m
+        labels: { severity: warning }
+        annotations:
+          summary: A drain has made no progress for 5 minutes.
+          runbook: docs/operate/alerts.md#drainstalled
+
+      - alert: EastGuardMetadataQueueRising
+        expr: |
+          eastguard_metadata_queue_depth >= 10
+          and avg_over_time(eastguard_metadata_queue_depth[1m]) > avg_over_time(eastguard_metadata_queue_depth[1m] offset 1m)
+          and avg_over_time(eastguard_metadata_queue_depth[1m] offset 1m) > avg_over_time(eastguard_metadata_queue_depth[1m] offset 2m)
+          and avg_over_time(eastguard_metadata_queue_depth[1m] offset 2m) > avg_over_time(eastguard_metadata_queue_depth[1m] offset 3m)
+        labels: { severity: warning }
+        annotations:
+          summary: The metadata queue has risen for 3 minutes in a row.
+          runbook: docs/operate/alerts.md#metadataqueuerising
+
+      - alert: EastGuardDiskFilling
+        expr: eastguard_disk_free_bytes / eastguard_disk_total_bytes < 0.15 or eastguard_disk_full == 1
+        labels: { severity: warning }
+        annotations:
+          summary: A disk is more than 85% full or refuses writes.
+          runbook: docs/operate/alerts.md#diskfilling
+
+      - alert: EastGuardDamageFound
+        expr: eastguard_segments_damaged > 0
+        labels: { severity: critical }
+        annotations:
+          summary: A broker holds damaged segments.
+          runbook: docs/operate/alerts.md#damagefound
+
+      - alert: EastGuardDamageRepaired
+        expr: increase(eastguard_scrub_repaired_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: The scrub repaired damage; the disk may be failing.
+          runbook: docs/operate/alerts.md#damagerepaired
+
+      - alert: EastGuardLagGrowing
+        expr: |
+          eastguard_group_lag_records >= 1000
+          and avg_over_time(eastguard_group_lag_records[1m]) > avg_over_time(eastguard_group_lag_records[1m] offset 1m)
+          and avg_over_time(eastguard_group_lag_records[1m] offset 1m) > avg_over_time(eastguard_group_lag_records[1m] offset 2m)
+          and avg_over_time(eastguard_group_lag_records[1m] offset 2m) > avg_over_time(eastguard_group_lag_records[1m] offset 3m)
+          and avg_over_time(eastguard_group_lag_records[1m] offset 3m) > avg_over_time(eastguard_group_lag_records[1m] offset 4m)
+          and avg_over_time(eastguard_group_lag_records[1m] offset 4m) > avg_over_time(eastguard_group_lag_records[1m] offset 5m)
+        labels: { severity: warning }
+        annotations:
+          summary: The lag of a group has grown for 5 minutes in a row.
+          runbook: docs/operate/alerts.md#laggrowing
