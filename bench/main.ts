@@ -1,4 +1,5 @@
 // npm run bench -- append|tiny|replicated|platform|failover|elastic|compaction|sharing|tail|catchup|metadata|sdk|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
+// npm run bench -- peers [--help]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
 
@@ -8,6 +9,7 @@ import { compaction } from './cases/compaction.ts'
 import { elastic } from './cases/elastic.ts'
 import { failover } from './cases/failover.ts'
 import { metadata } from './cases/metadata.ts'
+import { peers } from './cases/peers.ts'
 import { platform } from './cases/platform.ts'
 import { append, tiny } from './cases/produce.ts'
 import { replicated } from './cases/replicated.ts'
@@ -61,16 +63,21 @@ const program = new Command('bench')
       .argParser(brokerCount),
   )
   .option('--json', 'one JSON object per result')
-  .parse()
+  .addHelpText('after', '\nTo compare with other systems, see: bench peers --help')
 
-const options = program.opts<Options>()
-const wanted = program.args[0] as string
-const results: Result[] = []
-for (const [name, run] of Object.entries(CASES)) {
-  if (wanted !== 'all' && wanted !== name) continue
-  results.push(...(await run(options.dir, Number(options.seconds), options.brokers)))
+if (process.argv[2] === 'peers') await peers(process.argv.slice(3))
+else await runCases()
+
+async function runCases(): Promise<void> {
+  const options = program.parse().opts<Options>()
+  const wanted = program.args[0] as string
+  const results: Result[] = []
+  for (const [name, run] of Object.entries(CASES)) {
+    if (wanted !== 'all' && wanted !== name) continue
+    results.push(...(await run(options.dir, Number(options.seconds), options.brokers)))
+  }
+  print(results, options.json === true)
 }
-print(results, options.json === true)
 
 function brokerCount(text: string): number {
   const count = Number(text)

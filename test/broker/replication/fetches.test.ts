@@ -73,3 +73,19 @@ test('entries of another segment than the one asked for are not taken', async ()
     assert.match(result.failed ?? '', /another segment/)
   }
 })
+
+test('the first request to a broker waits for the connection; later ones fail fast', async () => {
+  const sent: string[] = []
+  let up = false
+  const links = { send: (_: unknown, { kind }: { kind: string }) => up && sent.push(kind) > 0 }
+  const clock = manualClock()
+  const client = new RepairClient({ clock }, links as unknown as DataLinks)
+  const first = client.fetch(OTHER, KEY, undefined, 0, 10, 1000)
+  await assert.rejects(client.fetch(OTHER, KEY, undefined, 0, 10, 1000), /cannot be reached/)
+  up = true
+  client.onLinkChanged(OTHER, true)
+  assert.deepEqual(sent, ['fetch'])
+  clock.advance(PATIENCE_MS - 1)
+  client.receive(OTHER, part([], true))
+  assert.deepEqual(await first, [])
+})
