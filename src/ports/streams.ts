@@ -72,7 +72,7 @@ export type TlsFault = 'plaintext' | 'rejected' | 'other'
 export class TlsHandshakeError extends Error {
   readonly fault: TlsFault
 
-  constructor(fault: TlsFault, message: string, options?: ErrorOptions) {
+  constructor(fault: TlsFault, message: string, options?: { readonly cause?: unknown }) {
     super(message, options)
     this.fault = fault
   }
