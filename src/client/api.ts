@@ -123,7 +123,10 @@ export interface ProducerOptions {
   readonly maxBatchBytes?: number
   /** Maximum records per batch. Default 20,000. */
   readonly maxBatchRecords?: number
-  /** How long a batch waits for more records; 0 waits one event loop turn. Default 2 ms. */
+  /**
+   * How long a batch waits for more records; 0 waits one event loop turn. Default: one turn if no
+   * request is in flight, otherwise up to 5 ms.
+   */
   readonly lingerMs?: number
   /** Retries neither duplicate nor reorder records. Default: true when acks is 'all'. */
   readonly idempotent?: boolean
