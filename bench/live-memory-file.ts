@@ -1,7 +1,7 @@
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 
-/** Where a process says what lives in it. */
+/** The file in which a process reports its live memory. */
 export function liveMemoryFile(pid: number): string {
   return join(tmpdir(), `eastguard-bench-live-${pid}`)
 }

@@ -4,12 +4,12 @@ import { renameSync, writeFileSync } from 'node:fs'
 import { liveMemoryFile } from './live-memory-file.ts'
 
 process.on('SIGUSR2', () => {
-  // Twice: what the first pass finalizes goes with the second.
+  // Collect twice: objects finalized by the first pass are freed by the second.
   globalThis.gc?.()
   globalThis.gc?.()
   const { heapUsed, arrayBuffers } = process.memoryUsage()
   const file = liveMemoryFile(process.pid)
-  // Whole or not at all, for whoever waits for it.
+  // Write atomically, because the benchmark polls for this file.
   writeFileSync(`${file}.new`, String(heapUsed + arrayBuffers))
   renameSync(`${file}.new`, file)
 })

@@ -1,5 +1,5 @@
-// What lives in a measured process: heap and buffers after a collection. Unlike resident memory it does not depend on what the
-// engine has kept for later. The process is started with the flags given here, and asked by a signal.
+// Live memory of a process: heap and buffers after garbage collection. Unlike resident memory, it
+// excludes free space that V8 retains. Start the process with these flags; a signal takes a sample.
 
 import { existsSync } from 'node:fs'
 import { readFile, rm } from 'node:fs/promises'

@@ -1,22 +1,22 @@
-// A closed-loop load of PRODUCE requests, as lean as a client can be, so that the broker and not the client is
-// measured: one frame is encoded beforehand and only its request id changes; all requests of one turn leave in one write.
-// After a refusal it waits for what is still on its way, asks who leads now, and goes on there.
+// A minimal closed-loop producer, so that the benchmark measures the broker. It reuses one encoded
+// PRODUCE frame and writes once per event loop turn. After an error response it waits for requests
+// in flight, looks up the leader and continues there.
 
 import { connect, type Socket } from 'node:net'
 import { connect as connectTls } from 'node:tls'
 import { build, type Histogram } from 'hdr-histogram-js'
 import { pause } from '../test/support/time.ts'
 
-/** Where the request id stands in a frame: behind length, operation and version. */
+/** Position of the request id in a frame: after length, operation and version. */
 const REQUEST_ID_AT = 6
 const RESPONSE_STATUS_AT = 10
 
-/** From a refusal on until somebody is asked. */
+/** Back-off between an error response and the leader lookup. */
 const FOLLOW_MS = 20
 
 export interface Load {
   readonly port: number
-  /** Who leads after a refusal; by default nobody else does. */
+  /** Finds the leader after an error response. By default the address stays the same. */
   readonly leader?: () => Promise<number>
   /** If set, connects with TLS and trusts this certificate authority. */
   readonly ca?: string | undefined
@@ -29,13 +29,13 @@ export interface Load {
   readonly inFlight: number
   readonly seconds: number
   readonly warmupSeconds: number
-  /** Told when the warm-up is over, and when all that counts is. */
+  /** Called when the measurement starts and when it ends. */
   onMeasuring?(begins: boolean): void
 }
 
 export interface LoadResult {
   readonly perSecond: number
-  /** Requests that were answered well while it was measured. */
+  /** Successful requests during the measurement. */
   readonly answered: number
   readonly latency: Histogram
   readonly errors: number
@@ -90,7 +90,7 @@ class Client {
   /** Request ids are slots; a slot's entry is the time at which its request was sent. */
   private readonly sentAt: Float64Array
   private waiting = 0
-  /** Their requests were refused. */
+  /** Slots whose requests were rejected. */
   private parked: number[] = []
   private following = false
   private helloDone = false
@@ -176,7 +176,7 @@ class Client {
     } else if (free.length > 0) this.send(free)
   }
 
-  /** To whoever leads now, with all that was refused. */
+  /** Connects to the current leader and resends the rejected requests. */
   private async follow(): Promise<void> {
     this.following = true
     await pause(FOLLOW_MS)
@@ -204,7 +204,7 @@ class Client {
     const slot = bytes.readUInt32BE(at + REQUEST_ID_AT)
     this.waiting--
     const requestStatus = bytes.readUInt16BE(at + RESPONSE_STATUS_AT)
-    // Behind the status of the request: the count of batches, then the status of the first.
+    // After the request's status come the batch count and the first batch's status.
     const batchStatus = requestStatus === 0 ? bytes.readUInt16BE(at + RESPONSE_STATUS_AT + 4) : 0
     if (requestStatus !== 0 || batchStatus !== 0) {
       this.shared.errors++

@@ -1,5 +1,5 @@
-// Sends at a fixed rate whatever comes back. Latency counts from when a record should have been sent, so that a stall is not
-// hidden: what could not be sent meanwhile has waited too.
+// Open-loop load: sends at a fixed rate regardless of responses. Latency counts from the intended
+// send time, which avoids coordinated omission.
 
 import { build, type Histogram } from 'hdr-histogram-js'
 import { pause } from '../test/support/time.ts'
@@ -8,7 +8,7 @@ export interface OpenLoopResult {
   readonly latency: Histogram
   readonly sent: number
   readonly errors: number
-  /** Between two acknowledgements, or an end and the nearest of them. */
+  /** The longest time without an acknowledgement, including at the start and end of the run. */
   readonly longestGapMs: number
 }
 
@@ -25,7 +25,7 @@ export function recordSince(histogram: Histogram, sinceMs: number): void {
   histogram.recordValue(Math.max(1, Math.round((performance.now() - sinceMs) * 1000)))
 }
 
-/** Until `until` has settled; resolves when each `send` has. `n` counts from 0. */
+/** Sends until `until` settles, then waits for all sends. `n` counts from 0. */
 export async function openLoop(
   perSecond: number,
   until: Promise<unknown>,

@@ -1,8 +1,8 @@
-// What a process has taken, as the kernel counts it.
+// Resource usage of a process, read from /proc.
 
 import { readFileSync } from 'node:fs'
 
-/** Ticks of the kernel's accounts: the same on every Linux that Node runs on. */
+/** The unit of CPU times in /proc. It is the same on every Linux that Node supports. */
 const TICKS_PER_SECOND = 100
 const USER_TICKS = 11
 const SYSTEM_TICKS = 12
@@ -15,18 +15,18 @@ export interface ProcessorUse {
 
 export function processorUse(pid: number | undefined): ProcessorUse {
   const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
-  // The name of the program stands in parentheses and may hold blanks; fields are counted from behind it.
+  // The program name is in parentheses and may contain spaces, so count the fields after it.
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
   const ticks = Number(fields[USER_TICKS]) + Number(fields[SYSTEM_TICKS])
   return { pid, seconds: ticks / TICKS_PER_SECOND, atMs: performance.now() }
 }
 
-/** How long its main thread has been ready to run and had no processor: on a busy machine rates say little without it. */
+/** Time that the main thread spent waiting for a CPU. When it is high, rates are unreliable. */
 export function starvedSeconds(pid: number | undefined): number {
   return Number(readFileSync(`/proc/${pid}/schedstat`, 'utf8').split(' ')[1]) / 1e9
 }
 
-/** Since then, in percent of one core. */
+/** CPU use since the earlier sample, in percent of one core. */
 export function corePercentSince(before: ProcessorUse): number {
   const now = processorUse(before.pid)
   return ((now.seconds - before.seconds) / (now.atMs - before.atMs)) * 100_000

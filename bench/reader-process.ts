@@ -1,5 +1,5 @@
-// The lean consumer in a process of its own, so that what it costs does not show in the latencies of others.
-// Run as a program it reads what its one argument says (JSON) and reports bytes and milliseconds to its parent.
+// Runs the minimal consumer in a child process, so that its CPU use does not affect measured
+// latencies. The child takes its options as a JSON argument and reports bytes and milliseconds.
 
 import { fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'

@@ -1,6 +1,5 @@
-// A consumer as lean as a client can be, so that the broker and not the client is measured: it opens a stream, looks at
-// the heads of pushes, counts the bytes of batches and leaves them where they are, and grants credit for what it took. At
-// the end of what was asked for it begins again, or stops.
+// A minimal consumer, so that the benchmark measures the broker. It parses only push headers,
+// counts batch bytes and grants credit. At the end offset it starts over or stops.
 
 import { connect, type Socket } from 'node:net'
 import { LENGTH_BYTES } from '../src/model/frame-reader.ts'
@@ -17,14 +16,14 @@ const CREDIT_BYTES = 16 * 1024 * 1024
 export interface ReaderOptions {
   readonly port: number
   readonly topicId: TopicId
-  /** From where to where each partition is read; an infinite end follows the tail. */
+  /** The offsets to read in each partition. An infinite end follows the tail. */
   readonly partitions: readonly {
     readonly partition: number
     readonly from: number
     readonly end: number
   }[]
   readonly again: boolean
-  /** A push has come whole. */
+  /** Called after each complete push. */
   readonly onRead?: (nextOffset: number) => void
 }
 

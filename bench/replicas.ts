@@ -1,4 +1,4 @@
-// Which broker does what for a topic, asked of the cluster; and what each broker's processor did meanwhile.
+// Looks up a topic's leader and followers, and measures the brokers' CPU use.
 
 import type { Admin, EastGuard, TopicView } from '../src/index.ts'
 import type { BrokerProcess } from '../test/support/broker-process.ts'
@@ -27,7 +27,7 @@ export function openSegments({ ranges }: TopicView): TopicView['ranges'][number]
     .flatMap(({ segments }) => segments.slice(-1))
 }
 
-/** How often its segments have been rolled; and the fewest replicas that any segment had. */
+/** The topic's number of segment rolls, and the fewest replicas that any segment had. */
 export async function rollsOf(
   client: EastGuard,
   topic: string,
@@ -53,11 +53,11 @@ function useOf({ child }: BrokerProcess): Use {
 export interface Used {
   /** Processor seconds. */
   readonly seconds: number
-  /** Of the time, how much its main thread was ready to run and had no processor. */
+  /** The share of time that the main thread waited for a CPU. */
   readonly starvedPart: number
 }
 
-/** What each of the brokers uses, from `begin` to `end`. */
+/** Measures each broker's resource use from `begin` to `end`. */
 export class UseMeter {
   used: readonly Used[] = []
   private readonly brokers: readonly BrokerProcess[]
@@ -81,7 +81,7 @@ export class UseMeter {
     }))
   }
 
-  /** Of the one that waited longest, in percent. */
+  /** The highest CPU wait among the brokers, in percent. */
   get starvedPercent(): number {
     return Math.max(0, ...this.used.map(({ starvedPart }) => starvedPart)) * 100
   }

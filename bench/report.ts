@@ -1,5 +1,5 @@
-// One result is one line: what was measured, against which limit of this machine, with the whole latency
-// distribution. People get a table, programs one JSON object per line with the fields that apply.
+// Prints benchmark results as a table or as JSON lines: the value, the machine's limit and the
+// latency percentiles.
 
 import Table from 'cli-table3'
 import type { Histogram } from 'hdr-histogram-js'
@@ -9,7 +9,7 @@ export interface Result {
   readonly case: string
   readonly unit: string
   readonly value: number
-  /** What this machine can do at most, probed in the same run, in the same unit. */
+  /** The machine's limit, probed in the same run, in the same unit. */
   readonly limit?: number
   readonly ratio?: number
   readonly p50_ms?: number
@@ -17,7 +17,7 @@ export interface Result {
   readonly p999_ms?: number
   readonly max_ms?: number
   readonly errors?: number
-  /** Acknowledged, and not there for consumers. */
+  /** Acknowledged records that consumers did not receive. */
   readonly lost?: number
   /** The longest time without an acknowledgement. */
   readonly gap_ms?: number

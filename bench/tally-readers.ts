@@ -1,4 +1,4 @@
-// Consumers of the SDK that read everything of some topics into a tally, from the beginning.
+// SDK consumers that read topics from the beginning into a tally.
 
 import type { Consumer, EastGuard, GroupConsumer } from '../src/index.ts'
 import { pause } from '../test/support/time.ts'
@@ -16,7 +16,7 @@ export class TallyReaders {
   private readonly running: Promise<unknown>
   private readonly tally: Tally
 
-  /** `onRead` is told when each record should have been sent. */
+  /** `onRead` receives each record's intended send time. */
   constructor(
     client: EastGuard,
     topics: readonly string[],
@@ -34,7 +34,7 @@ export class TallyReaders {
         ? this.members
         : topics.map((topic) => client.consumer({ topic, from: 'earliest' }))
     this.running = Promise.all(this.consumers.map((one) => this.readAll(one, onRead)))
-    // Looked at by `close`.
+    // `close` reports the failure.
     this.running.catch(() => {})
   }
 
@@ -51,14 +51,16 @@ export class TallyReaders {
   private async readAll(consumer: Reader, onRead: (intendedMs: number) => void): Promise<void> {
     for await (const { topic, partition, records } of consumer.batches()) {
       for (const { key, value } of records) {
-        if (value === null) throw new Error('a record without a value was sent by nobody')
+        if (value === null) throw new Error('unexpected record without a value')
         const name = key === null ? String(partition) : Buffer.from(key).toString('latin1')
         onRead(this.tally.read(`${topic}/${name}`, value))
       }
     }
   }
 
-  /** Until all that was acknowledged has been read, or nothing more is for so long. Answers how much is missing. */
+  /**
+   * Waits until all acknowledged records are read or reading stalls. Returns the number missing.
+   */
   async drained(patienceMs: number): Promise<number> {
     let { reads } = this.tally
     let movedMs = performance.now()

@@ -1,7 +1,6 @@
-// Numbered records, and what became of each: nothing that was acknowledged may be missing for readers, and what has one key
-// comes in the order in which it was sent, each once.
+// Checks numbered records: every acknowledged record must be read exactly once, in order per key.
 //
-//   value   f64 when it should have been sent │ u32 number │ zeros
+//   value   f64 intended send time │ u32 number │ zeros
 
 export class Tally {
   private acknowledged = new Uint8Array(1024)
@@ -10,10 +9,10 @@ export class Tally {
   private next = 0
   acks = 0
   reads = 0
-  /** Came twice, or behind one that was sent later. */
+  /** Records that were duplicated or out of order. */
   misordered = 0
 
-  /** The value of the next record, which has that number from then on. */
+  /** Numbers the next record and returns its value. */
   value(
     bytes: number,
     intendedMs: number,
@@ -31,7 +30,7 @@ export class Tally {
     this.acks++
   }
 
-  /** When it should have been sent. */
+  /** Returns the record's intended send time. */
   read(key: string, value: Uint8Array): number {
     const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength)
     const number = bytes.readUInt32BE(8)
@@ -42,7 +41,7 @@ export class Tally {
     return bytes.readDoubleBE(0)
   }
 
-  /** Acknowledged, and not read until now. */
+  /** Records that were acknowledged but not yet read. */
   get missing(): number {
     let missing = 0
     for (let i = 0; i < this.next; i++) {

@@ -1,4 +1,4 @@
-// What the benchmarks share: a broker on the disk that is measured, a topic, and encoded requests.
+// Shared benchmark set-up: brokers on the measured disk, topics and encoded requests.
 
 import { mkdtemp, rm } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -51,7 +51,7 @@ export function withBroker<T>(
   return withBrokers(parent, 1, one, flags)
 }
 
-/** Likewise with `count` brokers: one as anybody would start it, several as a cluster that keeps each shard on all. */
+/** Runs against `count` fresh brokers. In a cluster, every broker stores every metadata shard. */
 export async function withBrokers<T>(
   parent: string,
   count: number,
@@ -77,14 +77,14 @@ export async function withBrokers<T>(
   }
 }
 
-/** What nobody would look for: that it ended by itself, and what it said last. */
+/** Reports a broker that exited unexpectedly, with the end of its log. */
 function tellEnd(broker: BrokerProcess): void {
   const how = broker.child.exitCode ?? broker.child.signalCode
   if (how === null) return
   process.stderr.write(`a broker has ended by itself with ${how}:\n${broker.log()}\n`)
 }
 
-/** Of a topic whose segments are on as many of the brokers as may be. */
+/** Topic settings with as many replicas as the cluster allows. */
 export function policyOn({ brokers }: Measured): {
   readonly replicationFactor: number
   readonly minInsyncReplicas: number
@@ -95,7 +95,7 @@ export function policyOn({ brokers }: Measured): {
 
 interface Started {
   readonly brokers: readonly BrokerProcess[]
-  /** Leaves nothing behind. */
+  /** Stops the brokers and removes their data. */
   readonly stop: () => Promise<unknown>
 }
 
@@ -129,7 +129,7 @@ async function startCluster(
   const cluster = await LocalCluster.form({ parent, brokers: count, flags, nodeFlags })
   const brokers = cluster.brokers.flatMap(({ process }) => process ?? [])
   const stop = async (): Promise<void> => {
-    // A profile is written by whoever ends in good order.
+    // A broker writes its CPU profile only on a clean shutdown.
     if (profiled()) await Promise.all(cluster.brokers.map((broker) => broker.close('SIGTERM')))
     await cluster.close()
   }

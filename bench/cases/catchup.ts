@@ -1,7 +1,7 @@
-// catchup: one consumer reads a long partition from offset 0 while producers go on at a fixed rate. Every byte has to come
-// from a file and to cross loopback, so the limit is the slower of the two probes: a plain sequential read of the segment
-// files (both find what the page cache has left of them) and loopback TCP. The producers' p99 is measured before and during. Of several
-// brokers the consumer reads from the leader, whose segments are on all of them.
+// catchup: one consumer reads a long partition from offset 0 at its leader, while producers send at
+// a fixed rate. The limit is the slower of two probes: a sequential read of the segment files
+// (through the page cache, like the broker) and loopback TCP. Producer p99 is measured before and
+// during the read.
 
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
@@ -33,7 +33,7 @@ export async function catchup(dir: string, seconds: number, brokers: number): Pr
     const [broker] = await replicasOf(measured, TOPIC)
     if (broker === undefined) throw new Error('the topic has no leader')
     await preload(broker.port, topic.topicId, 1, batch, batches)
-    // Their digests would be made beside the producers that are measured alone.
+    // Computing the digests of sealed segments would disturb the producers' baseline.
     await within(SETTLED_MS, 'the sealed segments are settled', async () => {
       const { ranges } = await client.admin().describeTopic(TOPIC)
       return !ranges.some(({ segments }) => segments.some(isSettling))

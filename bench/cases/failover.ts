@@ -1,11 +1,11 @@
-// failover: brokers are killed one after another while records are sent at a fixed rate, and come back. Each killed broker leads
-// some ranges and follows the others, so one kill asks both questions: for how long does a range acknowledge nothing when its
-// leader, and when a follower, is gone? And when do the others call the broker dead? Nothing acknowledged may be lost.
+// failover: brokers are killed and restarted in turn while records are sent at a fixed rate.
+// Measures each range's write gap after losing its leader or a follower, and the time until the
+// broker is declared dead. No acknowledged record may be lost.
 //
 //   settled ── kill -9 ── gaps, per range ── start again ── settled ── the next
 //
-// The coordinator of a range may be on the broker that is killed too; then a follower's gap has an election in it, and nobody
-// outside can tell which those are. So the median says what it costs without, and the most what it costs with.
+// If the killed broker was also the range's coordinator, the gap includes an election. The median
+// shows the gap without an election, and the maximum the gap with one.
 
 import { EastGuard } from '../../src/index.ts'
 import { type LocalBroker, LocalCluster } from '../../test/support/local-cluster.ts'
@@ -21,7 +21,7 @@ const RANGES = 12
 const PER_SECOND = 3500
 const VALUE_BYTES = 800
 const WARMUP_MS = 3000
-/** How long after each kill gaps are looked for at least: until it is declared dead, too. */
+/** Minimum observation time after a kill. It is extended until the broker is declared dead. */
 const WATCHED_MS = 10_000
 const SETTLED_MS = 120_000
 const PATIENCE_MS = 30_000
@@ -41,7 +41,7 @@ export async function failover(dir: string, seconds: number, brokers: number): P
   }
 }
 
-/** When each range has last been acknowledged, and the longest that it was not. */
+/** Tracks each range's last acknowledgement and its longest gap. */
 class Gaps {
   private last = new Float64Array(RANGES)
   private longest = new Float64Array(RANGES)
@@ -57,7 +57,7 @@ class Gaps {
     this.longest.fill(0)
   }
 
-  /** Of a range, in milliseconds; one that still lasts counts too. */
+  /** A range's longest gap in milliseconds, including a gap that has not ended. */
   of(range: number): number {
     return Math.max(this.longest[range] ?? 0, performance.now() - (this.last[range] ?? 0))
   }

@@ -1,6 +1,6 @@
-// metadata: topics made, described and deleted through the SDK, as many callers at once as would be clients of a fleet
-// that starts; then what the brokers cost when nothing happens. The limit of changes is one synced write each, as this disk does
-// them: commands that wait together share a sync, so the ratio may be above one, and says how well they do.
+// metadata: concurrent SDK callers create, describe and delete topics; the brokers' idle cost is
+// also measured. The limit for changes is the disk's rate of synced writes. Group commit can raise
+// the ratio above one.
 //
 //   start ── rest ── create all ── describe ── rest, watched ── delete all
 //            memory                            processor, memory
@@ -19,7 +19,7 @@ const CALLERS = 64
 const SHARDS = 256
 const COMMAND_BYTES = 256
 const PROBE_SECONDS = 2
-/** Between the end of a load and when a broker counts as idle. */
+/** Delay after a load until a broker counts as idle. */
 const SETTLE_MS = 3000
 const IDLE_MS = 10_000
 
@@ -38,7 +38,7 @@ export async function metadata(dir: string, seconds: number, brokers: number): P
   ]
 }
 
-/** What lives in each broker when nothing has been asked of it. */
+/** Each broker's live memory before the first request. */
 async function atRest({ brokers }: Measured): Promise<number[]> {
   await pause(SETTLE_MS)
   return Promise.all(brokers.map(({ child }) => liveBytes(child.pid)))
@@ -46,7 +46,7 @@ async function atRest({ brokers }: Measured): Promise<number[]> {
 
 interface Finding {
   readonly result: Result
-  /** Each of what was counted is a change that has to be durable. */
+  /** The counted operations are durable changes. */
   readonly changes: boolean
 }
 
@@ -116,7 +116,7 @@ function nameOf(i: number): string {
   return `bench-${i}`
 }
 
-/** Another topic each time, and not one beside the last. */
+/** Visits the topics in a scattered order. */
 function spread(i: number): number {
   return (i * 7919) % TOPICS
 }

@@ -107,7 +107,7 @@ async function measure(measured: Measured, dir: string, seconds: number): Promis
   return [...results, await atRest(measured)]
 }
 
-/** What the brokers cost when nothing happens any more. */
+/** Measures the brokers' idle cost after the load. */
 async function atRest({ brokers }: Measured): Promise<Result> {
   await pause(SETTLE_MS)
   const before = brokers.map(({ child }) => processorUse(child.pid))

@@ -1,9 +1,9 @@
-// replicated: three brokers on one machine, each segment on all of them, acks=all; the work of append and of tiny. Brokers and
-// client share the machine, so the limit is what one broker alone does there, measured before and after in the same run.
+// replicated: the append and tiny workloads on three brokers, with three replicas and acks=all. All
+// share one machine, so the limit is a single broker's rate, measured before and after.
 //
 //   alone ── three brokers ── alone       append, then tiny
 //
-// Rates say little while others use the machine; what the brokers' processors did for the same work says more.
+// On a busy machine, compare the brokers' CPU time instead of rates.
 
 import { type LoadResult, run } from '../load.ts'
 import { replicasOf, rollsOf, UseMeter } from '../replicas.ts'
@@ -12,10 +12,10 @@ import type { Measured } from '../workload.ts'
 import { HELLO_FRAME, makeBatch, makeProduceFrame, policyOn, withBrokers } from '../workload.ts'
 
 const BROKERS = 3
-/** Three brokers have a lot of code to compile while they share two processors. */
+/** JIT compilation is slow when three brokers share two cores. */
 const WARMUP_SECONDS = 5
 const TOPIC = 'bench'
-/** For whoever looks for where the time goes: one of the two works, and fewer shards. */
+/** For profiling: selects one workload and fewer shards. */
 const ONLY = process.env['BENCH_WORK']
 const FLAGS =
   process.env['BENCH_SHARDS'] === undefined
@@ -28,7 +28,7 @@ interface Work {
   readonly connections: number
   readonly inFlight: number
   readonly unit: string
-  /** One acknowledgement, in the unit. */
+  /** The size of one acknowledged request, in the result's unit. */
   readonly each: number
   readonly per: string
   readonly perCount: number
@@ -75,7 +75,7 @@ export async function replicated(dir: string, seconds: number): Promise<Result[]
 }
 
 interface Found extends LoadResult {
-  /** Of the leader, then the followers. */
+  /** The leader first, then the followers. */
   readonly meter: UseMeter
   readonly rolls: number
   readonly replicasLeast: number
@@ -136,7 +136,7 @@ function tell(work: Work, three: Found, alone: readonly Found[]): readonly Resul
   ]
 }
 
-/** Of each broker. */
+/** One value per broker. */
 function costs(work: Work, { meter, answered }: Found): readonly number[] {
   return meter.used.map(({ seconds }) => (seconds * work.perCount) / answered)
 }

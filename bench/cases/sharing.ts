@@ -1,6 +1,6 @@
-// sharing: a small segment beside one that saturates the link to their followers. Loopback cannot be saturated before processors
-// are, so three brokers run in network namespaces, and what each sends is shaped to BENCH_LINK_MBITS. Run as a program this is
-// the part inside the sandbox, and prints its results as JSON.
+// sharing: latency of a small segment while a large one saturates the link to their followers. On
+// loopback the CPUs saturate first, so three brokers run in network namespaces, each limited to
+// BENCH_LINK_MBITS. Run as a program, this file measures inside the sandbox and prints JSON.
 
 import { fileURLToPath } from 'node:url'
 import { EastGuard } from '../../src/index.ts'
@@ -15,12 +15,12 @@ import { latencies, type Result } from '../report.ts'
 const PROGRAM = fileURLToPath(import.meta.url)
 const LINK_MBITS = Number(process.env['BENCH_LINK_MBITS'] ?? 200)
 const BATCH_BYTES = Number(process.env['BENCH_BATCH_BYTES'] ?? 16 * 1024)
-/** One to a batch. */
+/** Each batch holds one record. */
 const LARGE = new Uint8Array(BATCH_BYTES - 256)
 const BACKLOG_BYTES = 2 * 1024 * 1024
-/** A producer has only a few batches of each under way. */
+/** A producer keeps only a few batches in flight per partition. */
 const PARTITIONS = 32
-/** Each gets its copy over the same link. */
+/** All followers share the leader's link. */
 const FOLLOWERS = 2
 const SMALL_PER_SECOND = 200
 const WARMUP_SECONDS = 4
@@ -106,7 +106,7 @@ async function trickle(
   }
 }
 
-/** About what the shaped link carries: what that costs the small segment is the share of disk and processors. */
+/** Roughly the shaped link's rate. On a free link, this load isolates disk and CPU contention. */
 async function steady(client: EastGuard, topic: string, seconds: number): Promise<void> {
   await using producer = client.producer({ lingerMs: 0, maxBatchBytes: BATCH_BYTES })
   const perSecond = (0.9 * LINK_MBITS * 1e6) / (8 * BATCH_BYTES * FOLLOWERS)

@@ -1,5 +1,5 @@
-// Of `tail` on several brokers: records at a fixed rate, and how long after it was due each one reaches a reader at the leader
-// and one at a follower. At the low rate each record is alone, and no later entry tells the follower that it may be read.
+// The latency part of `tail` on a cluster: time from the intended send to a reader at the leader
+// and at a follower. At the low rate, no later append carries the high watermark to the follower.
 
 import type { Histogram } from 'hdr-histogram-js'
 import type { TopicId } from '../../src/model/ids.ts'
@@ -12,7 +12,7 @@ import { type Measured, policyOn } from '../workload.ts'
 
 const RATES = [2000, 50]
 const VALUE = new Uint8Array(1024)
-/** What is sent in so long at first is not counted. */
+/** Records sent during the warm-up are not measured. */
 const WARM_SECONDS = 1
 const READ_MS = 30_000
 
@@ -53,7 +53,7 @@ async function measure(measured: Measured, seconds: number, perSecond: number): 
   }))
 }
 
-/** It follows no redirect, so what it measures is that one broker. */
+/** Ignores redirects, so it measures exactly one broker. */
 class TimedReader {
   readonly latency: Histogram = latencyHistogram()
   readonly raw: RawReader

@@ -1,6 +1,6 @@
-// tail: what the cache holds, read again and again by one consumer, from one partition and from 64 in one range; of several
-// brokers from the leader and from a follower. The limit is loopback TCP with frames of the same size. `disk` is what the
-// broker read from files meanwhile, of all it sent. With several brokers tail-latency.ts follows.
+// tail: one consumer repeatedly reads cached records, from one partition and from 64 in one range.
+// The limit is loopback TCP with frames of the same size. `disk` is the share of bytes read from
+// files. On a cluster it reads at the leader and at a follower, then runs tail-latency.ts.
 
 import { readFileSync } from 'node:fs'
 import type { BrokerProcess } from '../../test/support/broker-process.ts'
@@ -17,7 +17,7 @@ import { tailLatency } from './tail-latency.ts'
 const HELD_BYTES = 24 * 1024 * 1024
 const TOPIC = 'bench'
 const RECORDS = 62
-/** After the last acknowledgement followers hear how far that is. */
+/** Time for followers to learn the final high watermark. */
 const HEARD_MS = 10_000
 
 export async function tail(dir: string, seconds: number, brokers: number): Promise<Result[]> {

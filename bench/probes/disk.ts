@@ -1,5 +1,4 @@
-// What this disk can do: sequential write + fdatasync of one size, on a preallocated file, one after another; and
-// sequential reads of a file that the page cache does not hold.
+// Measures disk limits: sequential write + fdatasync on a preallocated file, and sequential reads.
 
 import { closeSync, fdatasyncSync, openSync, writeSync } from 'node:fs'
 import { open, rm } from 'node:fs/promises'

@@ -1,5 +1,5 @@
-// What loopback TCP can do between two Node processes: the peer writes frames of one size as fast as they are taken, we
-// count what arrives. Run as a program it is the peer: it connects to the port given and writes until it is ended.
+// Measures loopback TCP throughput between two Node processes. Run as a program, this file is the
+// sender: it connects to the given port and writes fixed-size frames until it is killed.
 
 import { fork } from 'node:child_process'
 import { type AddressInfo, connect, createServer } from 'node:net'

@@ -1,5 +1,5 @@
-// What the shared suites need of both sides: a way to run the body of a test while time passes. Real time passes by
-// itself; virtual time is driven by the event loop, step by step, until the body is done.
+// Lets one port test suite run in real or virtual time. In virtual time, the simulated event loop
+// is stepped until the test body finishes.
 
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

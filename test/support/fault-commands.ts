@@ -1,4 +1,4 @@
-// What a test tells the broker of faulty-broker-main.ts: which of io/faults' faults its disk has from now on.
+// Commands that set the disk faults (io/faults) of a broker run by faulty-broker-main.ts.
 
 import type { FaultyDisk } from '../../src/io/faults/faulty-disk.ts'
 import type { DiskFault } from '../../src/ports/disk.ts'

@@ -1,5 +1,5 @@
-// `eastguard server`, the very command, on a disk that takes faults: those of the first word (FaultCommand[] as JSON) from
-// the start, and later ones as messages of the parent process, each answered when it holds.
+// Runs `eastguard server` with disk fault injection. The first argument holds the initial faults
+// (FaultCommand[] as JSON). The parent sends later ones over IPC, each acknowledged once applied.
 //
 //   node faulty-broker-main.js '[{"kind":"read-only","readOnly":true}]' server --data-dir ...
 

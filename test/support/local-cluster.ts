@@ -1,6 +1,5 @@
-// Brokers as people run them: processes of `eastguard server` on this machine that find one another through their seeds, on
-// ports that they keep over restarts. All of them name all of them as seeds, themselves too; only the first, at its first
-// start, names nobody, and founds the cluster.
+// A cluster of local `eastguard server` processes that keep their ports across restarts. All share
+// one seed list, except that the first broker founds the cluster by first starting without seeds.
 
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,4 @@
-// Real time, for what runs in processes of its own: tests that live in a simulated world have its clock.
+// Real-time utilities for tests with child processes. Simulated tests use the virtual clock.
 
 /** How often is looked whether something has come true. */
 const LOOK_MS = 5

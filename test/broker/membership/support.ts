@@ -1,5 +1,5 @@
-// Brokers' memberships on a simulated network, each with what its disk would keep of it. Cores are judged elsewhere
-// (test/core/swim); here it is that they are driven right.
+// Membership services on a simulated network, each with its persisted state. These test the driver;
+// test/core/swim tests the protocol.
 
 import type { Address } from '../../../src/base/address.ts'
 import { utf8 } from '../../../src/base/bytes.ts'

@@ -1,5 +1,5 @@
-// A coordinator for tests of one broker without others: it has every replica, so an end is rolled as soon as it is given, and what a
-// restart has fenced as soon as somebody waits for it.
+// A coordinator for single-broker tests. It rolls a segment as soon as the leader reports its end,
+// and a segment fenced by a restart as soon as a request waits for it.
 
 import { toHex } from '../../../src/base/bytes.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'

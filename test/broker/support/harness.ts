@@ -1,5 +1,5 @@
-// A broker over a store and a metadata log in memory, with a native door on a free port. `restart` is what a restarted
-// process would find: the same entries and metadata, nothing else.
+// A broker with an in-memory store and metadata log, and a native listener on a free port.
+// `restart` keeps only the entries and the metadata.
 
 import { Broker } from '../../../src/broker/broker.ts'
 import { REPLICATION_DEFAULTS } from '../../../src/broker/common/options.ts'

@@ -1,5 +1,5 @@
-// A log store without a disk, for tests of the broker alone. `sync` says when a group commit returns: at the next turn,
-// or when the test lets it.
+// An in-memory log store for broker tests. `sync` selects when a group commit completes: on the
+// next event loop turn, or when the test releases it.
 
 import { assert } from '../../../src/base/assert.ts'
 import { concatBytes } from '../../../src/base/bytes.ts'

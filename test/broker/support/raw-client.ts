@@ -1,4 +1,4 @@
-// A client that is no more than a socket and the codecs, so that a test can send whatever it likes.
+// A bare socket with the native codecs, for sending arbitrary requests.
 
 import assert from 'node:assert/strict'
 import { connect, type Socket } from 'node:net'

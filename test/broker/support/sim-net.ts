@@ -1,4 +1,4 @@
-// A simulated world for parts of brokers, and how a test lets its time pass.
+// A simulated network and virtual clock for tests of broker components.
 
 import assert from 'node:assert/strict'
 import type { SimProcess } from '../../../src/sim/process.ts'

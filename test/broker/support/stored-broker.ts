@@ -1,5 +1,5 @@
-// A whole broker without doors on a disk in memory: data directory, journal, log store. Opened as a process opens them,
-// and left as a killed process leaves them.
+// A broker without listeners on an in-memory disk, with a real data directory, journal and log
+// store. It starts through normal recovery and stops as if killed.
 
 import assert from 'node:assert/strict'
 import { fromHex } from '../../../src/base/bytes.ts'

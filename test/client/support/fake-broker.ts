@@ -1,5 +1,5 @@
-// A broker for the SDK's tests: everything in memory, nothing shared with the real one but the codecs. What goes wrong is
-// decided by whoever holds it.
+// An in-memory broker for SDK tests, with fault injection. It shares only the codecs with the real
+// broker.
 
 import assert from 'node:assert/strict'
 import { toHex } from '../../../src/base/bytes.ts'

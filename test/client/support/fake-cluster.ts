@@ -1,12 +1,12 @@
-// Several fake brokers that share one truth: each partition's log, and the segments that it is made of, each with its
-// replicas. What a broker does follows from what it has heard of that truth, as in a real cluster:
+// Fake brokers that share the partition logs and the segments' replica sets. As in a real cluster,
+// each broker acts on its own, possibly stale, view of the segments:
 //
-//   truth    segment 0: [A B]   1: [B C]   2: [C A]
-//   A knows  segment 0: [A B]                          says that A leads, and takes nothing (it is fenced), until it hears
-//   C knows  all                                       leads
-//   B knows  segment 0, 1                              sends producers to itself, readers of segment 2 nowhere yet
+//   actual   segment 0: [A B]   1: [B C]   2: [C A]
+//   A knows  segment 0          names itself as leader, but is fenced and rejects writes
+//   C knows  all                leads
+//   B knows  segments 0, 1      names itself as leader; cannot redirect readers of segment 2
 //
-// Logs are committed as they are stored: what a real cluster does for that is not the client's matter.
+// Replication is not modelled: a batch is committed when it is stored.
 
 import assert from 'node:assert/strict'
 import { type NodeId, nodeId, topicId } from '../../../src/model/ids.ts'

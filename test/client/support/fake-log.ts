@@ -1,5 +1,4 @@
-// What the fake broker keeps: topics, the batches of their partitions, and the memory of producers, PROTOCOLS §8 at its
-// plainest.
+// The fake broker's state: topics, batches per partition, and producer state for deduplication.
 
 import type { ErrorCode } from '../../../src/base/errors.ts'
 import type { TopicId } from '../../../src/model/ids.ts'

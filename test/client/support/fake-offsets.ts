@@ -1,4 +1,4 @@
-// What a fake broker answers to LIST_OFFSETS and RESUME_SEARCH.
+// The fake broker's handlers for LIST_OFFSETS and RESUME_SEARCH.
 
 import { readRecords } from '../../../src/model/batch/decode.ts'
 import {

@@ -1,5 +1,5 @@
-// What a fake broker may do with a partition, and what it tells of the topic. The broker of most tests is alone and leads
-// everything; those of a cluster (fake-cluster.ts) know only what they have heard.
+// A fake broker's role for each partition, and the topic metadata that it reports. A single broker
+// leads everything; brokers in fake-cluster.ts may have stale views.
 
 import type { ErrorCode } from '../../../src/base/errors.ts'
 import type { DescribeClusterResponse } from '../../../src/model/cluster-admin.ts'

@@ -1,4 +1,4 @@
-// The smallest twins of the other ports that storage needs: time that the test moves, seeded chance, lines kept.
+// Minimal fake ports for storage tests: a manual clock, seeded randomness and a recording logger.
 
 import { prng } from '../../../src/base/prng.ts'
 import type { Clock } from '../../../src/ports/clock.ts'

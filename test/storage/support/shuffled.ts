@@ -1,4 +1,4 @@
-// Operations of a simulated disk that wait at the same time, ended in any order, without a clock.
+// Completes concurrent operations of a simulated disk in random order, without a clock.
 
 import { prng } from '../../../src/base/prng.ts'
 

@@ -1,4 +1,4 @@
-// Brokers' links on a simulated network: nodes that send one another numbered messages and keep what comes.
+// Control links on a simulated network. Nodes exchange numbered messages and record what arrives.
 
 import assert from 'node:assert/strict'
 import { ControlTransport } from '../../../../src/broker/transport/control/control-transport.ts'

@@ -1,6 +1,6 @@
-// Brokers' data links on a simulated network. What is done with them here is the least that replication does: a leader opens a
-// channel for each segment, the follower says which entry it wants next, entries follow one another from there, and how far
-// they have come is told back. So each entry has to come exactly once, whatever happens to connections.
+// Data links on a simulated network, with minimal replication: the leader opens a channel per
+// segment, the follower names its next entry, and entries are sent in order and acknowledged. Each
+// entry must arrive exactly once despite connection failures.
 
 import assert from 'node:assert/strict'
 import { equalBytes } from '../../../../src/base/bytes.ts'
