@@ -53,7 +53,7 @@ export interface CompactionProgress {
    * than `min_compaction_lag_ms`.
    */
   readonly phase: (typeof COMPACTION_PHASES)[number]
-  /** What the running jobs have read, and will read at most. */
+  /** The amount that running jobs have read so far, and its upper bound. */
   readonly bytesRead: number
   readonly bytesTotal: number
   /** The size of one copy of the topic's sealed segments. */

@@ -4,7 +4,7 @@ import type { Mutation } from './storage.ts'
 
 export const CLUSTER_MUTATIONS: readonly Mutation[] = [
   {
-    name: 'describe from the own copy without asking the leader',
+    name: 'describe from the local copy without asking the leader',
     file: 'src/broker/metadata/shards/shards.js',
     find: 'return this.reads.readBarrier(shard);',
     replace: 'return Promise.resolve();',
@@ -80,7 +80,7 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
     replace: '',
   },
   {
-    name: 'do not write the entries behind a snapshot again',
+    name: 'do not rewrite the entries after a snapshot',
     file: 'src/broker/metadata/shards/raft-replica.js',
     find: 'this.append(rest);\n            return',
     replace: 'return',

@@ -15,7 +15,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     },
   },
   {
-    name: 'take those for gone who have not come yet',
+    name: 'treat brokers that have not joined yet as dead',
     file: 'src/broker/metadata/shards/shard-rebalancer.js',
     find: "this.registryLoaded !== 'yes' || this.isAwaitingBrokers(now)",
     replace: "this.registryLoaded !== 'yes'",
@@ -27,7 +27,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     replace: '',
   },
   {
-    name: 'leave the removed where they are',
+    name: 'keep removed brokers in their shards',
     file: 'src/broker/metadata/shards/shard-rebalancer.js',
     find: "gone: (node) => (nodes.get(node)?.role ?? 'member') !== 'member',",
     replace: 'gone: () => false,',
@@ -38,7 +38,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     },
   },
   {
-    name: 'never look for the dead again',
+    name: 'never contact dead brokers again',
     file: 'src/core/swim/probing.js',
     find: 'if (host.now < known.probeAt)',
     replace: 'if (true)',

@@ -47,7 +47,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
     replace: 'const values = [...members.voters, ...members.learners].map(valueOf)',
   },
   {
-    name: 'change membership before an entry of the own term',
+    name: 'change membership before an entry of the current term',
     file: 'src/core/raft/leading.js',
     find: "if (!this.termBegun)\n            return 'term-not-begun';",
     replace: '',
@@ -118,7 +118,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
     replace: 'if (false) {',
   },
   {
-    name: 'read before an entry of the own term has committed',
+    name: 'read before an entry of the current term has committed',
     file: 'src/core/raft/leading.js',
     find: 'if (this.termBegun && this.holdsLease(this.host.now)) {',
     replace: 'if (this.holdsLease(this.host.now)) {',

@@ -82,7 +82,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     find: 'if (held === undefined || held.answer.boot >= boot)\n            return;',
     replace: 'return;',
   },
-  ofSegments('guess the end when nobody answers'),
+  ofSegments('guess the end when no replica responds'),
   // Ends.
   {
     name: 'seal below a reported high watermark',
@@ -99,7 +99,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     replace: '[await stored[0]]',
   },
   {
-    name: 'take a staged segment for committed',
+    name: 'treat a staged segment as committed',
     judge: REPLICATION,
     file: 'src/broker/staging/stager.js',
     find: 'job.outcome = await this.outcome(job);',
@@ -128,7 +128,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   },
   // Clocks.
   {
-    name: 'tell the age of records by the own wall clock',
+    name: 'base retention on the local wall clock',
     judge: REPLICATION,
     file: 'src/broker/common/wall-clocks.js',
     find: 'return medians([...others, this.ports.clock.wall()])[0];',

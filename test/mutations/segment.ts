@@ -36,7 +36,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     replace: 'if (entryNumber < next) {',
   },
   {
-    name: 'take entries behind a fence',
+    name: 'accept entries after a fence',
     file: 'src/core/segment/follower.js',
     find: 'if (fencedAt !== undefined)\n            return { refuse: `the',
     replace: 'if (false)\n            return { refuse: `the',
@@ -115,7 +115,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     },
   },
   {
-    name: 'guess the end when nobody answers',
+    name: 'guess the end when no replica responds',
     file: 'src/core/segment/fencing.js',
     find: 'if (end < 0)\n            return undefined;',
     replace: 'if (end < 0)\n            return { end: 0, holders: [...this.replicas] };',
@@ -138,7 +138,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     replace: 'if (job.outcome !== undefined)',
   },
   {
-    name: 'take a staged segment for committed',
+    name: 'treat a staged segment as committed',
     file: 'test/core/segment/judge/staging.js',
     find: 'job.report(outcome);',
     replace:

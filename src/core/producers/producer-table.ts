@@ -284,7 +284,7 @@ function beginning(id: number, firstSequence: number, greatestExpired: number): 
   return id <= greatestExpired ? 'UNKNOWN_PRODUCER_ID' : 'OUT_OF_ORDER_SEQUENCE'
 }
 
-/** The next sequence after what is committed; there is a window whenever there is an epoch. */
+/** The sequence after the last committed batch. A producer with an epoch always has a window. */
 function committedNext(producer: Producer): number {
   const last = producer.window[(producer.windowCount - 1) * WINDOW_STRIDE + 1] as number
   return (last + 1) & SEQUENCE_MASK

@@ -6,7 +6,7 @@
 //                          └ read by consumers
 //
 //   taking ── fence() ──> fencing ── fenceDurable() ──> fenced ── seal ──> sealed
-//                         nothing is taken from now on, for ever
+//                         all later appends are rejected
 //
 // The fence is a WAL record. Once it is durable, the follower responds with the number of entries
 // before it and never acknowledges more. The coordinator can therefore rely on that response even

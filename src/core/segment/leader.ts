@@ -9,7 +9,7 @@
 //      │                                 └── some have failed ──┤ CancelEnd of the attempt given commits
 //      └──────────────────────────────────── none has ──────────┘ (the leader itself asks for it only then)
 //
-//   from each of them: a fence ──> fenced, for ever                                 a seal ──> ended
+//   from any state:    a fence ──> fenced (final)                                   a seal ──> ended
 //
 // The end reported to the coordinator covers every appended entry. It may commit at any time, so a
 // frozen leader neither appends nor advances the high watermark. Only the metadata log unfreezes

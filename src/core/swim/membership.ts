@@ -5,7 +5,7 @@
 //       ^ ^                        |                                            |
 //       | └──refutes: incarnation──┘                                            |
 //       └────refutes, or restarts───────────────────────────────────────────────┘
-//       any ──says so itself──> left ──long ago──> forgotten
+//       any ──announces leave──> left ──timeout──> forgotten
 //
 // The suspicion time-out starts long, since a single accuser may itself be faulty, and shrinks with
 // independent confirmations (Lifeguard):

@@ -255,9 +255,9 @@ export class Swim implements SwimHost {
   }
 
   private get gossipDue(): number {
-    const somebody = this.table.liveCount > 1
+    const hasPeers = this.table.liveCount > 1
     const waiting = this.gracefulLeave !== undefined || this.gossip.waiting
-    return waiting && somebody ? this.gossipAt : Number.POSITIVE_INFINITY
+    return waiting && hasPeers ? this.gossipAt : Number.POSITIVE_INFINITY
   }
 
   private sendGossip(): void {

@@ -267,7 +267,7 @@ export class SimConnection implements Connection {
 
   private receive(chunk: Uint8Array): void {
     if (this.state === 'closed') {
-      // What reaches a closed end is answered with a reset.
+      // Data that arrives at a closed socket triggers a reset.
       this.sendReset()
       return
     }

@@ -74,7 +74,7 @@ export interface Journal {
   saveSnapshot(shard: number, state: Uint8Array, position: number): Promise<void>
   /** Size of the shard's records that no snapshot covers. */
   bytesSinceSnapshot(shard: number): number
-  /** What the next record's position will be. */
+  /** The position of the next record. */
   readonly nextPosition: number
   /** The shard with the oldest uncovered record, if any. Its snapshot would free the most log. */
   readonly oldestPinningShard: number | undefined
