@@ -12,7 +12,6 @@ import { assert } from '../base/assert.ts'
 import { EastGuardError } from '../base/errors.ts'
 import type { Entry } from '../model/entry.ts'
 import type { TopicId } from '../model/ids.ts'
-import { LATENCY_BUCKETS_SECONDS } from '../model/monitoring.ts'
 import { keyText, type SegmentKey } from '../model/segment-key.ts'
 import type { Clock, Timer } from '../ports/clock.ts'
 import { type Disk, DiskError, type DiskFault } from '../ports/disk.ts'
@@ -56,6 +55,7 @@ import type {
 import { encodeSegmentEnd } from './wal/control.ts'
 import { beginDataWal, type DataWal } from './wal/data-wal.ts'
 import { recoverLog } from './wal/recover.ts'
+import { syncObserver } from './wal/sync-metric.ts'
 import type { LogIdentity } from './wal/types.ts'
 
 export const WAL_DIR = 'wal'
@@ -169,11 +169,6 @@ class Store implements LogStore {
     await rememberDamage(recovery, recovered)
     await this.inventory.begin(unsealed, expected.segments, found.endLsn)
     for (const segment of recovered.values()) this.segments.set(segment)
-    const syncs = this.env.metrics?.histogram(
-      'eastguard_wal_sync_seconds',
-      'Time to write and sync a group commit',
-      LATENCY_BUCKETS_SECONDS,
-    )
     this.wal = await beginDataWal(found, {
       disk,
       clock: this.env.clock,
@@ -183,7 +178,7 @@ class Store implements LogStore {
       fileBytes: this.env.options.walFileBytes,
       identity: this.env.identity,
       onSpace: () => this.roomAgain(),
-      onSynced: (ms) => syncs?.observe(ms / 1000),
+      onSynced: syncObserver(this.env.metrics),
       onRotated: () => {
         if (this.wal !== undefined) this.engine.onWalRotated()
       },

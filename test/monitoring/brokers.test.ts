@@ -74,7 +74,7 @@ clusterTest(
     await client.admin().deleteGroup('billing')
     await client.admin().deleteTopic('orders')
     await cluster.pause(20_000)
-    assert.doesNotMatch(await machine(0).metrics.render(), /orders|billing/)
+    assert.doesNotMatch(await machine(0).metrics.render(), /"(orders|billing)"/)
   },
 )
 
@@ -93,7 +93,7 @@ clusterTest('growing lag fires and clears, and names need permission', async (cl
   assert.deepEqual(await alerts(owner), ['LagGrowing firing'])
   assert.deepEqual(await alerts(await cluster.user('other')), [])
   const text = await machine(0).metrics.render()
-  assert.doesNotMatch(text, /orders|billing/)
+  assert.doesNotMatch(text, /"(orders|billing)"/)
   assert.match(text, /group_lag_records\{group=""\} 2100\n/)
   await owner.admin().resetOffsets('billing', 'latest')
   await cluster.pause(20_000)

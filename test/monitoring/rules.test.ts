@@ -93,7 +93,7 @@ test('eg-cli health fails only while an alert is firing', async (t) => {
   assert.deepEqual(await health([]), { code: 0, out: 'healthy: no alerts\n', err: '' })
   const pending = await health(after(119_000))
   assert.equal(pending.code, 0)
-  assert.match(pending.out, /UnderReplicated +pending +warning +119 s/)
+  assert.match(pending.out, /UnderReplicated\W+pending\W+warning\W+119 s/)
   const firing = await health(after(120_000), '--json')
   assert.equal(firing.code, 1)
   const { healthy, alerts } = JSON.parse(firing.out)

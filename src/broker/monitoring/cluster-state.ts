@@ -1,9 +1,9 @@
 // This broker's view of cluster health. Computing it visits every range, so it is reused until the
 // metadata, the brokers or the coordinators' reports change.
 
-import { segmentsHeld } from '../../core/metadata/segments-held.ts'
 import type { DescribeClusterResponse } from '../../model/cluster-admin.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { segmentsHeld } from '../../model/segments-held.ts'
 import type { LogStore } from '../../storage/types.ts'
 import { describeCluster } from '../admin/describe-cluster.ts'
 import type { BrokerOptions } from '../common/options.ts'

@@ -1,6 +1,6 @@
 // What a draining or removed broker has left to hand over.
 
-import type { NodeId } from '../../model/ids.ts'
+import type { NodeId } from './ids.ts'
 
 interface Segment {
   readonly replicas: readonly NodeId[]
