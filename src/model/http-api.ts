@@ -1,5 +1,7 @@
 // The JSON bodies of the HTTP API, shared by the listener and the web console.
 
+import type { Alert, BrokerSample } from './monitoring.ts'
+
 /** Text if the bytes are valid UTF-8, otherwise base64. */
 export type JsonBytes = string | { readonly base64: string } | null
 
@@ -35,6 +37,15 @@ export interface ApiCluster {
   readonly unavailable: number
   readonly issues: readonly { topic: string; range: number; kind: string; why: string }[]
   readonly brokers: readonly ApiBroker[]
+}
+
+export interface ApiAlerts {
+  readonly alerts: readonly Alert[]
+}
+
+export interface ApiTraffic {
+  readonly latencyBucketsSeconds: readonly number[]
+  readonly brokers: readonly (Omit<BrokerSample, 'nodeId'> & { readonly nodeId: string })[]
 }
 
 export interface ApiList<Item> {

@@ -1,12 +1,15 @@
-// Cluster health and the list of brokers.
+// Cluster health, alerts, traffic and brokers.
 
 import type { VNode } from 'preact'
-import type { ApiBroker, ApiCluster } from '../../model/http-api.ts'
-import { bytes, count } from '../format.ts'
-import { usePoll } from '../hooks.ts'
-import { Badge, Card, Header, PollStatus, Stats } from '../ui/layout.tsx'
+import { useMemo } from 'preact/hooks'
+import type { ApiAlerts, ApiBroker, ApiCluster, ApiTraffic } from '../../model/http-api.ts'
+import { bytes, count, duration, sentence } from '../format.ts'
+import { useHistory, usePoll } from '../hooks.ts'
+import { Badge, Card, Failure, Header, PollStatus, Stats } from '../ui/layout.tsx'
+import { Plot } from '../ui/plot.tsx'
 import { Table } from '../ui/table.tsx'
 import { TopicLink } from './topics.tsx'
+import { ratesBetween } from './traffic-rates.ts'
 
 const isAlive = ({ state }: ApiBroker): boolean => state === 'alive'
 
@@ -15,6 +18,56 @@ function healthOf(cluster: ApiCluster, hasWarnings: boolean): VNode {
     return <Badge tone="bad">Data unavailable</Badge>
   if (cluster.underReplicated > 0 || hasWarnings) return <Badge tone="warn">Degraded</Badge>
   return <Badge tone="good">Healthy</Badge>
+}
+
+function Alerts({ alerts }: ApiAlerts): VNode {
+  return (
+    <Card title="Alerts">
+      <Table
+        rows={alerts}
+        numeric={['For']}
+        columns={{
+          Alert: ({ name }) => <strong>{name}</strong>,
+          State: ({ state, severity }) => (
+            <Badge tone={state === 'pending' ? 'muted' : severity === 'critical' ? 'bad' : 'warn'}>
+              {state}
+            </Badge>
+          ),
+          Details: ({ message, hint }) => (
+            <>
+              {sentence(message)} <span class="muted">{sentence(hint)}</span>
+            </>
+          ),
+          For: ({ activeMs }) => duration(activeMs),
+        }}
+      />
+    </Card>
+  )
+}
+
+function Traffic(): VNode {
+  const samples = useHistory(usePoll<ApiTraffic>('cluster/traffic').data, (sample) => sample)
+  const { throughput, latency } = useMemo(() => {
+    const rates = samples.map(({ atMs, value }, i) => ({
+      atMs,
+      ...ratesBetween(samples[i - 1]?.value, value),
+    }))
+    return {
+      throughput: rates.map(({ atMs, throughput: value }) => ({ atMs, value })),
+      latency: rates.map(({ atMs, latency: value }) => ({ atMs, value })),
+    }
+  }, [samples])
+  return (
+    <div class="plots">
+      <Plot
+        title="Throughput"
+        series={['Written', 'Read']}
+        points={throughput}
+        format={(rate) => `${bytes(rate)}/s`}
+      />
+      <Plot title="Produce latency" series={['p50', 'p99']} points={latency} format={duration} />
+    </div>
+  )
 }
 
 function Brokers({ brokers }: { brokers: readonly ApiBroker[] }): VNode {
@@ -49,10 +102,14 @@ function Brokers({ brokers }: { brokers: readonly ApiBroker[] }): VNode {
 
 export function ClusterPage(): VNode {
   const polled = usePoll<ApiCluster>('cluster')
+  const alerting = usePoll<ApiAlerts>('cluster/alerts', 5000)
+  const alerts = alerting.data?.alerts ?? []
   const cluster = polled.data
   if (cluster === undefined) return <PollStatus of={polled} />
   const brokers = cluster.brokers.filter(({ role }) => role !== 'removed')
-  const hasWarnings = brokers.some((broker) => !isAlive(broker) || broker.diskFull)
+  const hasWarnings =
+    alerts.some(({ state }) => state === 'firing') ||
+    brokers.some((broker) => !isAlive(broker) || broker.diskFull)
   return (
     <>
       <Header title="Cluster" note={`${cluster.clusterId} · version ${cluster.version}`}>
@@ -66,11 +123,14 @@ export function ClusterPage(): VNode {
           'Brokers alive': `${brokers.filter(isAlive).length} of ${brokers.length}`,
           'Shards with a leader': `${cluster.shardsLed} of ${cluster.shards}`,
           Topics: count(cluster.topics),
-          Ranges: count(cluster.ranges),
+          'Active ranges': count(cluster.ranges),
           'Under-replicated': count(cluster.underReplicated),
           Unavailable: count(cluster.unavailable),
         }}
       />
+      {!polled.error && <Failure error={alerting.error}>Alerts may be missing.</Failure>}
+      {alerts.length > 0 && <Alerts alerts={alerts} />}
+      <Traffic />
       <Brokers brokers={brokers} />
       {cluster.issues.length > 0 && (
         <Card title="Unhealthy ranges">

@@ -13,9 +13,11 @@ const percent = (share: number): string => `${share * 100}%`
 const keyOf = ({ range, segment }: Pick<Block, 'range' | 'segment'>): string =>
   `${range.range}/${segment.segment}`
 
-/** The golden angle keeps the colours of any number of brokers apart. */
+/** No red, which would look like a failure. */
+const HUES = [350, 260, 310, 175, 85, 220, 135, 285]
+
 function hueOf(broker: ApiBroker | undefined): { '--hue': number } {
-  return { '--hue': (122 + (broker?.nodeNumber ?? 0) * 137.5) % 360 }
+  return { '--hue': HUES[(broker?.nodeNumber ?? 0) % HUES.length] ?? 0 }
 }
 
 function originOf({ parents }: ApiRange): string {

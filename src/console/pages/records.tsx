@@ -53,7 +53,7 @@ function Value({ record: { key, value, headers } }: { record: ApiRecord }): VNod
 function searchOf(form: HTMLFormElement, isLive: boolean): Search {
   const data = new FormData(form)
   const field: Fields = (name) => (data.get(name) as string | null) ?? ''
-  const query = { partition: field('partition'), contains: field('contains') }
+  const query = { partition: field('partition'), contains: field('filter') }
   const from = positionOf(field('start'), field('at'))
   if (isLive) return { mode: 'live', query }
   if (from === 'latest') return { mode: 'latest', query: { ...query, last: RECORDS_MAX } }
@@ -80,7 +80,7 @@ export function Records({ name }: { name: string }): VNode {
         <PositionFields label="Start at" first="latest" />
         <label class="wide">
           Key or value contains
-          <input name="contains" type="search" maxLength={200} />
+          <input name="filter" type="search" maxLength={200} />
         </label>
         <button type="submit">Search</button>
         <button

@@ -17,6 +17,11 @@ interface ActionProps extends Parent {
   readonly review: (field: Fields) => Plan | Promise<Plan>
 }
 
+/** A double click on Review must not also confirm. */
+function ignoreSecondClick(event: MouseEvent): void {
+  if (event.detail > 1) event.preventDefault()
+}
+
 function Dialog({
   title,
   review,
@@ -63,7 +68,7 @@ function Dialog({
             </button>
           )}
           {!result && (
-            <button type="submit" class="primary" aria-disabled={busy}>
+            <button type="submit" class="primary" aria-disabled={busy} onClick={ignoreSecondClick}>
               {plan ? 'Confirm' : 'Review'}
             </button>
           )}

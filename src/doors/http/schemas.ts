@@ -51,6 +51,37 @@ export const CLUSTER: z.ZodType<Api.ApiCluster> = z.object({
   ),
 })
 
+export const ALERTS: z.ZodType<Api.ApiAlerts> = z.object({
+  alerts: z.array(
+    z.object({
+      name: text,
+      severity: z.enum(['warning', 'critical']),
+      state: z.enum(['pending', 'firing']),
+      scope: z.enum(['cluster', 'broker', 'group']),
+      subject: text,
+      message: text,
+      hint: text,
+      activeMs: z.number(),
+    }),
+  ),
+})
+
+export const TRAFFIC: z.ZodType<Api.ApiTraffic> = z.object({
+  latencyBucketsSeconds: z.array(z.number()),
+  brokers: z.array(
+    z.object({
+      nodeId: text,
+      boot: int.describe('Totals restart when this changes.'),
+      timeMs: z.number(),
+      producedRecords: int,
+      producedBytes: int,
+      consumedRecords: int,
+      consumedBytes: int,
+      produceLatency: z.array(int).describe('Batches per bucket, followed by the slower ones.'),
+    }),
+  ),
+})
+
 const topicSummary = z.object({
   name: text,
   partitions: int,

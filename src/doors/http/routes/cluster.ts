@@ -1,8 +1,9 @@
 // The cluster's state and the caller's identity.
 
 import * as z from 'zod'
+import { LATENCY_BUCKETS_SECONDS } from '../../../model/monitoring.ts'
 import { jsonRoute, type Route } from '../route.ts'
-import { CLUSTER } from '../schemas.ts'
+import { ALERTS, CLUSTER, TRAFFIC } from '../schemas.ts'
 
 export const CLUSTER_ROUTES: readonly Route[] = [
   jsonRoute(
@@ -39,5 +40,28 @@ export const CLUSTER_ROUTES: readonly Route[] = [
       response: z.object({ auth: z.string(), user: z.string(), method: z.string() }),
     },
     ({ api, context }) => api.access.whoami(context),
+  ),
+  jsonRoute(
+    {
+      id: 'listAlerts',
+      method: 'GET',
+      path: '/v1/cluster/alerts',
+      summary: 'List pending and firing alerts',
+      response: ALERTS,
+    },
+    async ({ api, context }) => ({ alerts: await api.cluster.alerts(context) }),
+  ),
+  jsonRoute(
+    {
+      id: 'sampleTraffic',
+      method: 'GET',
+      path: '/v1/cluster/traffic',
+      summary: 'Read the running totals of each broker that responds',
+      response: TRAFFIC,
+    },
+    async ({ api, context }) => ({
+      latencyBucketsSeconds: LATENCY_BUCKETS_SECONDS,
+      brokers: await api.cluster.sample(context),
+    }),
   ),
 ]
