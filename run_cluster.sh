@@ -196,6 +196,7 @@ launch() {
     exec ${prefix[@]+"${prefix[@]}"} node "$server" server --data-dir "$dir/broker-$n" \
       --client-port "$(client_of "$n")" --cluster-port "$(cluster_of "$n")" --data-port "$(data_of "$n")" --http-port "$(http_of "$n")" \
       --kafka-port "$(<"$dir/broker-$n.kafka")" --walrus-port "$walrus" \
+      --http-api true \
       --display-name "broker-$n" --host-label "broker-$n" --join-seed-nodes "$seeds" \
       </dev/null >>"$(log_of "$n")" 2>&1
   ) &
@@ -344,6 +345,7 @@ Lose a broker, get it back, add one:
   bash run_cluster.sh start 2
   bash run_cluster.sh add
 
+Console: http://127.0.0.1:$http_port/
 Health:  http://127.0.0.1:$http_port/readyz     logs: bash run_cluster.sh logs     stop: bash run_cluster.sh stop
 TEXT
 }

@@ -4,7 +4,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { sep } from 'node:path'
 
-const SLOW_FOLDER = /^(cluster|compat|docs|faults|package|sim|torture)\//
+const SLOW_FOLDER = /^(cluster|compat|console|docs|faults|package|sim|torture)\//
 const STARTS_PROCESSES = /from '.*(child_process|broker-process|faulty-broker|local-cluster)/
 
 export function filesEndingIn(suffix: string): string[] {
