@@ -2,6 +2,7 @@
 // deadline and reads again. An error in one partition does not affect the others.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { recordCount } from '../../model/batch/header.ts'
 import type { Entry } from '../../model/entry.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import { toEastGuardError } from '../common/errors.ts'
@@ -133,21 +134,26 @@ export class Fetch implements Watcher {
     for (const { cursor, maxBytes } of this.parts) {
       const most = Math.min(maxBytes, this.limits.maxBytes - bytes)
       let one = await this.readOne(cursor, most)
-      if (!(cursor instanceof EastGuardError) && this.wantsMore(one, bytes)) {
+      if (!(cursor instanceof EastGuardError) && this.wantsMore(one, bytes, cursor.offset)) {
         const more = await this.readOn(cursor, one, bytes, most)
         one = more.partition
         blocked ||= more.blocked
       }
-      bytes += bytesOf(one.entries)
+      // Empty batches do not end the wait, or a client that ignores them would poll in a loop.
+      if (one.entries.some(({ batch }) => recordCount(batch) > 0)) bytes += bytesOf(one.entries)
       if (one.error !== undefined) blocked = true
       partitions.push(one)
     }
     return { partitions, bytes, blocked }
   }
 
-  private wantsMore({ entries, highWatermark }: FetchedPartition, otherBytes: number): boolean {
+  private wantsMore(
+    { entries, highWatermark }: FetchedPartition,
+    otherBytes: number,
+    offset: number,
+  ): boolean {
     if (this.completed || entries.length === 0 || endOf(entries) >= highWatermark) return false
-    return otherBytes + bytesOf(entries) < this.limits.minBytes
+    return otherBytes + bytesOf(entries) < this.limits.minBytes || mayLackRecords(entries, offset)
   }
 
   /**
@@ -163,13 +169,14 @@ export class Fetch implements Watcher {
     const { offset } = cursor
     let partition = first
     let blocked = false
-    while (this.wantsMore(partition, otherBytes)) {
+    while (this.wantsMore(partition, otherBytes, offset)) {
       const held = bytesOf(partition.entries)
+      const needsRecord = mayLackRecords(partition.entries, offset)
       cursor.advance(partition.entries)
-      const { entries, error } = await this.readOne(cursor, maxBytes - held)
+      const { entries, error } = await this.readOne(cursor, needsRecord ? 1 : maxBytes - held)
       const total = held + bytesOf(entries)
       blocked = error !== undefined || otherBytes + total > this.limits.maxBytes
-      if (entries.length === 0 || total > maxBytes) break
+      if (entries.length === 0 || (total > maxBytes && !needsRecord)) break
       partition = withEntries(cursor, partition.highWatermark, partition.entries.concat(entries))
     }
     // A waiting fetch holds no records; it reads them again when it wakes.
@@ -219,4 +226,15 @@ function bytesOf(entries: readonly Entry[]): number {
 
 function failure(error: EastGuardError, highWatermark: number, logStart: number): FetchedPartition {
   return { error, highWatermark, logStart, entries: NOTHING }
+}
+
+/**
+ * Whether compaction may have removed all of the entries' records from `offset` on. Some clients,
+ * such as kafkajs, advance only by the records that they receive.
+ */
+function mayLackRecords(entries: readonly Entry[], offset: number): boolean {
+  return entries.every((entry) => {
+    const records = recordCount(entry.batch)
+    return records === 0 || (records < entry.recordCount && entry.baseOffset < offset)
+  })
 }

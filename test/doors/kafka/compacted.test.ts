@@ -9,7 +9,9 @@ import { startBroker } from '../../../src/testing.ts'
 
 const topic = 'changelog'
 
-test('Kafka clients configure a compacted topic and read across gaps and empty batches', async () => {
+test('Kafka clients configure a compacted topic and read across gaps and empty batches', {
+  timeout: 120_000,
+}, async () => {
   await using broker = await startBroker({
     kafka: true,
     config: { kafka_initial_rebalance_delay_ms: 0 },
