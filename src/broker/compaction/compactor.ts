@@ -12,7 +12,6 @@ import type { Counter } from '../../ports/metrics.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions } from '../common/options.ts'
 import { isAlone } from '../maintenance/maintenance-scheduler.ts'
-import type { BrokerParts } from '../parts.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { ScrubPacer } from '../repair/scrub-pacer.ts'
@@ -67,7 +66,7 @@ export class Compactor {
 
   constructor(
     options: BrokerOptions,
-    parts: BrokerParts,
+    parts: Pick<JobDeps, 'metadata' | 'ports' | 'wallClocks'>,
     context: RangeContext,
     runtimes: TopicRuntimes,
     calls: PeerCalls,

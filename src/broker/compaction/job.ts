@@ -10,7 +10,9 @@ import type { NodeId } from '../../model/ids.ts'
 import { isCompacted } from '../../model/policy.ts'
 import { storageNumber } from '../../model/segment-key.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
-import type { BrokerParts } from '../parts.ts'
+import type { BrokerPorts } from '../common/options.ts'
+import type { WallClocks } from '../common/wall-clocks.ts'
+import type { MetadataLog } from '../metadata/types.ts'
 import type { ScrubPacer } from '../repair/scrub-pacer.ts'
 import type { PeerCalls } from '../routing/peer-calls.ts'
 import { PartitionCleaner } from './cleaner.ts'
@@ -32,7 +34,10 @@ import type { CompactionReplica } from './replica.ts'
 
 const BATCH_BYTES = 64 * 1024
 
-export interface JobDeps extends Pick<BrokerParts, 'metadata' | 'ports' | 'wallClocks'> {
+export interface JobDeps {
+  readonly metadata: MetadataLog
+  readonly ports: BrokerPorts
+  readonly wallClocks: WallClocks
   readonly calls: PeerCalls
   readonly pacer: ScrubPacer
   readonly replica: CompactionReplica
