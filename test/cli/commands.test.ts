@@ -264,7 +264,10 @@ test('a command that is missing or unknown is named, with those that there are',
     [['perf', 'help', 'nope'], /^USAGE: there is no command 'nope': use one of produce, consume\n/],
     [['perf', 'nope'], /^USAGE: unknown command 'nope'/],
     [['help', 'perf', 'nope'], /^USAGE: there is no command 'nope': use one of produce, consume\n/],
-    [['help', 'nope'], /^USAGE: there is no command 'nope': use one of create-topic, .*, perf\n/],
+    [
+      ['help', 'nope'],
+      /^USAGE: there is no command 'nope': use one of create-topic, .*, completion\n/,
+    ],
   ]
   for (const [words, wording] of groups) {
     const { code, out, err } = await rig.run(words)

@@ -1,0 +1,26 @@
+# From the repository root: docker build -f deploy/Dockerfile -t eastguard:local .
+FROM node:20-bookworm-slim AS build
+WORKDIR /opt/eastguard
+COPY package.json package-lock.json ./
+RUN npm ci --ignore-scripts
+COPY . .
+RUN npm run build && npm prune --omit=dev --ignore-scripts && rm -rf build/test build/bench
+
+FROM node:20-bookworm-slim
+WORKDIR /opt/eastguard
+COPY --from=build /opt/eastguard/package.json /opt/eastguard/LICENSE ./
+COPY --from=build /opt/eastguard/node_modules node_modules
+COPY --from=build /opt/eastguard/build build
+RUN chmod +x build/bin/*.js \
+  && ln -s /opt/eastguard/build/bin/eastguard.js /usr/local/bin/eastguard \
+  && ln -s /opt/eastguard/build/bin/eg-cli.js /usr/local/bin/eg-cli \
+  && install -d -o 1000 -g 1000 /var/lib/eastguard
+USER 1000:1000
+WORKDIR /var/lib/eastguard
+VOLUME /var/lib/eastguard
+ENV EASTGUARD_HOST=0.0.0.0
+ENV EASTGUARD_DATA_DIR=/var/lib/eastguard/data
+EXPOSE 2921 2922 2922/udp 2923 2924
+HEALTHCHECK --interval=10s --start-period=5m CMD ["node", "-e", "fetch(`http://127.0.0.1:${process.env.EASTGUARD_HTTP_PORT || 2924}/readyz`).then((r) => process.exit(r.ok ? 0 : 1))"]
+ENTRYPOINT ["eastguard"]
+CMD ["server"]

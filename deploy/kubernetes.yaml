@@ -1,0 +1,120 @@
+# Three brokers on three nodes. Set the image and create the Secret first: docs/operate/deploy.md.
+apiVersion: v1
+kind: Service
+metadata:
+  name: eastguard-brokers
+spec:
+  clusterIP: None
+  # Brokers must find each other before any of them is ready.
+  publishNotReadyAddresses: true
+  selector: { app.kubernetes.io/name: eastguard }
+  ports:
+    - { name: cluster, port: 2922 }
+    - { name: http, port: 2924 }
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: eastguard
+spec:
+  selector: { app.kubernetes.io/name: eastguard }
+  ports:
+    - { name: client, port: 2921 }
+    - { name: kafka, port: 9092 }
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: eastguard
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: { app.kubernetes.io/name: eastguard }
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: eastguard
+spec:
+  serviceName: eastguard-brokers
+  replicas: 3
+  # No broker becomes ready alone, so an ordered start would never finish.
+  podManagementPolicy: Parallel
+  # Time for a restarted broker to catch up before an update stops the next one.
+  minReadySeconds: 60
+  selector:
+    matchLabels: { app.kubernetes.io/name: eastguard }
+  template:
+    metadata:
+      labels: { app.kubernetes.io/name: eastguard }
+    spec:
+      terminationGracePeriodSeconds: 60
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      securityContext:
+        runAsNonRoot: true
+        fsGroup: 1000
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: { type: RuntimeDefault }
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: { app.kubernetes.io/name: eastguard }
+      containers:
+        - name: broker
+          image: eastguard:local
+          env:
+            - name: POD
+              valueFrom: { fieldRef: { fieldPath: metadata.name } }
+            - name: NAMESPACE
+              valueFrom: { fieldRef: { fieldPath: metadata.namespace } }
+            - name: DOMAIN
+              value: eastguard-brokers.$(NAMESPACE).svc
+            - name: EASTGUARD_HOST_LABEL
+              valueFrom: { fieldRef: { fieldPath: spec.nodeName } }
+            - name: EASTGUARD_ADVERTISE_HOST
+              value: $(POD).$(DOMAIN)
+            - name: EASTGUARD_JOIN_SEED_NODES
+              value: eastguard-0.$(DOMAIN):2922,eastguard-1.$(DOMAIN):2922,eastguard-2.$(DOMAIN):2922
+            - { name: EASTGUARD_KAFKA_PORT, value: "9092" }
+            - { name: EASTGUARD_AUTH, value: required }
+            - { name: EASTGUARD_ADMIN_PASSWORD_FILE, value: /etc/eastguard/admin-password }
+            - { name: EASTGUARD_CLUSTER_KEY_FILE, value: /etc/eastguard/cluster-key }
+          ports:
+            - { name: client, containerPort: 2921 }
+            - { name: cluster, containerPort: 2922 }
+            - { name: gossip, containerPort: 2922, protocol: UDP }
+            - { name: data, containerPort: 2923 }
+            - { name: http, containerPort: 2924 }
+            - { name: kafka, containerPort: 9092 }
+          # /healthz responds during recovery, so a long start needs no startup probe.
+          livenessProbe:
+            httpGet: { path: /healthz, port: http }
+            timeoutSeconds: 5
+            failureThreshold: 6
+          readinessProbe:
+            httpGet: { path: /readyz, port: http }
+            periodSeconds: 5
+            timeoutSeconds: 5
+          resources:
+            requests: { cpu: "2", memory: 4Gi }
+            limits: { memory: 4Gi }
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: { drop: [ALL] }
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/eastguard }
+            - { name: secrets, mountPath: /etc/eastguard, readOnly: true }
+      volumes:
+        - name: secrets
+          secret: { secretName: eastguard }
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: { storage: 100Gi }
