@@ -1,4 +1,4 @@
-// npm run bench -- append|tiny|replicated|platform|failover|elastic|compaction|sharing|tail|catchup|metadata|sdk|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
+// npm run bench -- append|tiny|replicated|platform|failover|elastic|groups|compaction|sharing|tail|catchup|metadata|sdk|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
 // npm run bench -- peers [--help]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
@@ -8,6 +8,7 @@ import { catchup } from './cases/catchup.ts'
 import { compaction } from './cases/compaction.ts'
 import { elastic } from './cases/elastic.ts'
 import { failover } from './cases/failover.ts'
+import { groups } from './cases/groups.ts'
 import { metadata } from './cases/metadata.ts'
 import { peers } from './cases/peers.ts'
 import { platform } from './cases/platform.ts'
@@ -29,6 +30,7 @@ const CASES: Readonly<
   platform,
   failover,
   elastic,
+  groups,
   compaction,
   sharing,
   tail,
@@ -57,7 +59,7 @@ const program = new Command('bench')
   .addOption(
     new Option(
       '--brokers <n>',
-      'of how many brokers the cluster is, in tail, catchup, metadata, tls, auth and failover',
+      'of how many brokers the cluster is, in tail, catchup, metadata, groups, tls, auth and failover',
     )
       .default(1)
       .argParser(brokerCount),
