@@ -1,11 +1,12 @@
-// Drops the empty segments that restarts and rebalancing leave in an idle range. Segment numbers
-// are consecutive, so only those at the start of a range can go.
+// Drops the empty segments that restarts and rebalancing leave in an idle range.
 
+import { redundantSegments } from '../../core/metadata/empty-segments.ts'
+import { lastSegment } from '../../core/metadata/topic.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { RangeContext } from '../range/context.ts'
 
 /** Empty segments are dropped in batches of at least this many. */
-const BATCH_MIN = 8
+const BATCH_MIN = 7
 
 /**
  * Handles the ranges that this broker leads. `allBrokersUp` guards a segment that was force-ended
@@ -13,15 +14,13 @@ const BATCH_MIN = 8
  */
 export async function dropEmptySegments(
   { metadata, nodeId }: Pick<RangeContext, 'metadata' | 'nodeId'>,
-  { topicId, active, ranges }: Topic,
+  { topicId, active }: Topic,
   allBrokersUp: () => boolean,
 ): Promise<void> {
-  for (const { range, segments, parents } of active) {
-    if (segments.at(-1)?.replicas[0] !== nodeId) continue
-    const count = segments.findIndex(({ endEntry, digest }) => endEntry !== 0 || digest === '')
-    const belowSegment = segments[count]?.segment
-    if (count < BATCH_MIN || belowSegment === undefined) continue
-    if (ranges.some((one) => parents.includes(one.range)) || !allBrokersUp()) continue
-    await metadata.propose({ kind: 'DropSegments', topicId, range, belowSegment })
+  for (const range of active) {
+    const { replicas, segment: belowSegment } = lastSegment(range)
+    if (replicas[0] !== nodeId) continue
+    if (redundantSegments(range).length < BATCH_MIN || !allBrokersUp()) continue
+    await metadata.propose({ kind: 'DropEmptySegments', topicId, range: range.range, belowSegment })
   }
 }

@@ -135,7 +135,9 @@ export class StorageGarbageCollector {
     const fell = before.ranges.some((old) => {
       const now = rangeByNumber(topic, old.range)
       if (now === old) return false
-      return now === undefined || (now.segments[0]?.segment ?? 0) > (old.segments[0]?.segment ?? 0)
+      if (now === undefined) return true
+      const added = lastSegment(now).segment - lastSegment(old).segment
+      return now.segments.length < old.segments.length + added
     })
     if (!fell && topic.compaction === before.compaction) return
     const dropped = this.context.store.keys(topicId).filter((key) => isObsolete(topic, key))

@@ -36,6 +36,7 @@ import {
 } from './codec/compaction.ts'
 import { readMergeRange, readSplitRange, writeMergeRange, writeSplitRange } from './codec/ranges.ts'
 import {
+  readDropEmptySegments,
   readDropSegments,
   readSetLogStart,
   writeDropSegments,
@@ -90,6 +91,7 @@ const CODECS: { readonly [K in CommandKind]: Codec<K> } = {
     read: readReassignSegment,
   },
   DropSegments: { number: 10, write: writeDropSegments, read: readDropSegments },
+  DropEmptySegments: { number: 17, write: writeDropSegments, read: readDropEmptySegments },
   SetLogStart: { number: 11, write: writeSetLogStart, read: readSetLogStart },
   AllocateProducerIds: { number: 12, write: writeAllocate, read: readAllocate },
   FoundCluster: { number: 13, write: writeFoundCluster, read: readFoundCluster },

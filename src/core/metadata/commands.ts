@@ -139,6 +139,11 @@ export interface DropSegments {
   readonly belowSegment: number
 }
 
+/** Shortens each run of settled, empty segments below `belowSegment` to its first segment. */
+export interface DropEmptySegments extends Omit<DropSegments, 'kind'> {
+  readonly kind: 'DropEmptySegments'
+}
+
 /** DeleteRecords: raises log start offsets. It never lowers them. */
 export interface SetLogStart {
   readonly kind: 'SetLogStart'
@@ -214,6 +219,7 @@ export type Command =
   | SettleSegment
   | ReassignSegment
   | DropSegments
+  | DropEmptySegments
   | SetLogStart
   | BeginCompaction
   | CommitCompaction
@@ -248,6 +254,7 @@ interface Answers {
   SettleSegment: { readonly topic: Topic }
   ReassignSegment: { readonly topic: Topic; readonly replicas: readonly NodeId[] }
   DropSegments: { readonly topic: Topic; readonly dropped: readonly number[] }
+  DropEmptySegments: object
   SetLogStart: { readonly topic: Topic }
   AllocateProducerIds: { readonly first: number; readonly count: number }
   AlterAccess: { readonly changed: boolean }

@@ -75,10 +75,11 @@ function segmentFault(
   return back ? `${name}: a first offset decreases` : undefined
 }
 
-/** Compacted segments come first, and each may stand for several numbers. */
+/** Compacted segments come first. Numbers may be missing after a compacted or an empty segment. */
 function follows(one: Segment, before: Segment): boolean {
   if (before.generation !== undefined) return one.segment > before.segment
-  return one.generation === undefined && one.segment === before.segment + 1
+  if (one.generation !== undefined) return false
+  return before.endEntry === 0 ? one.segment > before.segment : one.segment === before.segment + 1
 }
 
 function settlementFault({ endEntry, digest, tail }: Segment): string | undefined {

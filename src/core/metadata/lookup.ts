@@ -33,9 +33,9 @@ export function activeRange(topic: Topic, partition: number): Range | undefined 
 export function segmentByNumber(range: Range, number: number): Segment | undefined {
   const { segments } = range
   if (number >= GENERATION_BASE) return segments.find((one) => storageNumber(one) === number)
-  // Compacted segments come first. The numbers of the others are consecutive.
-  const found = segments[segments.length - 1 - ((segments.at(-1)?.segment ?? 0) - number)]
-  return found?.generation === undefined ? found : undefined
+  const at = countWhere(segments.length, (i) => (segments[i] as Segment).segment < number)
+  const found = segments[at]
+  return found?.segment === number && found.generation === undefined ? found : undefined
 }
 
 /**
@@ -47,8 +47,9 @@ export function isObsolete(topic: Topic, key: SegmentKey): boolean {
   const range = rangeByNumber(topic, key.range)
   if (range === undefined) return true
   if (key.segment < GENERATION_BASE) {
-    const first = range.segments.find(({ generation }) => generation === undefined)
-    return first === undefined || key.segment < first.segment
+    const last = range.segments.at(-1)
+    if (last === undefined || last.generation !== undefined) return true
+    return key.segment < last.segment && segmentByNumber(range, key.segment) === undefined
   }
   const generation = key.segment - GENERATION_BASE
   const { nextGeneration = 0, jobs = [] } = topic.compaction ?? {}

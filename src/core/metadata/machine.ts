@@ -14,6 +14,7 @@ import {
 } from './cluster.ts'
 import type { AllocateProducerIds, Command, Result } from './commands.ts'
 import { abortCompaction, beginCompaction, commitCompaction } from './compaction.ts'
+import { dropEmptySegments } from './empty-segments.ts'
 import { setSupportedLevel } from './features.ts'
 import { mergeRange, splitRange } from './ranges.ts'
 import { dropSegments, setLogStart } from './retention.ts'
@@ -114,6 +115,8 @@ function stepOf(state: MetadataState, command: Command): Step {
       return reassignSegment(topic, command)
     case 'DropSegments':
       return dropSegments(topic, command)
+    case 'DropEmptySegments':
+      return dropEmptySegments(topic, command)
     case 'SetLogStart':
       return setLogStart(topic, command)
     case 'BeginCompaction':

@@ -1,8 +1,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { decodeCommand, encodeCommand } from '../../../src/core/metadata/command-codec.ts'
 import type { Command, ResultOf } from '../../../src/core/metadata/commands.ts'
-import { activeRange, rangeByNumber, segmentAt } from '../../../src/core/metadata/lookup.ts'
+import {
+  activeRange,
+  isObsolete,
+  rangeByNumber,
+  segmentAt,
+  segmentByNumber,
+} from '../../../src/core/metadata/lookup.ts'
 import { apply, emptyState } from '../../../src/core/metadata/machine.ts'
+import { decodeSnapshot, encodeSnapshot } from '../../../src/core/metadata/snapshot.ts'
 import type { MetadataState, Range, Topic } from '../../../src/core/metadata/types.ts'
 import type { NodeId } from '../../../src/model/ids.ts'
 import { createTopic, given, node, placement, policy, topic } from './support.ts'
@@ -295,6 +303,27 @@ test('retention drops sealed segments oldest first along the lineage and raises 
   assert.deepEqual(again.ok && again.answer.dropped, [])
   const open = run(state, { ...drop, range: 1, belowSegment: 99 })
   assert.deepEqual(open.ok && open.answer.dropped, [3], 'the open one stays')
+})
+
+test('runs of settled empty segments shrink to their first, and lookups skip the gaps', () => {
+  const state = withTopic()
+  const at = { topicId: topic(1), range: 0 }
+  for (const [i, entries] of [5, 0, 0, 0, 2, 0, 0, 0, 0, 0].entries()) {
+    roll(state, 0, entries)
+    if (i !== 7) run(state, { kind: 'SettleSegment', ...at, segment: i + 1, digest: 'd' })
+  }
+  run(state, decodeCommand(encodeCommand({ kind: 'DropEmptySegments', ...at, belowSegment: 10 })))
+  const restored = decodeSnapshot(encodeSnapshot(state))
+  for (let segment = 1; segment <= 12; segment++) {
+    const dropped = [3, 4, 7].includes(segment)
+    assert.equal(isObsolete(only(restored), { ...at, segment }), dropped)
+    const found = segmentByNumber(rangeOf(restored, 0), segment)
+    assert.equal(found?.segment, dropped || segment === 12 ? undefined : segment)
+  }
+  assert.deepEqual(
+    [4, 5, 7].map((offset) => segmentAt(only(restored), 0, offset)?.segment.segment),
+    [1, 5, 11],
+  )
 })
 
 test('log starts only rise', () => {

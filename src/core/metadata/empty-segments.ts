@@ -1,0 +1,33 @@
+// Removes empty segments from anywhere in a range. The first of each run stays, because its opening
+// time is the seal time of the records before it. A range's last segment stays too.
+
+import type { DropEmptySegments, ResultOf } from './commands.ts'
+import { rangeByNumber } from './lookup.ts'
+import type { Step } from './machine.ts'
+import { withRange } from './topic.ts'
+import type { Range, Segment, Topic } from './types.ts'
+
+export function redundantSegments({ segments }: Range): readonly Segment[] {
+  return segments.filter(
+    (one, i) => isSettledEmpty(one) && isSettledEmpty(segments[i - 1]) && i < segments.length - 1,
+  )
+}
+
+export function dropEmptySegments(
+  topic: Topic,
+  command: DropEmptySegments,
+): Step<ResultOf<'DropEmptySegments'>> {
+  const result = { ok: true, answer: {} } as const
+  const range = rangeByNumber(topic, command.range)
+  if (range === undefined) return { result }
+  const dropped = new Set(
+    redundantSegments(range).filter(({ segment }) => segment < command.belowSegment),
+  )
+  if (dropped.size === 0) return { result }
+  const segments = range.segments.filter((one) => !dropped.has(one))
+  return { result, topic: withRange(topic, { ...range, segments }) }
+}
+
+function isSettledEmpty(segment: Segment | undefined): boolean {
+  return segment?.endEntry === 0 && segment.digest !== '' && segment.generation === undefined
+}
