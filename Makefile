@@ -1,6 +1,6 @@
 # Everything a developer types. `make help` lists it.
 
-.PHONY: help lint check test soak test-install build run stop bench clean
+.PHONY: help lint check test soak test-install test-clients build run stop bench clean
 
 MINUTES ?= 30
 
@@ -23,6 +23,9 @@ soak: build ## long tests, fresh seeds, torture and network partitions for MINUT
 
 test-install: build ## install the last commit into an empty project and use it
 	node --enable-source-maps --test-reporter=spec build/test/package/main.js
+
+test-clients: build ## Kafka clients in other languages; some of them: PARTS="kcat sasl"
+	node --enable-source-maps --test-reporter=spec build/test/clients/main.js $(PARTS)
 
 build: node_modules/.package-lock.json ## install what is missing, and build
 	npm run -s build

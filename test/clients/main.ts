@@ -1,0 +1,41 @@
+// `make test-clients`: stock Kafka clients in other languages against real brokers.
+
+import { test } from 'node:test'
+import { Argument, Command } from 'commander'
+import { connect } from './connect.ts'
+import { DRIVERS } from './drivers.ts'
+import { failover } from './failover.ts'
+import { Harness } from './harness.ts'
+import { java } from './install.ts'
+import { sasl } from './sasl.ts'
+import { streams } from './streams.ts'
+import { tools } from './tools.ts'
+
+const JAVA_PARTS = [
+  ['tools', "Kafka's tools manage topics, configs and groups", tools],
+  ['sasl', 'kcat and Java work over SASL_SSL', sasl],
+  ['streams', 'Kafka Streams restores its state from a compacted changelog', streams],
+  ['connect', 'Kafka Connect resumes after a restart', connect],
+] as const
+const PARTS = [...DRIVERS.map(({ name }) => name), ...JAVA_PARTS.map(([name]) => name)]
+
+const { args } = new Command('test-clients')
+  .addArgument(new Argument('[part...]', 'the parts to run; default: all').choices(PARTS))
+  .parse()
+const wanted = new Set(args.length === 0 ? PARTS : args)
+
+const drivers = DRIVERS.filter(({ name }) => wanted.has(name))
+if (drivers.length > 0) {
+  const names = drivers.map(({ name }) => name).join(', ')
+  test(`${names}: no loss or duplicates across a crash, joins, splits and a merge`, () => {
+    for (const driver of drivers) driver.install()
+    return Harness.run((harness) => failover(harness, drivers))
+  })
+}
+for (const [name, title, body] of JAVA_PARTS) {
+  if (!wanted.has(name)) continue
+  test(`${name}: ${title}`, () => {
+    java()
+    return Harness.run(body)
+  })
+}
