@@ -2,6 +2,7 @@
 # A local cluster of three brokers to play with, in .test_cluster beside this script.
 #
 #   bash run_cluster.sh                 wipe, build, start three brokers and run a smoke test
+#   bash run_cluster.sh --secure        the same with TLS, logins and a cluster key
 #   bash run_cluster.sh start [N]       start all stopped brokers, or broker N, keeping data
 #   bash run_cluster.sh add             add a broker to the cluster
 #   bash run_cluster.sh stop [N]        gracefully stop all brokers, or broker N
@@ -27,7 +28,7 @@ kafka_port="${EASTGUARD_KAFKA_PORT:-9092}"
 walrus_port="${EASTGUARD_WALRUS_PORT:-9091}"
 # An existing cluster keeps its ports, regardless of the environment.
 ports_file="$dir/ports"
-if (($# > 0)) && [[ -f "$ports_file" ]]; then read -r client_port cluster_port data_port http_port saved_kafka_port saved_walrus_port <"$ports_file"; fi
+if (($# > 0)) && [[ "$1" != --secure && -f "$ports_file" ]]; then read -r client_port cluster_port data_port http_port saved_kafka_port saved_walrus_port <"$ports_file"; fi
 kafka_port="${saved_kafka_port:-$kafka_port}"
 walrus_port="${saved_walrus_port:-$walrus_port}"
 # Older ports files have no data port.
@@ -36,6 +37,7 @@ if [[ -z "$http_port" ]]; then http_port="$data_port" data_port=$((client_port +
 unset EASTGUARD_TEST_CLUSTER
 server="$root/build/bin/eastguard.js"
 cli="$root/build/bin/eg-cli.js"
+secrets="$dir/secrets"
 brokers=3
 # Start-up times out after this long without progress.
 ready_within_s=60
@@ -57,6 +59,8 @@ data_of() { port_of "$data_port" "$1"; }
 http_of() { port_of "$http_port" "$1"; }
 log_of() { printf '%s' "$dir/broker-$1.log"; }
 pid_file_of() { printf '%s' "$dir/broker-$1.pid"; }
+
+source "$root/scripts/secure-cluster.sh"
 
 # The numbers of the brokers that have data here, in order.
 known() {
@@ -183,12 +187,16 @@ seeds_for() {
 }
 
 launch() {
-  local n="$1" walrus seeds prefix=()
+  local n="$1" walrus seeds prefix=() security=()
   mkdir -p "$dir/broker-$n"
   printf '%s %s %s %s %s %s\n' "$client_port" "$cluster_port" "$data_port" "$http_port" "$kafka_port" "$walrus_port" >"$ports_file"
   seeds="$(seeds_for "$n")"
   choose_kafka_port "$n" >"$dir/broker-$n.kafka"
   walrus="$(choose_walrus_port "$n")"
+  if is_secure; then
+    security=(--tls-cert-file "$secrets/broker.crt" --tls-key-file "$secrets/broker.key" --tls-ca-file "$secrets/ca.crt"
+      --auth required --admin-password-file "$secrets/admin.password" --cluster-key-file "$secrets/cluster.key")
+  fi
   # Use a new session so that Ctrl-C in this terminal does not reach the broker.
   if command -v setsid >/dev/null 2>&1; then prefix=(setsid); fi
   (
@@ -196,7 +204,7 @@ launch() {
     exec ${prefix[@]+"${prefix[@]}"} node "$server" server --data-dir "$dir/broker-$n" \
       --client-port "$(client_of "$n")" --cluster-port "$(cluster_of "$n")" --data-port "$(data_of "$n")" --http-port "$(http_of "$n")" \
       --kafka-port "$(<"$dir/broker-$n.kafka")" --walrus-port "$walrus" \
-      --http-api true \
+      --http-api true ${security[@]+"${security[@]}"} \
       --display-name "broker-$n" --host-label "broker-$n" --join-seed-nodes "$seeds" \
       </dev/null >>"$(log_of "$n")" 2>&1
   ) &
@@ -207,6 +215,10 @@ launch() {
 # second would take CPU from the broker.
 is_ready() {
   local answer=""
+  if is_secure; then
+    is_ready_over_tls "$1"
+    return
+  fi
   {
     printf 'GET /readyz HTTP/1.0\r\n\r\n' >&3
     IFS= read -r -d '' -t 2 answer <&3
@@ -247,7 +259,12 @@ client_seeds() {
   printf '%s' "${list#,}"
 }
 
-eg() { node "$cli" --seeds "$(client_seeds)" "$@"; }
+# Ignores credentials in the environment, which may belong to an earlier cluster.
+eg() (
+  unset EASTGUARD_USER "${!EASTGUARD_PASSWORD@}" "${!EASTGUARD_TOKEN@}" "${!EASTGUARD_CLIENT_TLS@}"
+  if is_secure; then set -- --tls-ca-file "$secrets/ca.crt" --user admin --password-file "$secrets/admin.password" "$@"; fi
+  node "$cli" --seeds "$(client_seeds)" "$@"
+)
 
 # Prints why the cluster is not settled, on one line.
 lacks() {
@@ -320,14 +337,22 @@ prove() {
 
 next_steps() {
   # Bash 3.2 keeps backslashes in a replacement, so the quotes come from a variable.
-  local list quoted separator="', '"
+  local list quoted scheme=http exports="" options="" separator="', '"
   list="$(client_seeds)"
   quoted="'${list//,/$separator}'"
+  if is_secure; then
+    scheme=https
+    printf -v exports '\n  export %s=%q' EASTGUARD_USER admin EASTGUARD_PASSWORD_FILE "$secrets/admin.password" \
+      EASTGUARD_CLIENT_TLS_CA_FILE "$secrets/ca.crt" KCAT_CONFIG "$secrets/kcat.conf"
+    options=",
+    tls: { ca: fs.readFileSync(process.env.EASTGUARD_CLIENT_TLS_CA_FILE) },
+    credentials: { user: 'admin', password: fs.readFileSync(process.env.EASTGUARD_PASSWORD_FILE, 'utf8').trim() }"
+  fi
   cat <<TEXT
 
 What to type next. List every broker as a seed so that clients can connect if one is down:
 
-  export EASTGUARD_SEEDS=$list
+  export EASTGUARD_SEEDS=$list$exports
   ./eg-cli                                         a prompt; try 'help'
   ./eg-cli create-topic my_topic
   ./eg-cli publish my_topic user123 "Hello EastGuard!"
@@ -336,7 +361,7 @@ What to type next. List every broker as a seed so that clients can connect if on
 In a program:
 
   import { EastGuard } from 'eastguard'
-  const client = new EastGuard({ seeds: [$quoted] })$(kafka_hint)
+  const client = new EastGuard({ seeds: [$quoted]$options })$(kafka_hint)
 
 Lose a broker, get it back, add one:
 
@@ -345,8 +370,8 @@ Lose a broker, get it back, add one:
   bash run_cluster.sh start 2
   bash run_cluster.sh add
 
-Console: http://127.0.0.1:$http_port/
-Health:  http://127.0.0.1:$http_port/readyz     logs: bash run_cluster.sh logs     stop: bash run_cluster.sh stop
+Console: $scheme://127.0.0.1:$http_port/
+Health:  $scheme://127.0.0.1:$http_port/readyz     logs: bash run_cluster.sh logs     stop: bash run_cluster.sh stop
 TEXT
 }
 
@@ -432,7 +457,7 @@ logs() {
   done
 }
 
-usage="usage: bash run_cluster.sh [start [N] | add | stop [N] | kill N | status | logs [N] | clean [N]]"
+usage="usage: bash run_cluster.sh [--secure | start [N] | add | stop [N] | kill N | status | logs [N] | clean [N]]"
 number="${2-}"
 if (($# > 2)) || [[ -n "$number" && ! "$number" =~ ^[1-9][0-9]?$ ]]; then fail "$usage"; fi
 if [[ -n "$number" ]]; then
@@ -441,10 +466,14 @@ if [[ -n "$number" ]]; then
 fi
 
 case "${1-}${number:+ N}" in
-  '')
+  '' | --secure)
     if [[ -d "$dir" ]]; then
       say "this wipes the data of the last cluster, in $dir ('bash run_cluster.sh start' keeps it)"
       clean_all
+    fi
+    if [[ "${1-}" == --secure ]]; then
+      install_and_build
+      make_secrets
     fi
     start_all
     wait_until_settled
