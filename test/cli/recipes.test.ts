@@ -100,6 +100,8 @@ test('an invalid JSON line is refused with its number and cause', async () => {
   }
   await cli('produce bad --jsonl --repartition', '{"value":"v","partition":1,"headers":{"a":"b"}}')
   assert.equal(await cli('consume bad -f %s%h'), 'va=b')
+  const seconds = Readable.from(['{"value":"","timestamp_ms":1700000000}'])
+  assert.match((await rig.run(['produce', 'bad', '--jsonl'], seconds)).err, /line 1: .* in 1970/)
 })
 
 test('--last and --until bound each partition', async () => {

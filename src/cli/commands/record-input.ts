@@ -6,6 +6,8 @@ import type { Output } from '../output.ts'
 import { type Header, type InputRecord, parseJsonRecord } from './json-record.ts'
 import { contentOf, KeyField } from './key-field.ts'
 
+const EPOCH_SECONDS_DIGITS = 10
+
 export interface InputOptions {
   readonly keyField?: number
   readonly delimiter: string
@@ -21,7 +23,7 @@ interface LineParser {
 }
 
 export function lineParser(options: InputOptions, out: Output): LineParser {
-  if (options.jsonl === true) return { parse: parseJsonRecord }
+  if (options.jsonl === true) return jsonParser(out)
   if (options.keySeparator !== undefined) return keyValueParser(options.keySeparator)
   const keys =
     options.keyField === undefined
@@ -41,6 +43,20 @@ export function lineParser(options: InputOptions, out: Output): LineParser {
 function wholeLineKey(line: Uint8Array): Uint8Array | undefined {
   const key = line.at(-1) === 0x0d ? line.subarray(0, -1) : line
   return key.length > 0 ? key : undefined
+}
+
+function jsonParser(out: Output): LineParser {
+  let warned = false
+  return {
+    parse: (line, number) => {
+      const record = parseJsonRecord(line, number)
+      if (!warned && String(record?.timestamp).length === EPOCH_SECONDS_DIGITS) {
+        warned = true
+        out.warn(`line ${number}: timestamp_ms is in 1970; multiply seconds by 1000`)
+      }
+      return record
+    },
+  }
 }
 
 function keyValueParser(typed: string): LineParser {
