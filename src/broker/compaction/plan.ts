@@ -28,7 +28,7 @@ const OUTPUTS_TARGET = 64
 const RETENTION_SHARE = 0.25
 
 /** An output replaces the segments numbered from `segment` to below `belowSegment`. */
-export interface PlannedOutput {
+interface PlannedOutput {
   readonly segment: number
   belowSegment: number
 }
