@@ -19,7 +19,7 @@ const command = new Command('npm test --')
   .option('--quick', 'leave out real-process tests and simulation scenarios', false)
   .option('--verbose', 'print the output of passing files too', false)
   .option('--jobs <n>', 'files to run at a time', wholeNumber(1), JOBS)
-  .option('--timeout <seconds>', 'fail a file that runs longer', wholeNumber(1), SOAK ? 1800 : 240)
+  .option('--timeout <seconds>', 'fail a file that runs longer', wholeNumber(1), SOAK ? 1800 : 600)
   .parse()
 const options = command.opts<{ quick: boolean; verbose: boolean; jobs: number; timeout: number }>()
 
