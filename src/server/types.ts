@@ -1,6 +1,7 @@
 // The ports, settings and hooks passed to `startServer`, and the handle it returns.
 
 import type { AuthOptions } from '../broker/auth/options.ts'
+import type { Capabilities } from '../broker/capabilities.ts'
 import type { BrokerOptions, PeerInfo, ReplicationOptions } from '../broker/common/options.ts'
 import type { MembersOptions } from '../broker/membership/types.ts'
 import type { Shards } from '../broker/metadata/shards/shards.ts'
@@ -21,7 +22,6 @@ import type { Random } from '../ports/random.ts'
 import type { Secrets } from '../ports/secrets.ts'
 import type { Address, Streams } from '../ports/streams.ts'
 import type { LogStoreOptions } from '../storage/types.ts'
-import type { Capabilities } from './capabilities.ts'
 
 export interface ServerPorts {
   readonly clock: Clock

@@ -1,4 +1,4 @@
-// The format strings of `consume --format`, with kcat's placeholders.
+// The format strings of `consume --format`, with kcat's specifiers.
 
 import { printable } from '../../base/printable.ts'
 import type { ConsumerRecord } from '../../client/api.ts'

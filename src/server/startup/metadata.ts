@@ -4,13 +4,18 @@
 //   confirm the journal ─> open shards ─> listen ─> catch up ─> register this broker
 
 import { EastGuardError } from '../../base/errors.ts'
+import { CAPABILITIES } from '../../broker/capabilities.ts'
 import type { WallClocks } from '../../broker/common/wall-clocks.ts'
+import {
+  checkFeatureLevel,
+  recordedLevel,
+  reportFeatureLevel,
+} from '../../broker/metadata/feature-level.ts'
 import { openShardedLog, type ShardedLog } from '../../broker/metadata/sharded-log.ts'
 import { ShardRebalancer } from '../../broker/metadata/shards/shard-rebalancer.ts'
 import type { ControlTransportOptions } from '../../broker/transport/control/control-transport.ts'
 import { ControlTransport } from '../../broker/transport/control/control-transport.ts'
 import { CONTROL_TRANSPORT_SETTINGS } from '../../broker/transport/control/settings.ts'
-import { supportedLevel } from '../../core/metadata/features.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { CLUSTER_SHARD } from '../../model/shards.ts'
 import type { StartMemory } from '../../model/starts.ts'
@@ -18,11 +23,9 @@ import type { Address } from '../../ports/streams.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
 import type { NodeCluster } from '../../storage/datadir/node-file.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
-import { CAPABILITIES } from '../capabilities.ts'
 import { isFull } from '../lifecycle/disk-failure.ts'
 import type { ServerPorts, ServerSettings } from '../types.ts'
 import type { Discovery } from './discovery.ts'
-import { checkFeatureLevel, reportFeatureLevel } from './feature-level.ts'
 
 /** Raft log entries per shard that stay in memory after a snapshot. */
 const ENTRIES_KEPT = 256
@@ -192,7 +195,7 @@ const EMPTY_VIEW = { stableSince: undefined, brokers: [] }
 export async function joinMetadata(options: MetadataOptions, log: ShardedLog): Promise<void> {
   const { featureLevel } = options.settings.capabilities ?? CAPABILITIES
   checkFeatureLevel(log, featureLevel)
-  reportFeatureLevel(options.ports, log, featureLevel)
+  reportFeatureLevel(options.ports.metrics, log, featureLevel)
   await log.catchUpAll(true)
   if (!log.deferred.has(CLUSTER_SHARD)) return await register(options, log)
   log
@@ -230,7 +233,7 @@ async function register(
   if (!log.state.nodes.has(nodeId)) await proposeWithRetry(log, { kind: 'AddNode', nodeId })
   // The level may have risen while this broker was registering.
   checkFeatureLevel(log, level)
-  if (supportedLevel(log.state.nodes.get(nodeId)) !== level) {
+  if (recordedLevel(log, nodeId) !== level) {
     await proposeWithRetry(log, { kind: 'SetSupportedLevel', nodeId, level })
   }
 }

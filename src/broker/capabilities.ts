@@ -1,9 +1,9 @@
 // What this release supports in a cluster of mixed releases. CONTRIBUTING.md says when to change it.
 
-import type { CommandLevels } from '../broker/metadata/types.ts'
 import type { VersionRange } from '../model/versions.ts'
 import { DATA_VERSIONS } from '../wire/data/frame.ts'
 import { PEER_VERSIONS } from '../wire/peer/hello.ts'
+import type { CommandLevels } from './metadata/types.ts'
 
 export interface Capabilities {
   /** The highest feature level supported. */

@@ -1,17 +1,22 @@
 // Checks and reports the cluster feature level.
 
 import { EastGuardError } from '../../base/errors.ts'
-import type { MetadataLog } from '../../broker/metadata/types.ts'
-import { featureLevel, levelFault } from '../../core/metadata/features.ts'
-import type { ServerPorts } from '../types.ts'
+import { featureLevel, levelFault, supportedLevel } from '../../core/metadata/features.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { Metrics } from '../../ports/metrics.ts'
+import type { MetadataLog } from './types.ts'
 
 export function checkFeatureLevel({ state }: MetadataLog, supported: number): void {
   const fault = levelFault(state, supported)
   if (fault !== undefined) throw new EastGuardError('UNSUPPORTED_VERSION', fault)
 }
 
+export function recordedLevel({ state }: MetadataLog, node: NodeId): number {
+  return supportedLevel(state.nodes.get(node))
+}
+
 export function reportFeatureLevel(
-  { metrics }: ServerPorts,
+  metrics: Metrics,
   { state }: MetadataLog,
   supported: number,
 ): void {
