@@ -1,4 +1,4 @@
-// What is said of ranges that lack something.
+// How describe-cluster reports unavailable and under-replicated ranges.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -7,13 +7,13 @@ import { Rig } from './rig.ts'
 test('each range that is listed has a line with its segment and the reason; the others are counted', async () => {
   const rig = new Rig()
   const issues = [
-    { topic: 'a', range: 1, segment: 7, kind: 'unavailable', why: 'nobody is sure' },
+    { topic: 'a', range: 1, segment: 7, kind: 'unavailable', why: 'unavailable: no replica' },
     { topic: 'b', range: 0, segment: 2, kind: 'under-replicated', why: '2 of 3' },
   ] as const
   rig.client.health = { unavailable: 1, underReplicated: 3, issues }
   const { out, err } = await rig.run(['describe-cluster'])
   assert.deepEqual(err.trimEnd().split('\n'), [
-    'warning: a, range 1 is unavailable: segment 7: nobody is sure',
+    'warning: a, range 1 is unavailable: segment 7: no replica',
     'warning: b, range 0 has too few replicas: segment 2: 2 of 3',
     'and 2 ranges more',
   ])

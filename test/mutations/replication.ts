@@ -1,4 +1,5 @@
-// Rules of PROTOCOLS §4 and §5, each broken in the code that brokers run. Its judge is a simulator where one finds it soon, else a test.
+// Mutations that break the replication rules of docs/internals/protocols.md. Each is detected by a
+// simulator if one finds it quickly, otherwise by a test.
 
 import assert from 'node:assert/strict'
 import { type Judge, REPLICATION, SEGMENT, SHARDS, STORAGE } from './judges.ts'

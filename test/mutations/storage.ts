@@ -1,4 +1,4 @@
-// What the storage simulator must find: each a rule of PROTOCOLS §3 that is broken, as a change of the compiled code.
+// Mutations that break the storage rules of docs/internals/protocols.md in the compiled code.
 
 import type { Judge } from './judges.ts'
 

@@ -1,5 +1,4 @@
-// What the cluster in virtual time (test/core/swim) must find: each a rule of SWIM, of Lifeguard or of PROTOCOLS §10 that is
-// broken.
+// Mutations that break SWIM and Lifeguard rules. The simulation in test/core/swim must detect them.
 
 import type { Mutation } from './storage.ts'
 

@@ -75,7 +75,7 @@ export class SeedLogger {
   onUnavailable({ host, port }: Address, why: string): void {
     const seed = `${host}:${port}`
     if (!this.isNew(`silent ${seed}`)) return
-    this.log.warn('a seed is unavailable; retrying all seeds until one responds', { seed, why })
+    this.log.warn('a seed is unavailable; retrying all seeds', { seed, why })
   }
 
   onResponse(to: Address, answer: SyncAnswer, bootstrap: Bootstrap | undefined): void {

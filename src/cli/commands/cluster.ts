@@ -292,7 +292,8 @@ async function show(context: CommandContext, info: ClusterInfo): Promise<void> {
   }
   for (const { topic, range, segment, kind, why } of info.issues) {
     const what = kind === 'unavailable' ? 'is unavailable' : 'has too few replicas'
-    out.warn(`${topic}, range ${range} ${what}: segment ${segment}: ${why}`)
+    const reason = why.replace(/^unavailable: /, '')
+    out.warn(`${topic}, range ${range} ${what}: segment ${segment}: ${reason}`)
   }
   const more = info.unavailable + info.underReplicated - info.issues.length
   if (more > 0) out.note(`and ${plural(more, 'range')} more`)
