@@ -50,7 +50,7 @@ export function serializeRecord(record: unknown, serializers: AnySerializers): u
   }
 }
 
-export function hasDeserializer({ keyDeserializer, valueDeserializer }: AnyDeserializers): boolean {
+function hasDeserializer({ keyDeserializer, valueDeserializer }: AnyDeserializers): boolean {
   return (keyDeserializer ?? valueDeserializer) !== undefined
 }
 

@@ -6,7 +6,7 @@ import type { Address } from '../base/address.ts'
 export type { Address }
 
 /** A client certificate that was verified against the configured certificate authorities. */
-export interface ClientCertificate {
+interface ClientCertificate {
   /** The subject's CN. Undefined unless the subject has exactly one. */
   readonly commonName: string | undefined
   /** The whole subject, such as "O=Example, CN=billing". */
