@@ -15,6 +15,7 @@ import { DELETE_GROUPS } from '../../src/wire/kafka/messages/delete-groups.ts'
 import { DELETE_RECORDS } from '../../src/wire/kafka/messages/delete-records.ts'
 import { DELETE_TOPICS } from '../../src/wire/kafka/messages/delete-topics.ts'
 import { DESCRIBE_ACLS } from '../../src/wire/kafka/messages/describe-acls.ts'
+import { DESCRIBE_CLIENT_QUOTAS } from '../../src/wire/kafka/messages/describe-client-quotas.ts'
 import { DESCRIBE_CLUSTER } from '../../src/wire/kafka/messages/describe-cluster.ts'
 import { DESCRIBE_CONFIGS } from '../../src/wire/kafka/messages/describe-configs.ts'
 import { DESCRIBE_GROUPS } from '../../src/wire/kafka/messages/describe-groups.ts'
@@ -137,6 +138,7 @@ const CASES: readonly Case[] = [
   needing(['reshape topic'], INCREMENTAL_ALTER_CONFIGS, { resources }),
 
   needing(['admin cluster'], DESCRIBE_ACLS, ANY_ACL),
+  needing(['admin cluster'], DESCRIBE_CLIENT_QUOTAS, {}),
   needing(['admin cluster'], CREATE_ACLS, { creations: [ACL] }),
   needing(['admin cluster'], DELETE_ACLS, { filters: [{ ...ANY_ACL, resourceNameFilter: 't' }] }),
   needing(['admin cluster'], DESCRIBE_USER_SCRAM_CREDENTIALS, {}),

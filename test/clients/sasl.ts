@@ -45,9 +45,10 @@ export async function sasl(harness: Harness): Promise<void> {
     `--alter --user billing --add-config SCRAM-SHA-512=[password=${PASSWORD}]`,
     ...asAdmin,
   )
+  await native.access().setQuota('billing', { produceBytesPerSecond: 500_000 })
   assert.match(
     await harness.tool('configs', '--describe --user billing', ...asAdmin),
-    /SCRAM-SHA-512=iterations=4096/,
+    /producer_byte_rate=500000\.0\n.*SCRAM-SHA-512=iterations=4096/,
   )
   const principal = '--allow-principal User:billing --topic orders'
   await harness.tool(

@@ -15,6 +15,7 @@ import { deleteGroups } from './handlers/delete-groups.ts'
 import { deleteRecords } from './handlers/delete-records.ts'
 import { deleteTopics } from './handlers/delete-topics.ts'
 import { describeAcls } from './handlers/describe-acls.ts'
+import { describeClientQuotas } from './handlers/describe-client-quotas.ts'
 import { describeCluster } from './handlers/describe-cluster.ts'
 import { describeConfigs } from './handlers/describe-configs.ts'
 import { describeGroups } from './handlers/describe-groups.ts'
@@ -73,6 +74,7 @@ const SERVED: readonly Handler[] = [
   describeAcls,
   createAcls,
   deleteAcls,
+  describeClientQuotas,
   describeUserScramCredentials,
   alterUserScramCredentials,
 ]

@@ -41,6 +41,7 @@ const PRIMITIVES: Readonly<Record<string, Codec>> = {
   int16: { empty: 0, read: (r) => r.i16(), write: (w, n: number) => w.u16(n) },
   int32: { empty: 0, read: (r) => r.i32(), write: (w, n: number) => w.i32(n) },
   int64: { empty: 0, read: (r) => r.i64(), write: (w, n: number) => w.i64(n) },
+  float64: { empty: 0, read: (r) => r.f64(), write: (w, n: number) => w.f64(n) },
   bool: { empty: false, read: (r) => r.u8() !== 0, write: (w, value: boolean) => w.bool(value) },
   string: { empty: '', read: (r) => r.string(), write: (w, text: string | null) => w.string(text) },
   uuid: { empty: ZERO_UUID, read: (r) => toHex(r.raw(16)), write: (w, id: string) => w.hex(id) },

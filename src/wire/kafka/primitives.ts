@@ -25,6 +25,11 @@ export class KafkaReader extends ByteReader {
     return Math.max(Number.MIN_SAFE_INTEGER, Math.min(value, Number.MAX_SAFE_INTEGER))
   }
 
+  f64(): number {
+    const { buffer, byteOffset } = this.raw(8)
+    return new DataView(buffer, byteOffset).getFloat64(0)
+  }
+
   uvarint(): number {
     let value = 0
     for (let scale = 1; scale <= 2 ** 28; scale *= 128) {
@@ -80,6 +85,12 @@ export class KafkaReader extends ByteReader {
 export class KafkaWriter extends ByteWriter {
   flexible: boolean = false
   private readonly references: { readonly at: number; readonly batch: Uint8Array }[] = []
+
+  f64(value: number): this {
+    const bytes = new Uint8Array(8)
+    new DataView(bytes.buffer).setFloat64(0, value)
+    return this.raw(bytes)
+  }
 
   uvarint(value: number): this {
     let rest = value

@@ -1,6 +1,6 @@
 // The notation for Kafka message schemas, and the types derived from it. Fields are in wire order.
 //
-//   'int32'                  int8, int16, int32, int64, bool, string, uuid, bytes or records
+//   'int32'                  int8, int16, int32, int64, float64, bool, string, uuid, bytes, records
 //   'int32[]'  'string?'     an array; a nullable value
 //   ['[]', { ... }]          an array of structs; '{}' is a single struct
 //
@@ -34,6 +34,7 @@ interface Primitives<Records> {
   int32: number
   /** Clamped to the safe integer range. */
   int64: number
+  float64: number
   bool: boolean
   string: string
   /** 32 hexadecimal digits. */

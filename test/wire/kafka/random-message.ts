@@ -16,6 +16,7 @@ const VALUES: Readonly<Record<string, readonly unknown[]>> = {
   int16: [...SMALL, -32_768, 32_767],
   int32: [...SMALL, -(2 ** 31), 2 ** 31 - 1],
   int64: [...SMALL, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER],
+  float64: [0, -1.5, 1e300],
   bool: [true, false],
   string: ['t', 't', 't', '', '1', 'retention.ms', '__proto__', 'é'.repeat(200)],
   uuid: [ZERO_UUID, 'f0'.repeat(16)],
