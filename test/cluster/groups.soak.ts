@@ -120,7 +120,11 @@ test('six consumers process everything through a kill, a pause, two joins and a 
   await killBroker(cluster, client, 1)
   await observeCommits()
   await resumed
-  await until(async () => (await client.admin().describeGroup('g')).members.length === 7)
+  await until(async () => {
+    await pause(250)
+    assert.equal(paused.child.exitCode ?? paused.child.signalCode, null, 'the paused worker runs')
+    return (await client.admin().describeGroup('g')).members.length === 7
+  })
   const sent = await drain()
   await until(() => seen.size === sent)
   assert.deepEqual(violations, [])

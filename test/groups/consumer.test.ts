@@ -141,3 +141,17 @@ test('bad input gets a typed error and disturbs no running member', () =>
     await rig.until(() => app.seen.length === 2)
     assert.deepEqual(app.revoked, [])
   }))
+
+test('a group whose next records were deleted is told how to continue', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1, 5)
+    await rig.client.admin().resetOffsets('g', { offset: 1 }, { topic: 't' })
+    await rig.client.admin().deleteRecords('t', 3)
+    const error = (await rig.start().ended) as EastGuardError
+    assert.equal(error.code, 'OFFSET_OUT_OF_RANGE')
+    assert.match(error.hint, /group 'g' with reset-offsets/)
+    const app = rig.start({ stopAtEnd: true, onOffsetOutOfRange: 'earliest' })
+    assert.equal(await app.ended, undefined)
+    assert.deepEqual(app.seen, ['t:0:3', 't:0:4'])
+    assert.deepEqual(await rig.uncommitted(), [])
+  }))

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import type { Admin } from '../../src/client/api.ts'
 import { EastGuardClient } from '../../src/client/client.ts'
 import type { SegmentView } from '../../src/model/metadata.ts'
-import { OFFSETS_TOPIC } from '../../src/model/system-topics.ts'
+import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../src/model/system-topics.ts'
 import { startServer } from '../../src/server/server.ts'
 import type { RunningBroker, ServerSettings } from '../../src/server/types.ts'
 import { brokerHost } from '../../src/sim/cluster/step.ts'
@@ -97,6 +97,33 @@ scenario('offsets survive a fail-over, trimmed history and a power loss', async 
   for (const { process } of f.brokers) process.powerOff({ keepUnsynced: false })
   await Promise.all([0, 1, 2].map((i) => f.start(i)))
   await f.verify()
+})
+
+scenario('a group formed in a new cluster survives a stall and then a broker kill', async (f) => {
+  await Promise.all([0, 1, 2].map((i) => f.start(i)))
+  await f.admin.createTopic('t', { policy: { partitions: 1 } })
+  const records = f.client.consumer({ group: 'g', topic: 't' })[Symbol.asyncIterator]()
+  const roundTrip = async (): Promise<void> => {
+    const { offset } = await f.client.producer().send({ topic: 't', value: 'v' })
+    assert.equal((await records.next()).value?.offset, offset)
+  }
+  const replicas = async (): Promise<readonly string[]> =>
+    (await f.admin.describeTopic(ASSIGNMENTS_TOPIC)).ranges[0]?.segments.at(-1)?.replicas ?? []
+  const processOf = (node: string | undefined): SimProcess =>
+    f.brokers.find(({ server }) => server.nodeId === node)?.process ?? assert.fail()
+  await roundTrip()
+  assert.equal((await replicas()).length, 3)
+  // The founder is the only metadata voter at first.
+  await f.pause(6000)
+  const stalled = processOf((await replicas())[1])
+  stalled.pause()
+  await f.pause(8000)
+  const remaining = await replicas()
+  assert.equal(remaining.length, 2)
+  stalled.resume()
+  processOf(remaining[0]).kill()
+  await roundTrip()
+  assert.equal((await f.admin.describeGroup('g')).members.length, 1)
 })
 
 scenario('offsets follow their partition through a split and a merge', async (f) => {

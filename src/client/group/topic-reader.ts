@@ -1,7 +1,7 @@
 // Reads a member's partitions of one topic through a stand-alone consumer. When partitions or
 // positions change, that consumer is replaced by one that starts at the current positions.
 
-import type { EastGuardError } from '../../base/errors.ts'
+import { EastGuardError } from '../../base/errors.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
 import type { Cluster } from '../cluster.ts'
@@ -123,9 +123,17 @@ export class TopicReader {
   private onFailure(error: unknown): void {
     // The stand-alone consumer has already applied a finite `unavailableTimeoutMs`.
     const limited = this.settings.reading.unavailableTimeoutMs !== Infinity
-    if (!isTransient(error) || (limited && error.retriable)) this.host.onError(error)
+    if (!isTransient(error) || (limited && error.retriable))
+      this.host.onError(withGroupHint(error, this.settings.group))
     else this.retry = this.cluster.ports.clock.after(RETRY_MS, () => this.reset())
   }
+}
+
+/** The usual hint, to choose another start, does not help: committed offsets override `from`. */
+function withGroupHint(error: unknown, group: string): unknown {
+  if (!(error instanceof EastGuardError) || error.code !== 'OFFSET_OUT_OF_RANGE') return error
+  const hint = `move the offsets of group '${group}' with reset-offsets, or set onOffsetOutOfRange`
+  return new EastGuardError(error.code, error.message, { hint, detail: error.detail })
 }
 
 export function takeRecord(ready: ReadyBatch): ConsumerRecord {
