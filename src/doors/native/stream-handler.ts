@@ -10,6 +10,7 @@ import {
   type StreamSink,
   toEastGuardError,
 } from '../../broker/api.ts'
+import { recordCount } from '../../model/batch/header.ts'
 import type { Entry } from '../../model/entry.ts'
 import { type ConsumedPartition, type ConsumeRequest, consume } from '../../wire/native/consume.ts'
 import { consumeDataHead, consumeEndFrame } from '../../wire/native/consume-data.ts'
@@ -141,6 +142,28 @@ class FrameSink implements StreamSink {
     nextOffset: number,
     entries: readonly Entry[],
   ): boolean {
+    // A batch with gaps ends its frame. SDK 0.0.1 takes the end of every other batch to be its base
+    // offset plus its record count, and would move its position backwards.
+    let first = 0
+    for (let end = 1; end < entries.length; end++) {
+      const entry = entries[end - 1] as Entry
+      if (recordCount(entry.batch) === entry.recordCount) continue
+      const endOffset = entry.baseOffset + entry.recordCount
+      this.writeFrame(index, highWatermark, logStart, endOffset, entries.slice(first, end))
+      first = end
+    }
+    const rest = first === 0 ? entries : entries.slice(first)
+    this.writeFrame(index, highWatermark, logStart, nextOffset, rest)
+    return this.canContinue()
+  }
+
+  private writeFrame(
+    index: number,
+    highWatermark: number,
+    logStart: number,
+    nextOffset: number,
+    entries: readonly Entry[],
+  ): void {
     let bytes = 0
     for (const entry of entries) bytes += entry.batch.length
     const place = this.indexes[index] as number
@@ -149,7 +172,6 @@ class FrameSink implements StreamSink {
       consumeDataHead(requestId, undefined, place, highWatermark, logStart, nextOffset, bytes),
     )
     for (const entry of entries) writer.push(entry.batch)
-    return this.canContinue()
   }
 
   ended(index: number, error: EastGuardError): boolean {
