@@ -77,6 +77,16 @@ test('any broker writes and pages through partitions stored elsewhere, and repor
     )
   }))
 
+test('a record without a key rejects the whole request to a compacted topic', () =>
+  withRecords(async (http) => {
+    const policy = { partitions: 2, cleanup_policy: 'compact' }
+    await http.send('POST /v1/topics', { name: 'prices', policy })
+    const records = ['tea', null].map((key, partition) => ({ key, partition, value: '3' }))
+    const refused = await http.send('POST /v1/topics/prices/records', { records })
+    assert.equal(refused.status, 400)
+    assert.match(JSON.stringify(refused.body), /KEY_REQUIRED.*record 1 has no key/)
+  }))
+
 test('binary, null, empty and Unicode fields round-trip', () =>
   withRecords(async (http) => {
     const records = [{ base64: '/wA=' }, null, '', '\ufeffü😀\n'].map((value, offset) => ({

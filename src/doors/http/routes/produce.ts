@@ -6,6 +6,7 @@ import { ACKS_ALL, type AppendResult, append } from '../../../broker/api.ts'
 import { BatchBuilder, TIMESTAMP_MAX } from '../../../model/batch/encode.ts'
 import type { TopicView } from '../../../model/metadata.ts'
 import { partitionOf } from '../../../model/partitioner.ts'
+import { isCompacted } from '../../../model/policy.ts'
 import { fromJsonBytes } from '../json-bytes.ts'
 import { checkPartition } from '../offsets.ts'
 import { errorBody } from '../responses.ts'
@@ -42,6 +43,9 @@ function batchRecords(
   const open = new Map<number, Batch>()
   const places = records.map((record, i): [Batch, number] => {
     const key = fromJsonBytes(record.key)
+    if (key === null && isCompacted(topic.policy)) {
+      throw new EastGuardError('KEY_REQUIRED', `the topic is compacted, and record ${i} has no key`)
+    }
     const value = fromJsonBytes(record.value)
     const headers = record.headers.map((each) => ({ ...each, value: fromJsonBytes(each.value) }))
     const partition = record.partition ?? (key === null ? keyless : partitionOf(key, partitions))
