@@ -46,9 +46,9 @@ after(async () => {
   await rm(root, { recursive: true, force: true })
 })
 
-async function segmentFile(): Promise<string> {
+async function segmentFile(pattern: RegExp = /\.log$/): Promise<string> {
   const files = await readdir(join(dataDir, 'topics'), { recursive: true })
-  const log = files.find((path) => path.endsWith('.log'))
+  const log = files.find((path) => pattern.test(path))
   assert.ok(log !== undefined)
   return join(dataDir, 'topics', log)
 }
@@ -155,6 +155,35 @@ test('a damaged segment: repair says what is lost, changes nothing, and on accep
     const published = await run('eg-cli', [...seeds, '--json', 'publish', 't', '', 'more'])
     assert.equal((JSON.parse(published.out) as { offset: number }).offset, RECORDS)
   })
+})
+
+test('inspect and repair tell the gaps of a compacted segment from lost records', async () => {
+  dataDir = join(root, 'compacted')
+  await serving(async (seeds) => {
+    const script = [
+      'create-topic t -p 2 --config cleanup_policy=compact',
+      'publish t a old --partition 0',
+      `publish t a '"record ${RECORDS / 2}"' --partition 0`,
+      'publish t b old --partition 1',
+      'publish t b new --partition 1',
+      'compact t',
+      'describe-topic t',
+    ]
+    const { out, err } = await run('eg-cli', seeds, script.join('\n'))
+    assert.match(out, /records \(at most\)/, err)
+  })
+  // A restart discards the WAL's copy of the records.
+  await serving(async () => {})
+  const path = await segmentFile(/\/00001\d+\.log$/)
+  const counts = async (): Promise<unknown[]> => {
+    const found = JSON.parse((await run('eastguard', ['inspect', path, '--json'])).out)
+    return [found.valid, found.records, found.lost_offsets]
+  }
+  assert.deepEqual(await counts(), [true, 2, 0])
+  await damage(path)
+  const repaired = await run('eastguard', ['repair', dataDir, '--accept-loss'])
+  assert.match(repaired.out, /^at most 2 records in all$/m)
+  assert.deepEqual(await counts(), [true, 1, 2])
 })
 
 test('what is no data directory is not made one', async () => {

@@ -4,7 +4,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { ClusterInfo } from '../../client/api.ts'
 import type { SegmentView, TopicView } from '../../model/metadata.ts'
-import type { TopicPolicy } from '../../model/policy.ts'
+import { isCompacted, type TopicPolicy } from '../../model/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { plural, showBytesCount } from '../output.ts'
 import { nameOf, policyJson, showPolicyValue } from './arguments.ts'
@@ -52,7 +52,7 @@ export async function describeTopic(context: CommandContext, name: string): Prom
   if (used.length === 0) await out.line('no records yet')
   else {
     await out.table(
-      ['partition', 'start', 'end', 'records'],
+      ['partition', 'start', 'end', isCompacted(topic.policy) ? 'records (at most)' : 'records'],
       used.map(({ partition, start, end }) => [partition, start, end, end - start]),
     )
   }

@@ -51,6 +51,7 @@ async function showSegment(out: Output, path: string, segment: Segment): Promise
       blocks: segment.blocks.length,
       entries: segment.entries,
       records: segment.records,
+      lost_offsets: segment.lostOffsets,
       entry_bytes: segment.entryBytes,
       valid: segment.fault === undefined,
       fault: segment.fault ?? null,
@@ -62,6 +63,9 @@ async function showSegment(out: Output, path: string, segment: Segment): Promise
   await out.line(
     `${plural(segment.entries, 'entry', 'entries')}, ${plural(segment.records, 'record')}, ${showBytesCount(segment.entryBytes)} in ${plural(segment.blocks.length, 'block')}; file ${showBytesCount(segment.fileBytes)}`,
   )
+  if (segment.lostOffsets > 0) {
+    await out.line(`${plural(segment.lostOffsets, 'offset')} accepted as lost`)
+  }
   if (segment.digest !== undefined) await out.line(`digest sha256 ${segment.digest}`)
   const rows = segment.blocks
     .slice(0, BLOCKS_SHOWN)

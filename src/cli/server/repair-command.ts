@@ -3,6 +3,7 @@
 import type { Command } from 'commander'
 import { type RepairReport, type ReportedLoss, repairLocal } from '../../app/offline/repair.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { GENERATION_BASE } from '../../model/segment-key.ts'
 import type { Cell, Json, Output } from '../output.ts'
 import { configFromFlags } from './config-flags.ts'
 
@@ -75,7 +76,8 @@ async function show(out: Output, dataDir: string, report: RepairReport): Promise
     for (const { file, position, fault } of losses) {
       await out.line(`${file}${position === undefined ? '' : `, byte ${position}`}: ${fault}`)
     }
-    const records = losses.reduce((sum, loss) => sum + loss.records, 0)
+    const total = losses.reduce((sum, loss) => sum + loss.records, 0)
+    const records = losses.some(isCompacted) ? `at most ${total}` : total
     const unknown = losses.filter(({ entries }) => entries === undefined).length
     await out.line(
       unknown === 0
@@ -95,8 +97,14 @@ async function show(out: Output, dataDir: string, report: RepairReport): Promise
   }
 }
 
+/** The lost offsets of a compacted segment include records that compaction had removed. */
+function isCompacted({ segment = 0 }: ReportedLoss): boolean {
+  return segment >= GENERATION_BASE
+}
+
 function rowOf(loss: ReportedLoss): readonly Cell[] {
-  const { topic, range, segment, position, entries, offsets, records } = loss
+  const { topic, range, segment, position, entries, offsets } = loss
+  const records = isCompacted(loss) ? `at most ${loss.records}` : loss.records
   const some = offsets.slice(0, PARTITIONS_SHOWN).map(({ partition, first, last }) => {
     return `${partition}: ${first === last ? first : `${first}-${last}`}`
   })

@@ -2,6 +2,7 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { recordCount } from '../../model/batch/header.ts'
+import { isHole } from '../../model/batch/hole.ts'
 import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../../model/entry.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { isBad, readBlock } from './check.ts'
@@ -31,6 +32,8 @@ export interface InspectedSegment {
   readonly fileBytes: number
   readonly entries: number
   readonly records: number
+  /** Offsets whose loss an operator has accepted. Gaps left by compaction do not count. */
+  readonly lostOffsets: number
   readonly entryBytes: number
   readonly blocks: readonly InspectedBlock[]
   /** The first fault and its byte position. Undefined if the file is valid. */
@@ -65,6 +68,7 @@ async function inspectBlocks(
   let position = HEADER_PAGE_BYTES
   let entryEnd = 0
   let records = 0
+  let lostOffsets = 0
   let entryBytes = 0
   let fault: string | undefined
   while (position < size) {
@@ -74,7 +78,8 @@ async function inspectBlocks(
       break
     }
     for (const entry of read.entries) {
-      records += recordCount(entry.batch)
+      if (isHole(entry.batch)) lostOffsets += entry.recordCount
+      else records += recordCount(entry.batch)
       entryBytes += ENVELOPE_BYTES + entry.batch.length
       hash?.add(entry)
     }
@@ -89,6 +94,7 @@ async function inspectBlocks(
     fileBytes: size,
     entries: entryEnd,
     records,
+    lostOffsets,
     entryBytes,
     blocks,
     fault,
