@@ -134,6 +134,21 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: eastguard_compactions_failing{job="eastguard",instance="a"}
+        values: '0 1 0'
+    alert_rule_test:
+      - { alertname: EastGuardCompactionFailing, eval_time: 30s }
+      - { alertname: EastGuardCompactionFailing, eval_time: 2m }
+      - alertname: EastGuardCompactionFailing
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: A compaction job has failed and needs an operator.
+              runbook: docs/operate/alerts.md#compactionfailing
+
+  - interval: 1m
+    input_series:
       - series: eastguard_scrub_repaired_total{job="eastguard",instance="a"}
         values: '0 0 1x70'
     alert_rule_test:

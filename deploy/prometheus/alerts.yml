@@ -70,6 +70,13 @@ groups:
           summary: A broker holds damaged segments.
           runbook: docs/operate/alerts.md#damagefound
 
+      - alert: EastGuardCompactionFailing
+        expr: eastguard_compactions_failing > 0
+        labels: { severity: warning }
+        annotations:
+          summary: A compaction job has failed and needs an operator.
+          runbook: docs/operate/alerts.md#compactionfailing
+
       - alert: EastGuardDamageRepaired
         expr: increase(eastguard_scrub_repaired_total[1h]) > 0
         labels: { severity: warning }

@@ -116,6 +116,7 @@ export class Monitor {
         queue: { depth: this.queueDepth(), rises: this.queueTrend.rises },
         disk: { freeShare, isFull: store.isFull },
         damaged: this.damagedSegments(),
+        failingCompactions: ports.metrics.readGauge('eastguard_compactions_failing') ?? 0,
       }),
       ...groupConditions(this.lag.groups),
     ]

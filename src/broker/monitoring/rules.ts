@@ -21,6 +21,7 @@ export type AlertName =
   | 'MetadataQueueRising'
   | 'DiskFilling'
   | 'DamageFound'
+  | 'CompactionFailing'
   | 'LagGrowing'
 
 interface Rule extends Pick<Alert, 'severity' | 'scope' | 'hint'> {
@@ -77,6 +78,12 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     forMs: 0,
     hint: 'run scrub to list and repair the segments, and check the disk',
   },
+  CompactionFailing: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 0,
+    hint: "search the broker's log for 'compaction failed', fix the cause, and run compact",
+  },
   LagGrowing: {
     severity: 'warning',
     scope: 'group',
@@ -98,6 +105,7 @@ export interface BrokerState {
   readonly queue: { readonly depth: number; readonly rises: number }
   readonly disk: { readonly freeShare: number; readonly isFull: boolean }
   readonly damaged: number
+  readonly failingCompactions: number
 }
 
 export function* clusterConditions(cluster: ClusterState): Generator<Condition> {
@@ -126,7 +134,7 @@ export function* clusterConditions(cluster: ClusterState): Generator<Condition> 
 }
 
 export function* brokerConditions(broker: BrokerState): Generator<Condition> {
-  const { queue, disk, damaged } = broker
+  const { queue, disk, damaged, failingCompactions } = broker
   const subject = String(broker.number)
   if (queue.rises >= QUEUE_RISES && queue.depth >= QUEUE_DEPTH_MIN) {
     const message = `the metadata queue of broker ${subject} has risen to ${queue.depth}`
@@ -139,6 +147,10 @@ export function* brokerConditions(broker: BrokerState): Generator<Condition> {
   if (damaged > 0) {
     const message = `damaged segments on broker ${subject}: ${damaged}`
     yield { name: 'DamageFound', subject, message }
+  }
+  if (failingCompactions > 0) {
+    const message = `failing compaction jobs on broker ${subject}: ${failingCompactions}`
+    yield { name: 'CompactionFailing', subject, message }
   }
 }
 

@@ -35,6 +35,11 @@ class Rig extends CompactionCluster {
     return (await this.client.admin().compactTopic(TOPIC, { timeoutMs: 60_000 })).phase
   }
 
+  async isAlertFiring(): Promise<boolean> {
+    const alerts = await this.client.admin().listAlerts()
+    return alerts.some(({ name, state }) => name === 'CompactionFailing' && state === 'firing')
+  }
+
   /** The last replica of the oldest segment. */
   get replica(): Machine {
     const node = this.topic?.ranges[0]?.segments[0]?.replicas.at(-1)
@@ -173,7 +178,7 @@ onCluster(
 )
 
 onCluster(
-  'a full disk stops the job and loses nothing',
+  'a full disk stops the job, raises an alert and loses nothing',
   { replicationFactor: 1, segmentEntries: 1, minCompactionLagMs: 4000 },
   async (rig) => {
     await rig.put('a=1 a=2')
@@ -184,9 +189,11 @@ onCluster(
       message: /compaction of topic changelog failed: the disk of a replica is full/,
     })
     assert.equal(await rig.contents(), '0:a=1 1:a=2')
+    assert.equal(await rig.isAlertFiring(), true)
     for (const machine of rig.machines) machine.clearFaults()
     await rig.pause(2000)
     await rig.compact()
+    assert.equal(await rig.isAlertFiring(), false)
     assert.equal(await rig.contents(), '1:a=2')
   },
 )
