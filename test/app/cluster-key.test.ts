@@ -1,4 +1,4 @@
-// The cluster key as people use it: files, processes, logs.
+// The cluster key end to end, with real key files, processes and logs.
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'

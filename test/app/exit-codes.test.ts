@@ -4,7 +4,7 @@ import { fatalCode, startFailure } from '../../src/app/broker/exit-codes.ts'
 import { EastGuardError } from '../../src/base/errors.ts'
 import { DiskError } from '../../src/ports/disk.ts'
 
-test('a path that cannot be is told of the path, not of a failing disk', () => {
+test('an invalid path is reported as a path error, not a disk failure', () => {
   const cause = new DiskError('not-found', 'lock', '.')
   const { code, hint } = startFailure(new EastGuardError('DATA_DIR_UNUSABLE', 'no', { cause }))
   assert.equal(code, 3)

@@ -20,7 +20,7 @@ test('clients leave half of the open files to all else, or as many as that ever 
   assert.equal(clientsWithin(undefined, 4096), 4096)
 })
 
-test('who raises the limit as the warning says serves all clients that were wanted', () => {
+test('the limit that the warning suggests is enough for all configured clients', () => {
   fc.assert(
     fc.property(fc.integer({ min: 2, max: 1e6 }), (wanted) => {
       const log = simLog()

@@ -56,7 +56,7 @@ test('a test broker answers health, and leaves nothing behind', async () => {
   await assert.rejects(fetch(`http://127.0.0.1:${broker.httpPort}/healthz`))
 })
 
-test('what was acknowledged is there after a restart at the same address, and is written on', async (t) => {
+test('acknowledged records survive a restart at the same address, and writes continue', async (t) => {
   const dataDir = await scratch(t)
   let port = 0
   let topic = '' as TopicId
@@ -201,7 +201,7 @@ async function onFaultyDisk(dataDir: string): Promise<Faulty> {
   return { server, faults, setNoSpace, fatal }
 }
 
-test('a failed write is fatal: the owner is told, nothing more is acknowledged, nobody is told ready', async (t) => {
+test('a failed write is fatal: the owner is notified, acknowledgements stop and the broker is not ready', async (t) => {
   const { server, faults, fatal } = await onFaultyDisk(await scratch(t))
   const client = await RawClient.ready(server.client.port)
   const topic = await client.createTopic('t')

@@ -93,7 +93,7 @@ test('a broker with mutual TLS serves the SDK, HTTP and eg-cli, and explains ref
   assert.match(await firstFailure(address, { ca, ...untrusted }), /rejected the client certificate/)
 })
 
-test('a TLS client is told that the broker does not use TLS', async (t) => {
+test('a TLS client reports that the broker does not use TLS', async (t) => {
   const broker = await startBroker()
   t.after(() => broker.stop())
   assert.match(await firstFailure(broker.address, { ca }), /not use TLS/)

@@ -5,7 +5,7 @@ import { manualClock } from '../storage/support/ports.ts'
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
-test('what is due in time runs at once, and what is late behind what the network has brought meanwhile', async () => {
+test('a punctual timer runs at once, and a late one runs after pending network input', async () => {
   const clock = manualClock()
   const order: string[] = []
   afterPendingIo(clock, 20, () => order.push('in time'))
@@ -19,7 +19,7 @@ test('what is due in time runs at once, and what is late behind what the network
   assert.deepEqual(order, ['in time', 'other timers', 'input', 'late'])
 })
 
-test('what is cancelled while it waits for that does not run', async () => {
+test('a timer cancelled while waiting for network input does not run', async () => {
   const clock = manualClock()
   let ran = false
   const timer = afterPendingIo(clock, 20, () => {

@@ -4,7 +4,7 @@ import { msUntilAlignedTick } from '../../src/broker/common/aligned-tick.ts'
 import { SimClock } from '../../src/sim/ports/clock.ts'
 import { settling } from '../ports/support.ts'
 
-test('what began at different times is done at the same moments', async () => {
+test('periodic tasks started at different times run on the same ticks', async () => {
   const clock = new SimClock()
   const moments: number[] = []
   const every = (ms: number): void => {

@@ -56,7 +56,7 @@ async function settled(client: RawClient, topicId: TopicId): Promise<void> {
   await client.fetch(topicId, 0, 0)
 }
 
-test('a stream pushes what is there and then each record as it commits', async () => {
+test('a stream pushes existing records and then each new one as it commits', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t', { partitions: 2, segmentEntries: 3 })
@@ -253,7 +253,7 @@ test('a stream with credit hears of the deletion without asking', async () => {
   client.close()
 })
 
-test('retention drops sealed segments, and a reader below the new start is told', async () => {
+test('retention drops sealed segments, and a reader below the new start offset is notified', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t', { segmentEntries: 2, retentionMs: 1000 })

@@ -1,4 +1,4 @@
-// Which brokers are listed: whoever has left and was not removed is missed.
+// The broker list. A broker that left without being removed is reported as missing.
 
 import assert from 'node:assert/strict'
 import test from 'node:test'
@@ -25,7 +25,7 @@ test('a broker that was stopped is listed as left, until it is removed', () => {
   )
 })
 
-test('a broker that is dead leads nothing, even if nobody else does', () => {
+test('a dead broker is not listed as a leader, even if it has no successor', () => {
   for (const state of ['alive', 'suspect'] as const) {
     assert.equal(describe(state, MEMBER).shardsLed, 1)
   }

@@ -1,8 +1,9 @@
-// One bit of a small data directory is flipped, at one byte position after another. A broker that starts on it serves exactly
-// the right records, or says what is damaged [I8]: never a wrong record, never a silent gap, never an end without a message,
-// and never the damage of one segment in the name of another.
+// Flips one bit at each byte position of a small data directory. The broker must serve the correct
+// records or report the damage [I8]: no wrong records, silent gaps, exits without a message, or
+// damage attributed to the wrong segment.
 //
-// `make test` takes a sample. All of them: EASTGUARD_FLIP_ALL=1 node --test build/test/broker/flipped-bits.test.js
+// `make test` checks a sample. To check every position:
+//   EASTGUARD_FLIP_ALL=1 node --test build/test/broker/flipped-bits.test.js
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -121,7 +122,7 @@ async function start(
   return damaged.size === 0 ? 'right' : `damaged: ${[...damaged].join(', ')}`
 }
 
-/** True when damage was told. */
+/** True if damage was reported. */
 function compare(read: ReadPartition, expected: readonly ReadBatch[], at: string): boolean {
   const { batches, error } = read
   assert.deepEqual(batches, expected.slice(0, batches.length), at)
@@ -143,7 +144,7 @@ function mayCost({ open }: Written, path: string, byte: number): (segment: strin
   return (one) => !spare && one === `${name} ${segment}`
 }
 
-test('a bit flipped anywhere in a data directory: exactly the right records, or what is damaged is said', async (t) => {
+test('after any bit flip in a data directory, the broker serves correct records or reports the damage', async (t) => {
   const all = await written()
   const outcomes = new Map<string, number>()
   let count = 0

@@ -1,4 +1,4 @@
-// A broker that is stopped while its disk has no room for anything, not even for the record of a seal.
+// Shutdown when the disk is too full even for a seal record.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -17,7 +17,7 @@ import {
 
 const TOKEN = 'ab'
 
-/** With fences of segments that nobody knows, until one finds no room. */
+/** Writes fences for unknown segments until the disk is full. */
 async function fillLog(
   { store }: StoredBroker,
   topicId: Parameters<typeof readAll>[1],
@@ -35,7 +35,7 @@ async function fillLog(
   }
 }
 
-test('a stop waits for no seal that finds no room in the log, and what was acknowledged is there at the next start', async () => {
+test('shutdown does not wait for a seal that does not fit in the log, and acknowledged records survive', async () => {
   const sim = simDisk()
   const first = await openStored(sim.mount(), 1)
   const topicId = await makeTopic(first, 't', { partitions: 1 })

@@ -1,4 +1,4 @@
-// Which ranges are said to lack something, when brokers are missing.
+// Range health reports when brokers are missing.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -36,7 +36,7 @@ function issues(state: MetadataState, alive: readonly NodeId[], troubles: RangeA
 
 const ALL = [ONE, TWO, THREE]
 
-test('nothing is amiss while every segment has its replicas and all of them are there', () => {
+test('no issues are reported while every segment has all its replicas online', () => {
   assert.deepEqual(issues(stateWith(ALL, ALL), ALL), [])
 })
 
@@ -46,14 +46,14 @@ test('a range with a missing replica, or a segment that opened on fewer, is unde
   assert.deepEqual(issues(stateWith([ONE, TWO], ALL), ALL), [why])
 })
 
-test('a range is unavailable when nobody has it, or too few are there for a successor', () => {
+test('a range is unavailable without a live replica or enough brokers for a successor', () => {
   const nobody = 'unavailable 1: no broker that holds it is alive'
   assert.deepEqual(issues(stateWith(ALL), [node(4)]), [nobody])
   const [few] = issues(stateWith(ALL), [ONE])
   assert.match(few ?? '', /^unavailable 1: .*only 1 of the 2 brokers required/)
 })
 
-test('what a coordinator cannot help is told when a broker is missing that it waits for', () => {
+test('a blocked coordinator is reported when a broker that it waits for is missing', () => {
   const key = { topicId: topic(1), range: 0, segment: 1 }
   const trouble = { key, text: 'nobody could say where it ends' }
   const [told] = issues(stateWith(ALL), [ONE, TWO], [trouble])
@@ -61,13 +61,13 @@ test('what a coordinator cannot help is told when a broker is missing that it wa
   assert.match(issues(stateWith(ALL), ALL, [trouble])[0] ?? '', /^under-replicated 1: nobody/)
 })
 
-test('a range that nobody can end is unavailable, though all brokers are there', () => {
+test('a range that cannot be sealed is unavailable even with all brokers up', () => {
   const key = { topicId: topic(1), range: 0, segment: 1 }
   const stuck = { key, text: 'nobody is sure', stuck: true }
   assert.deepEqual(issues(stateWith(ALL), ALL, [stuck]), ['unavailable 1: nobody is sure'])
 })
 
-test('a copy that is damaged on the broker that is asked is told, behind what the coordinator says', () => {
+test('a damaged local replica is reported, but an issue from the coordinator takes precedence', () => {
   const key = { topicId: topic(1), range: 0, segment: 1 }
   const here = { key, text: 'damaged here' }
   assert.deepEqual(issues(stateWith(ALL), ALL, [here]), ['under-replicated 1: damaged here'])
@@ -75,7 +75,7 @@ test('a copy that is damaged on the broker that is asked is told, behind what th
   assert.deepEqual(issues(stateWith(ALL), ALL, [stuck, here]), ['unavailable 1: nobody is sure'])
 })
 
-test('what is wrong with a sealed segment is told, and hides nothing of the open one', () => {
+test('a problem with a sealed segment is reported without hiding problems with the open one', () => {
   const key = { topicId: topic(1), range: 0 }
   const sealed = { key: { ...key, segment: 1 }, text: 'its replicas differ' }
   const open = { key: { ...key, segment: 2 }, text: 'nobody could say where it ends' }
@@ -110,7 +110,7 @@ test('all are counted, and a few are named, the unavailable first', () => {
   assert.ok(health.issues.every(({ kind }) => kind === 'unavailable'))
 })
 
-test('a range is unavailable when nobody has one of its sealed segments, whatever else it lacks', () => {
+test('a range is unavailable when a sealed segment has no live replica, regardless of other problems', () => {
   const state = stateWith([ONE, TWO], [node(4), node(5)], ALL)
   const nobody = ['unavailable 2: it cannot be read: no broker that holds it is alive']
   assert.deepEqual(issues(state, ALL), nobody)

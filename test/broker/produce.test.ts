@@ -45,7 +45,7 @@ test('records are read back at the offsets that were acknowledged', async () => 
   client.close()
 })
 
-test('nothing is readable and nobody is answered before the sync returned', async () => {
+test('nothing is readable or acknowledged before the sync returns', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t')
@@ -301,7 +301,7 @@ test('a full disk refuses writes and serves reads; too little room makes produce
   client.close()
 })
 
-test('what waits is bounded in bytes: the rest is refused at once', async () => {
+test('queued produces are bounded in bytes, and the excess is rejected at once', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t')

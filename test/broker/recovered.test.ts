@@ -1,4 +1,4 @@
-// Which of its recovered entries a starting broker takes for committed.
+// Which recovered entries a broker treats as committed at startup.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -54,7 +54,7 @@ test('with no other replica all that was recovered is committed', async () => {
   assert.equal((await settled(topicOn(NODES.slice(0, 1)))).highWatermark, 5)
 })
 
-test('with other replicas no more is committed than an envelope says: the rest may be cut', async () => {
+test('with other replicas, only entries that an envelope marks as committed count; the rest may be truncated', async () => {
   assert.equal((await settled(topicOn(NODES))).highWatermark, 3)
 })
 
@@ -76,7 +76,7 @@ test('a start does not fail for want of room to seal a segment', async () => {
   assert.equal(log.highWatermark, 4)
 })
 
-test('what an operator may accept the loss of is what has no other replica', () => {
+test('an operator can accept a loss only for data with no other replica', () => {
   const [own, other] = NODES as [NodeId, NodeId]
   assert.equal(segmentFacts(topicOn([own]), own).length, 1)
   assert.equal(segmentFacts(topicOn([other]), own).length, 0)

@@ -1,5 +1,6 @@
-// Repair of a damaged data directory: it says first, exactly, what is lost, changes nothing until that is accepted, and then
-// everything else is served: no record wrong, no offset twice, whatever was hit and wherever a crash came in between.
+// Repair of a damaged data directory reports the exact loss and changes nothing until it is
+// accepted. All other records are then served correctly and no offset is reused, even after a crash
+// during the repair.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -74,7 +75,7 @@ async function written(): Promise<Written> {
   return { image: sim.snapshot(), truth }
 }
 
-/** Reads on behind every hole. */
+/** Continues reading after each gap. */
 async function readOver(
   running: StoredBroker,
   topicId: TopicId,
@@ -115,7 +116,7 @@ function endUnknown(survey: DataDirScan, topicId: TopicId): boolean {
   return unknown.some(({ facts }) => facts === undefined || facts.key.topicId === topicId)
 }
 
-/** The repaired directory serves exactly what was not said to be lost, and takes more behind it. */
+/** The repaired directory serves exactly the records not reported as lost, and accepts new ones. */
 async function check(written: Written, survey: DataDirScan, disk: Disk, at: string): Promise<void> {
   const running = await openStored(disk, 9)
   for (const { topicId, name, batches, ends } of written.truth) {
@@ -174,7 +175,7 @@ function contentOf(sim: SimDisk): unknown {
   return sim.paths().map((path) => [path, Buffer.from(sim.bytesOf(path)).toString('base64')])
 }
 
-test('a bit flipped anywhere: what repair says is lost is lost, all else is served, and writing goes on', async (t) => {
+test('after any bit flip, repair reports the exact loss, the rest is served and writes continue', async (t) => {
   const all = await written()
   const whole = simDisk({ image: all.image })
   const outcomes = new Map<string, number>()
@@ -251,7 +252,7 @@ test('a sealed segment whose file is gone or cut off between two blocks is known
   }
 })
 
-test('what the disk itself cannot read stops a start and marks nothing; repair goes round it', async () => {
+test('a disk read error aborts startup without marking damage; repair skips the unreadable data', async () => {
   const all = await written()
   const sim = simDisk({ image: all.image })
   const disk = sim.mount()

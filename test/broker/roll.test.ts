@@ -1,4 +1,4 @@
-// A roll that meets a failing disk: whatever was acknowledged before, while and after must be there at the next start.
+// Disk failures during a roll. Every acknowledged record must survive a restart.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -67,7 +67,7 @@ test('states of the past that cannot be removed do not undo the next roll, which
   await assertThere(sim, topic, offsets)
 })
 
-/** The disk, on which the next write to the journal arrives, and is then told to have failed. */
+/** A disk on which the next journal write is stored but reports a failure. */
 function failingAfterwards(disk: Disk, armed: () => boolean): Disk {
   const open: Disk['open'] = async (path, options) => {
     const file = await disk.open(path, options)
@@ -93,7 +93,7 @@ function failingAfterwards(disk: Disk, armed: () => boolean): Disk {
   })
 }
 
-test('nothing more is acknowledged in a segment of which nobody knows whether it was rolled', async () => {
+test('a segment acknowledges nothing more while the outcome of its roll is unknown', async () => {
   const sim = simDisk()
   const failures: Error[] = []
   let armed = false

@@ -1,4 +1,4 @@
-// The broker on its real log store: what must come back by itself, what must be remembered, what must be gone.
+// Recovery, persistence and deletion on a broker with the real log store.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -101,7 +101,7 @@ function withSpace(disk: Disk, free: () => number): Disk {
   return Object.assign(Object.create(disk) as Disk, { space })
 }
 
-test('below the reserve writes are refused and reads go on; with space again writing resumes by itself', async () => {
+test('below the disk reserve writes are rejected and reads continue; writes resume when space is freed', async () => {
   let free = 1 << 30
   const reserveBytes = 1 << 20
   const disk = withSpace(simDisk().mount(), () => free)
@@ -154,7 +154,7 @@ test('with no space for the next log file nothing acknowledged is lost, and writ
   assert.equal((await readAll(again, topic, 0)).batches.length, acknowledged + 1)
 })
 
-test('produces that find no room wait, and go on when segments have been written', async () => {
+test('produces wait for space and continue once segments are flushed', async () => {
   const limits = { unflushedBytesMax: 2000, blockBytes: 1000, walFileBytes: 64 * 1024 }
   const running = await openStored(simDisk().mount(), 1, limits)
   const topic = await makeTopic(running, 't', { partitions: 1 })

@@ -33,7 +33,7 @@ test('yes is yes; anything else, and the end of the input, is no', async () => {
   }
 })
 
-test('an interrupted question ends its command, and the next line is not taken for its answer', async () => {
+test('an interrupted prompt ends its command, and the next line is not used as its answer', async () => {
   const { input, terminal, interrupt, answer } = asked()
   terminal.on('SIGINT', () => interrupt.abort())
   input.write('\u0003')

@@ -73,7 +73,7 @@ test('policy values are read in the forms that people write', async () => {
   }
 })
 
-test('who writes a value or an option in another form is shown the right one', async () => {
+test('the error for a malformed value or option shows the correct form', async () => {
   const rig = new Rig()
   const told = async (...words: string[]): Promise<string> => {
     const { code, err } = await rig.run(words)
@@ -120,7 +120,7 @@ test('help says that the number is replicas and what users of Kafka want', async
   assert.match(out, /For three partitions.* --partitions 3/s)
 })
 
-test('what is published is consumed; --raw writes values and newlines only', async () => {
+test('published records are consumed; --raw writes only values and newlines', async () => {
   const rig = new Rig()
   await rig.run(['create-topic', 't'])
   assert.match((await rig.run(['publish', 't', 'k', 'one'])).out, /partition 0 at offset 0/)
@@ -131,7 +131,7 @@ test('what is published is consumed; --raw writes values and newlines only', asy
   assert.equal(rig.client.consumed[0]?.stopAtEnd, true)
 })
 
-test('who publishes is told to look first when the record may have been stored all the same, and only then', async () => {
+test('publish advises checking before a retry only when the record may have been stored', async () => {
   const rig = new Rig()
   await rig.run(['create-topic', 't'])
   const told = async (
@@ -192,7 +192,7 @@ test('a count ends the command, and one that is not reached fails', async () => 
   )
 })
 
-test('where to begin: offset, time, latest; anything else is told', async () => {
+test('the start position is an offset, a time or latest; anything else is an error', async () => {
   const rig = new Rig()
   await rig.run(['create-topic', 't'])
   const begun = async (...words: string[]): Promise<unknown> => {
@@ -231,7 +231,7 @@ test('a topic is described as far as it is known while the broker that keeps its
   assert.match(err, /^CONNECTION_FAILED: a leader of 't' cannot be reached/)
 })
 
-test('failures say what, to what and what to do; as JSON for programs; codes tell them apart', async () => {
+test('errors give the cause, subject and remedy, also as JSON, with distinct codes', async () => {
   const rig = new Rig()
   const plain = await rig.run(['describe-topic', 'none'])
   assert.deepEqual([plain.code, plain.out], [1, ''])
@@ -279,7 +279,7 @@ test('a command that is missing or unknown is named, with those that there are',
   assert.match(out, /Usage: eg-cli perf/)
 })
 
-test('whoever removes a broker is told what goes with it', async () => {
+test('removing a broker shows what is lost with it', async () => {
   const rig = new Rig()
   const node = nodeId('ab'.repeat(16))
   rig.client.brokers = [{ ...broker(7), nodeId: node }]
@@ -305,7 +305,7 @@ test('whoever removes a broker is told what goes with it', async () => {
   assert.deepEqual(rig.client.roles, ['removed', 'removed'])
 })
 
-test('nobody is asked where nobody can be: delete-topic needs --yes', async () => {
+test('delete-topic needs --yes when it cannot prompt', async () => {
   const rig = new Rig()
   await rig.run(['create-topic', 't'])
   assert.equal((await rig.run(['delete-topic', 't'])).code, 2)
@@ -355,7 +355,7 @@ test('--acks reaches the producer, and without it the topic decides', async () =
   }
 })
 
-test('what has an option of its own is not taken by --config, which names the option', async () => {
+test('--config rejects a setting that has its own option, and names that option', async () => {
   const rig = new Rig()
   for (const [setting, option] of [
     ['partitions=3', '--partitions 3'],

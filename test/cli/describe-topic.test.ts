@@ -1,4 +1,4 @@
-// How a topic is shown whose brokers are not all there.
+// The output of describe-topic when some brokers are down.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -89,7 +89,7 @@ function openSegment(number: number): SegmentView {
   return rest
 }
 
-test('segments are shown with the numbers of who holds them, the leader first, and what is held', async () => {
+test('segments are shown with their broker numbers, leader first, and what each replica holds', async () => {
   const rig = await rigWith([segment(1), openSegment(2)], 'alive')
   assert.deepEqual(await rows(rig), [
     ['1', 'sealed', '10', '10.0 KiB', '2 1 3'],
@@ -149,7 +149,7 @@ test('a replica that lives and lacks entries is not in sync, in the table as in 
   )
 })
 
-test('nobody lacks anything of an empty segment, nor what is in flight to an open one', async () => {
+test('an empty segment and in-flight writes to an open segment do not count as missing data', async () => {
   const empty = await rigWith(
     [segment(1, { endEntry: 0 }), openSegment(2)],
     'alive',

@@ -190,7 +190,7 @@ test('a deleted topic is gone', async () => {
   assert.match(err, /UNKNOWN_TOPIC/)
 })
 
-test('nobody at the address: the command fails, and says which address', async () => {
+test('with no broker at the address, the command fails and names the address', async () => {
   const { code, err } = await run('eg-cli', ['--seeds', '127.0.0.1:1', 'list-topics'])
   assert.equal(code, 1)
   assert.match(err, /127\.0\.0\.1:1/)
@@ -220,7 +220,7 @@ test('a port that is taken ends the start with exit code 4, a data directory in 
   assert.match(used.err, /DATA_DIR_IN_USE/)
 })
 
-test('SIGTERM ends a broker with exit code 0, and what was stored is there at the next start', async () => {
+test('SIGTERM stops a broker with exit code 0, and stored records survive the restart', async () => {
   const dataDir = join(dir, 'restart')
   const first = await spawnBroker({ dataDir })
   await first.ready()

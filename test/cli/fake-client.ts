@@ -1,5 +1,5 @@
-// A client without a cluster: topics are names, records are kept in one array per topic. Just enough to hear what a
-// command asks for and to see what it makes of the answer.
+// An in-memory client with one record array per topic, for checking a command's requests and
+// output.
 
 import { EastGuardError } from '../../src/base/errors.ts'
 import type {

@@ -1,4 +1,4 @@
-// What an operator is told before a segment is ended by force, and after it.
+// CLI output before and after force-ending a segment.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -52,7 +52,7 @@ async function stuck(): Promise<Rig> {
   return rig
 }
 
-test('nothing is done before somebody has agreed, and it is shown what would be lost', async () => {
+test('the expected loss is shown, and nothing changes without confirmation', async () => {
   const rig = await stuck()
   const { code, out, err } = await rig.run(['force-end', 't', '2', '--end', '10'])
   assert.equal(code, 2)
@@ -77,14 +77,14 @@ test('nothing is done before somebody has agreed, and it is shown what would be 
   assert.match(err, /add --yes/)
 })
 
-test('an end that no broker has is refused before anything is said of losses', async () => {
+test('an end that no broker has is rejected before losses are shown', async () => {
   const rig = await stuck()
   const { code, out, err } = await rig.run(['force-end', 't', '2', '--end', '15', '--yes'])
   assert.deepEqual([code, out, rig.client.forced], [2, '', []])
   assert.match(err, /^USAGE: --end 15: no reachable broker .* at most 14 can be kept\n/)
 })
 
-test('all that one broker has is kept unless told otherwise, and from which offsets on it is lost is told', async () => {
+test('by default all records of one broker are kept, and the first lost offsets are shown', async () => {
   const rig = await stuck()
   const { code, out, err } = await rig.run(['force-end', 't', '2', '--yes'])
   assert.equal(code, 0)
@@ -95,7 +95,7 @@ test('all that one broker has is kept unless told otherwise, and from which offs
   assert.match(out, /7 .* 64/)
 })
 
-test('programs are told the same', async () => {
+test('machine-readable output has the same information', async () => {
   const rig = await stuck()
   const { code, out } = await rig.run(['--json', 'force-end', 't', '2', '--end', '0', '--yes'])
   assert.equal(code, 0)
@@ -109,7 +109,7 @@ test('programs are told the same', async () => {
   ])
 })
 
-test('when no end has to be forced, or nobody is there to hand anything on, it is said', async () => {
+test('the command reports when no forced end is needed or no source replica is available', async () => {
   const rig = await stuck()
   const { forceable } = rig.client
   rig.client.forceable = undefined

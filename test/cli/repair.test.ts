@@ -186,7 +186,7 @@ test('inspect and repair tell the gaps of a compacted segment from lost records'
   assert.deepEqual(await counts(), [true, 1, 2])
 })
 
-test('what is no data directory is not made one', async () => {
+test('repair does not turn an ordinary directory into a data directory', async () => {
   const nothing = join(root, 'nothing')
   const { code, err } = await run('eastguard', ['repair', nothing])
   assert.equal(code, 1)

@@ -1,4 +1,4 @@
-// Runs commands on a client without a cluster, and keeps what they write.
+// Runs commands against the fake client and captures their output.
 
 import { Readable, Writable } from 'node:stream'
 import { Output } from '../../src/cli/output.ts'

@@ -46,13 +46,13 @@ test('one broker, three, and five with a share each have settled', () => {
   assert.deepEqual(reasons(five), [])
 })
 
-test('two brokers are told that they wait for a third, not that shards move', () => {
+test('two brokers are reported as waiting for a third, not as moving shards', () => {
   assert.deepEqual(reasons([broker(1, 256, 256), broker(2, 0, 0)]), [
     'one broker keeps all metadata until a third one joins',
   ])
 })
 
-test('who is missing, and who was removed, are told apart', () => {
+test('missing brokers are distinguished from removed ones', () => {
   const two = [broker(1, 256, 128), broker(2, 256, 128)]
   const gone = (how: Partial<Broker>): readonly string[] =>
     reasons([...two, broker(3, 256, 0, how)])
@@ -71,7 +71,7 @@ test('a broker whose disk is full keeps a cluster from being settled', () => {
   ])
 })
 
-test('a drained broker that still holds something, moves under way, and shards without a leader are told', () => {
+test('a drained broker that still holds data, ongoing moves and leaderless shards are reported', () => {
   const three = [broker(1, 256, 86), broker(2, 256, 85), broker(3, 256, 85)]
   assert.deepEqual(reasons([...three, broker(4, 0, 0)]), [
     'shards are being moved: brokers hold 256, 256, 256, 0',
@@ -86,7 +86,7 @@ test('a drained broker that still holds something, moves under way, and shards w
   ])
 })
 
-test('where shards have no leader nobody is said to spread leadership', () => {
+test('leader balancing is not reported while shards have no leader', () => {
   const dead = { state: 'dead' } as const
   const last = [broker(1, 256, 0), broker(2, 256, 0, dead), broker(3, 256, 0, dead)]
   assert.deepEqual(reasons(last, 0), [

@@ -23,7 +23,7 @@ test('quotes and backslashes mean what a shell means by them', () => {
   assert.deepEqual(splitWords('a#b'), ['a#b'])
 })
 
-test('a quote that is not closed is told', () => {
+test('an unclosed quote is reported', () => {
   for (const line of [`publish t k "open`, `it's`, 'end\\']) {
     assert.throws(() => splitWords(line), UnfinishedQuote)
   }

@@ -1,4 +1,4 @@
-// A search by time through segments that lie on different brokers.
+// Timestamp lookups across segments on different brokers.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -21,7 +21,7 @@ async function search(w: ClusterWorld, timestampMs: number): Promise<number | un
   return (await w.until(found))[0]?.offset
 }
 
-test('a search goes on from broker to broker, without a pause while it comes further', async () => {
+test('a search moves between brokers without back-off while it makes progress', async () => {
   const w = await scattered(Array.from({ length: 40 }, (_, i) => [(i + 1) % 3, (i + 2) % 3]))
   assert.equal(await search(w, 38), 38)
   assert.equal(await search(w, 99), 40)
@@ -41,7 +41,7 @@ test('a holder that does not answer is passed over, and the search fails when no
   await w.until(w.client.close())
 })
 
-test('a search that keeps coming further ends at its deadline all the same', async () => {
+test('a search ends at its deadline even while making progress', async () => {
   const w = await scattered(Array.from({ length: 40 }, (_, i) => [(i + 1) % 3, (i + 2) % 3]))
   await search(w, 38)
   const found = w.client.admin().listOffsets('t', { timestampMs: 38 }, { timeoutMs: 2 })

@@ -97,7 +97,7 @@ test('a broker of another cluster is refused after the first hello', async () =>
   await w.until(w.client.close())
 })
 
-test('a peer that answers with something else is told apart from one that is away', async () => {
+test('a peer that speaks another protocol is distinguished from an unreachable one', async () => {
   const w = await world()
   await w.broker.stop()
   const listener = await w.network.streams(ADDRESS.host).listen(ADDRESS, (connection) => {

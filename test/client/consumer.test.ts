@@ -79,7 +79,7 @@ test('an empty topic ends at once when it is read to its end', async () => {
   await w.until(w.client.close())
 })
 
-test('a consumer begins where it is told: earliest, latest, offset, offsets, time', async () => {
+test('a consumer starts at the requested position: earliest, latest, offset, offsets, time', async () => {
   const w = await world()
   w.broker.create('t', 2)
   await fill(w, 't', 0, [
@@ -127,7 +127,7 @@ test('a consumer at the tail gets records as they come, and break ends its strea
   await w.until(w.client.close())
 })
 
-test('what is fetched ahead is bounded, and everything still comes', async () => {
+test('prefetching is bounded, and all records still arrive', async () => {
   const w = await world()
   const topic = w.broker.create('t', 1)
   const value = (i: number): string => `${i}`.padStart(1000, ' ')
@@ -167,7 +167,7 @@ test('a key span selects by the hash of the key, passes over batches, and ends a
   await w.until(w.client.close())
 })
 
-test('paused partitions hand out nothing; others go on, and resume leaves nothing out', async () => {
+test('paused partitions deliver nothing while others continue, and resume skips no records', async () => {
   const w = await world()
   w.broker.create('t', 2)
   await fill(w, 't', 0, [['a0', 'a1'], ['a2']])
@@ -328,7 +328,7 @@ test('unknown topics and partitions, wrong arguments and aborts end with their c
   await w.until(w.client.close())
 })
 
-test('deleting the topic ends its consumers with UNKNOWN_TOPIC, behind what had come', async () => {
+test('deleting the topic ends its consumers with UNKNOWN_TOPIC after the records already received', async () => {
   const w = await world()
   w.broker.create('t', 1)
   await fill(w, 't', 0, [['0']])
@@ -360,7 +360,7 @@ test('a consumer waits for a broker that is away, but not for ever', async () =>
   await w.until(w.client.close())
 })
 
-test('who waits for records that cannot be read is told after some seconds, though nobody answers', async () => {
+test('unreadable records are reported after a few seconds, even if no broker responds', async () => {
   const told: string[] = []
   const say = (message: string): void => {
     told.push(message)

@@ -1,5 +1,5 @@
-// Brokers are gone, and those that are left say what that means: whoever gives up is told that, and not that the address of a
-// dead one refuses connections.
+// When brokers are down, client errors give the cause reported by the surviving brokers rather than
+// "connection refused".
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -20,7 +20,7 @@ async function loseMost({ cluster }: ClusterWorld): Promise<void> {
   cluster.member(0).broker.cutOff = true
 }
 
-test('what a living broker answers is told, whichever seed is asked last', async () => {
+test('the error from a live broker is reported, whichever seed is tried last', async () => {
   const w = await started()
   await loseMost(w)
   for (let timeoutMs = 1000; timeoutMs <= 5000; timeoutMs += 250) {
@@ -30,7 +30,7 @@ test('what a living broker answers is told, whichever seed is asked last', async
   await w.until(w.client.close())
 })
 
-test('a seed that needs more than two seconds for its answer is given them, though others are there to be asked', async () => {
+test('a seed may take more than two seconds to respond, even when other seeds exist', async () => {
   const w = await started()
   await loseMost(w)
   w.cluster.member(0).broker.searchMs = 2600
@@ -76,7 +76,7 @@ test('a producer that gives up says why nothing can be written there, as the clu
   await w.until(w.client.close())
 })
 
-test('who keeps a partition and is down is told, whether its end is looked up or it is being read', async () => {
+test('end offset lookups and reads name the replica that is down', async () => {
   const w = await started()
   const running = w.client.consumer({ topic: 't', partitions: [1], unavailableTimeoutMs: 10_000 })
   const next = running[Symbol.asyncIterator]().next()
@@ -110,7 +110,7 @@ test('that another broker leads or holds a partition is never the last word', as
   await w.until(w.client.close())
 })
 
-test('a leader that leads no more and knows nobody else is quoted', async () => {
+test('the error quotes a former leader that knows no successor', async () => {
   const w = await started(3)
   for (const { broker } of w.cluster.members) broker.refuse = () => 'NOT_LEADER'
   const producer = w.client.producer({ lingerMs: 0, deliveryTimeoutMs: 5000 })

@@ -1,5 +1,5 @@
-// A consumer that waits for so long only. That nothing came is a success where it had read all that there is; where it could
-// not look, it fails in time and says why.
+// The consumer's idle timeout. A consumer that has caught up ends normally; one that could not read
+// fails on time and reports the cause.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

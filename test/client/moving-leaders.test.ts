@@ -1,5 +1,5 @@
-// A producer while leaders move and brokers die. Each test shows one rule of producer/target.ts or producer/flights.ts; the
-// last searches.
+// A producer during leader changes and broker failures: one test per routing or retry rule, then a
+// randomised test.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -27,7 +27,7 @@ async function sendsWithin(w: ClusterWorld, producer: Producer, ms: number): Pro
   assert.ok(tookMs < ms, `${tookMs} ms`)
 }
 
-test('a batch goes on at once to the leader that the old one names, and the route is looked up beside', async () => {
+test('a batch follows a leader redirect at once while the route is refreshed', async () => {
   const w = await clusterWorld(SHAPE)
   const producer = w.client.producer({ lingerMs: 0 })
   await w.until(producer.send({ topic: 't', value: '0' }))
@@ -42,7 +42,7 @@ test('a batch goes on at once to the leader that the old one names, and the rout
   await w.until(w.client.close())
 })
 
-test('a broker that lags sends nobody back to a leader of an earlier segment', async () => {
+test('a stale broker cannot redirect the producer to the leader of an earlier segment', async () => {
   const w = await clusterWorld(SHAPE)
   const producer = w.client.producer({ lingerMs: 0, deliveryTimeoutMs: 10_000 })
   await w.until(producer.send({ topic: 't', value: '0' }))
@@ -73,7 +73,7 @@ test('where leaders are is asked of others when a broker is cut off from them', 
   await w.until(w.client.close())
 })
 
-test('a broker that still tells that the leader leads who says itself that it does not is left for another', async () => {
+test('the producer asks another broker when one keeps naming a former leader', async () => {
   const w = await clusterWorld(SHAPE)
   const producer = w.client.producer({ lingerMs: 0, deliveryTimeoutMs: 10_000 })
   await w.until(producer.send({ topic: 't', value: '0' }))
@@ -83,7 +83,7 @@ test('a broker that still tells that the leader leads who says itself that it do
   await w.until(w.client.close())
 })
 
-test('where the records of a partition end is asked of another when its leader says that it leads no more', async () => {
+test('an end offset lookup tries another broker when the leader has stepped down', async () => {
   const w = await clusterWorld(SHAPE)
   const producer = w.client.producer({ lingerMs: 0 })
   await w.until(producer.send({ topic: 't', value: '0' }))
@@ -151,7 +151,7 @@ test('a dead leader may stay without a successor for long: soon after there is o
   }
 })
 
-test('a batch that a stopped broker holds is sent to its successor, and stored once though the broker goes on', async () => {
+test('a batch held by a paused broker is resent to its successor and stored once after the broker resumes', async () => {
   const w = await clusterWorld({ ...SHAPE, brokers: 4 }, 1, { seeds: ['b3:2921'] })
   const producer = w.client.producer({ lingerMs: 0 })
   await w.until(producer.send({ topic: 't', value: '0' }))
@@ -223,7 +223,7 @@ test('a route that was looked up at a broker that is cut off does not undo a new
   await w.until(w.client.close())
 })
 
-test('the seeds may all be gone: brokers that they told of are asked', async () => {
+test('discovered brokers are used when all seeds are down', async () => {
   const w = await clusterWorld({ ...SHAPE, brokers: 4 }, 1, { seeds: ['b3:2921'] })
   const producer = w.client.producer({ lingerMs: 0 })
   await w.until(producer.send({ topic: 't', value: '0' }))
@@ -236,7 +236,7 @@ test('the seeds may all be gone: brokers that they told of are asked', async () 
   await w.until(w.client.close())
 })
 
-test('nobody is asked again and again who leads while the disk of a leader is full', async () => {
+test('a full disk on the leader does not cause repeated leader lookups', async () => {
   const w = await clusterWorld(SHAPE)
   const { broker } = w.cluster.member(0)
   const producer = w.client.producer({ lingerMs: 0 })

@@ -17,7 +17,7 @@ function refusal(message: string): (error: EastGuardError) => boolean {
   }
 }
 
-test('options of a client are checked when it is made, and what is allowed is told', async () => {
+test('client options are validated on construction, and errors list the allowed values', async () => {
   const groups: [object, string][] = [
     [{ seeds: 'a:1' }, "seeds is 'a:1'; a list such as ['127.0.0.1:2921'] is needed"],
     [{ seeds: [1] }, 'seeds.0 is 1; a string is needed'],
@@ -84,7 +84,7 @@ test('acks may be a number', async () => {
   await w.until(w.client.close())
 })
 
-test('console will do as a log, and is told of trouble that lasts', async () => {
+test('console works as a logger and receives reports of persistent failures', async () => {
   const told: string[] = []
   const note = (message: string): void => {
     told.push(message)

@@ -1,4 +1,4 @@
-// What waits in a producer: for room, for its time, and for somebody who gives up.
+// Producer backpressure, timeouts and cancellation.
 
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { code } from './support/code.ts'
 import { world } from './support/world.ts'
 
-test('a full buffer makes send wait, and no more than it holds is under way', async () => {
+test('a full buffer makes send wait and bounds the data in flight', async () => {
   const w = await world()
   w.broker.create('t', 1)
   w.broker.fate = () => ({ kind: 'answer', delayMs: 100 })
@@ -90,7 +90,7 @@ test('one signal ends all that wait on it, and nothing else', async () => {
   await w.until(w.client.close())
 })
 
-test('who did not answer, or what is missing, is told with a record whose time is over', async () => {
+test('the timeout error of a record names the unresponsive broker or what is missing', async () => {
   const w = await world()
   w.broker.create('t', 1)
   const told = async (idempotent: boolean, what: RegExp): Promise<void> => {
@@ -104,7 +104,7 @@ test('who did not answer, or what is missing, is told with a record whose time i
   await w.until(w.client.close())
 })
 
-test('records whose time is over are told so, wherever they wait', async () => {
+test('expired records time out wherever they are queued', async () => {
   const w = await world()
   w.broker.create('t', 1)
   await w.broker.stop()

@@ -14,7 +14,7 @@ import type { Fate } from './support/fake-broker.ts'
 import { FakePartition, type FakeTopic } from './support/fake-log.ts'
 import { type World, world } from './support/world.ts'
 
-test('send resolves to the place of the record, and the record is there with all its parts', async () => {
+test('send resolves to the position of the record, which is stored with all its fields', async () => {
   const w = await world()
   const topic = w.broker.create('t', 4)
   const producer = w.client.producer()
@@ -155,7 +155,7 @@ interface Plan {
   /** How often, of 100 frames or batches, each goes wrong. */
   readonly resets: number
   readonly silences: number
-  /** Stored, and told that there are too few replicas. */
+  /** The batch is stored, but the response reports too few replicas. */
   readonly few: number
   readonly refusals: number
   readonly fatal: number
@@ -235,7 +235,7 @@ function judge(w: World, topic: FakeTopic, all: readonly Sent[]): void {
 
 const SEED = fc.integer({ min: 0, max: 2 ** 31 })
 
-test('property: under passing faults every record is stored once, in order, at the offset that send told', async () => {
+test('property: under transient faults every record is stored once, in order, at the offset that send returned', async () => {
   await fc.assert(
     fc.asyncProperty(SEED, async (seed) => {
       const all = await underFaults({
@@ -255,7 +255,7 @@ test('property: under passing faults every record is stored once, in order, at t
   )
 })
 
-test('property: refused and overdue batches leave holes, and still nothing is doubled, swapped or told twice', async () => {
+test('property: rejected and expired batches leave gaps, but nothing is duplicated, reordered or reported twice', async () => {
   await fc.assert(
     fc.asyncProperty(SEED, async (seed) => {
       await underFaults({
@@ -318,7 +318,7 @@ test('a batch whose answer was lost is never sent under a new epoch', async () =
   await w.until(w.client.close())
 })
 
-test('a batch that is given up behind one whose time ran out says what the broker said', async () => {
+test('a batch that fails after an earlier batch timed out reports the error from the broker', async () => {
   const w = await world()
   w.broker.create('t', 1)
   const producer = w.client.producer({ deliveryTimeoutMs: 1000 })
@@ -331,7 +331,7 @@ test('a batch that is given up behind one whose time ran out says what the broke
   await w.until(w.client.close())
 })
 
-test('what is larger than a batch may be is refused at once', async () => {
+test('a record above the batch size limit is rejected at once', async () => {
   const w = await world()
   w.broker.create('t', 1, { maxMessageBytes: 2048 })
   const producer = w.client.producer({ maxBatchBytes: 4096 })

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { clusterWorld } from './support/world.ts'
 
-test('replicas are described by their own brokers: who is down, silent or holds none is left out', async () => {
+test('each broker describes its own replicas; brokers that are down, unresponsive or hold none are omitted', async () => {
   const w = await clusterWorld({ brokers: 5, partitions: 1, replicationFactor: 4 })
   const admin = w.client.admin()
   const topic = await w.until(admin.describeTopic('t'))

@@ -1,5 +1,4 @@
-// A consumer and the replicas that it may read from. Each test shows one rule of consumer/readers.ts; the last searches, with
-// a producer beside it.
+// How a consumer selects replicas: one test per rule, then a randomised test with a producer.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -94,7 +93,7 @@ test('readers of one partition spread over equally near replicas', async () => {
   await w.until(w.client.close())
 })
 
-test('a partition whose broker dies goes on at another replica, where it stood, and others do not notice', async () => {
+test('a partition whose broker dies resumes at the same offset on another replica, without affecting others', async () => {
   const w = await clusterWorld({ brokers: 3, partitions: 3, replicationFactor: 3 })
   const { values } = reader(w)
   await fill(w, '0', '1')
@@ -120,7 +119,7 @@ test('a partition whose broker dies goes on at another replica, where it stood, 
   await w.until(w.client.close())
 })
 
-test('history is read from those who hold it: each segment from its own replicas', async () => {
+test('each historical segment is read from its own replicas', async () => {
   const w = await clusterWorld({ ...SHAPE, replicationFactor: 1, brokers: 4 })
   await fill(w, '0', '1')
   for (const [index, value] of [
@@ -140,7 +139,7 @@ test('history is read from those who hold it: each segment from its own replicas
   await w.until(w.client.close())
 })
 
-test('out of range is believed of the leader alone: a replica that is behind sends nobody to the start', async () => {
+test('only the leader is trusted for out of range: a lagging replica does not reset the consumer', async () => {
   const w = await clusterWorld(SHAPE, 1, { hostLabel: 'host 1' })
   await fill(w, '0')
   Object.assign(w.cluster.member(1), { lags: true, lies: true })
@@ -155,7 +154,7 @@ test('out of range is believed of the leader alone: a replica that is behind sen
   await w.until(w.client.close())
 })
 
-test('replicas that send a reader in a circle are asked with pauses, and it goes on when one of them knows better', async () => {
+test('a reader backs off in a redirect loop and continues once a replica is up to date', async () => {
   const w = await clusterWorld({ ...SHAPE, replicationFactor: 1 })
   await fill(w, '0')
   // 1 believes that 0 has it, 0 knows that 1 does.
@@ -244,7 +243,7 @@ async function underFaults(seed: number): Promise<void> {
       if (chance.below(30) === 0) consumer.seek(partition, offset + 1)
     }
   })()
-  // Judged below; until then nobody awaits it.
+  // Not awaited until the check below.
   reading.catch(() => {})
   const sends: Promise<unknown>[] = []
   for (let i = 0; i < RECORDS; i++) {
@@ -300,7 +299,7 @@ async function trouble({ cluster }: ClusterWorld, chance: ReturnType<typeof prng
   }
 }
 
-test('what lost streams have pushed counts: a reader that moves about holds no more than it asked for', async () => {
+test('data from lost streams counts towards the buffer limit of a reader that switches brokers', async () => {
   const w = await clusterWorld(SHAPE)
   await fill(w, ...Array.from({ length: 40 }, () => 'x'.repeat(1000)))
   const consumer = w.client.consumer({ topic: 't', prefetchBytes: 5000 })

@@ -1,4 +1,4 @@
-// The first of several seeds is of no use: whatever it does, the next is asked soon, and nobody is told of an error.
+// When the first seed fails in any way, the client quickly tries the next and reports no error.
 
 import assert from 'node:assert/strict'
 import { type AddressInfo, createServer, type Socket } from 'node:net'
@@ -55,7 +55,7 @@ for (const [what, met] of Object.entries(FIRST)) {
   })
 }
 
-test('a lone seed that is no broker is told of as such', async (t) => {
+test('a single seed that is not a broker is reported as such', async (t) => {
   const first = await listener(t, (socket) => socket.write('HTTP/1.1 400 Bad Request\r\n\r\n'))
   await using client = new EastGuard({ seeds: [first] })
   await assert.rejects(
@@ -67,7 +67,7 @@ test('a lone seed that is no broker is told of as such', async (t) => {
   )
 })
 
-test('a lone seed that hangs up may be another port of a broker, and that is said', async (t) => {
+test('when a single seed hangs up, the error suggests that it may be the wrong broker port', async (t) => {
   const first = await listener(t, (socket) => socket.destroy())
   await using client = new EastGuard({ seeds: [first] })
   await assert.rejects(

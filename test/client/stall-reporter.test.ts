@@ -7,7 +7,7 @@ import { simLog } from '../../src/sim/ports/log.ts'
 
 const LOST = new EastGuardError('CONNECTION_LOST', 'the connection was lost')
 
-test('trouble of many partitions at once is told in a line or two, and its end in one', async () => {
+test('a stall of many partitions is logged in a line or two, and the recovery in one', async () => {
   const clock = new SimClock()
   const lines: string[] = []
   const log = simLog(({ level, message }) => lines.push(`${level} ${message}`))

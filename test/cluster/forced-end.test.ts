@@ -1,5 +1,5 @@
-// A segment of which every replica has lost the same record: nobody can end it but an operator, and then everything before that
-// record is there, on all of them, and what comes after it goes on from its offset.
+// When every replica has lost the same record, only an operator can end the segment. All replicas
+// then hold the earlier records, and writes resume at the lost record's offset.
 
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -42,7 +42,7 @@ async function forceable(admin: Admin): Promise<ForceableEnd | undefined> {
   }
 }
 
-test('what every replica has lost an operator gives up, and nothing before it', async () => {
+test('an operator can discard records lost by every replica while keeping all earlier ones', async () => {
   const cluster = await LocalCluster.make({ flags: ['--metadata-shards=8', SMALL_WAL] })
   try {
     for (let i = 0; i < 3; i++) await cluster.add()
@@ -83,7 +83,7 @@ test('what every replica has lost an operator gives up, and nothing before it', 
       const topic = await admin.describeTopic('t')
       return topic.ranges[0]?.segments.at(-1)?.segment === segment + 1
     })
-    // Another producer: of the first one records are gone that it was told are stored, so that it may be in doubt of its next.
+    // Use a new producer: the first lost acknowledged records, so its next write may be in doubt.
     const place = await client.producer().send({ topic: 't', value: 'after' })
     assert.equal(place.offset, LOST)
 

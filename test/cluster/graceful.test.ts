@@ -1,5 +1,4 @@
-// A broker that is stopped as asked while records are written: others lead what it led before it goes, and whoever writes sees a
-// pause at the most.
+// Graceful shutdown under load transfers leadership first, so producers see at most a pause.
 
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
@@ -86,7 +85,7 @@ async function heldBy(name: string, topics: readonly string[]): Promise<readonly
   return held.map((topic) => topic.name)
 }
 
-/** Who leads each topic, by display name. */
+/** The display name of each topic's leader. */
 async function leaders(): Promise<readonly (string | undefined)[]> {
   await using client = new EastGuard({ seeds: cluster.seeds })
   const admin = client.admin()

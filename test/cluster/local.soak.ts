@@ -1,4 +1,4 @@
-// A cluster as people run one: real brokers that found it, join it, die, come back, are drained and removed.
+// Cluster lifecycle with real brokers: bootstrap, join, crash, restart, drain and removal.
 
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
@@ -50,7 +50,7 @@ test('three brokers become one cluster that spreads its metadata evenly', async 
   )
 })
 
-test('a topic that was made at one broker is there at all others at once', async () => {
+test('a topic created on one broker is immediately visible on all others', async () => {
   await using client = new EastGuard({ seeds: [broker(2).address] })
   const names = Array.from({ length: 8 }, (_, i) => `at-once-${i}`)
   for (const name of names) {
@@ -101,7 +101,7 @@ test('a fourth broker takes its part, gives it back when drained, and is gone wh
   assert.match(removed.process?.log() ?? '', /was removed from its cluster permanently/)
 })
 
-test('a broker that waits for the others says so, and stops when it is told to', async () => {
+test('a broker that waits for its peers logs that and stops on request', async () => {
   const codes = await Promise.all(cluster.brokers.map((each) => each.end('SIGTERM')))
   assert.deepEqual(codes, [0, 0, 0])
   await cluster.start(broker(2))
@@ -110,7 +110,7 @@ test('a broker that waits for the others says so, and stops when it is told to',
   assert.equal(await broker(2).end('SIGTERM'), 0)
 })
 
-test('when all were stopped, all come back, whoever starts last, and nothing is lost', async () => {
+test('after a full shutdown all brokers recover without loss, whichever starts last', async () => {
   await using before = new EastGuard({ seeds: cluster.seeds })
   await assert.rejects(
     before.admin().listTopics({ timeoutMs: 500 }),

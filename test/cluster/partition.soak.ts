@@ -1,5 +1,6 @@
-// Hosts cut apart, in network namespaces that the test makes: nothing that was acknowledged is lost, whoever is cut off is told,
-// and all comes together again by itself. Skipped where no namespaces can be made.
+// Network partitions between namespaces that the test creates. No acknowledged record is lost,
+// isolated clients get errors, and the cluster recovers automatically. Skipped where namespaces are
+// unavailable.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

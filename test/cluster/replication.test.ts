@@ -1,5 +1,4 @@
-// Records on three brokers as people run them: they survive the loss of any one of the three, and nobody who writes sees more
-// of it than a pause.
+// Records on three broker processes survive the loss of any one broker. Producers see only a pause.
 
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
@@ -108,7 +107,7 @@ test('when all three are killed at once, they come back with all that was acknow
   await assertAllThere()
 })
 
-test('a leader that stands still past its lease has lost nothing and takes nothing back when it goes on', async () => {
+test('a leader paused past its lease loses and reverts nothing when it resumes', async () => {
   const [leader] = await replicas()
   assert.ok(leader !== undefined)
   await produce(20)
@@ -120,7 +119,7 @@ test('a leader that stands still past its lease has lost nothing and takes nothi
   await assertAllThere()
 })
 
-test('a leader that is told to stop has another lead first', async () => {
+test('a leader transfers leadership before a graceful shutdown', async () => {
   const [leader] = await replicas()
   assert.ok(leader !== undefined)
   const producing = produce(200)

@@ -1,5 +1,4 @@
-// What the README says of clusters, and run_cluster.sh, as a newcomer meets them: the lines run as they stand there, on other
-// ports and in another folder.
+// Runs the README's cluster commands and run_cluster.sh, changing only the ports and the directory.
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
@@ -34,7 +33,7 @@ after(async () => {
   await rm(dir, { recursive: true, force: true })
 })
 
-/** How far from the usual ports there are free ones for all. Below those that the system gives to anybody who asks for any. */
+/** A port offset at which all needed ports are free, below the ephemeral range. */
 async function freeShift(): Promise<number> {
   const first = process.pid % 150
   for (let i = 0; i < 150; i++) {
@@ -135,7 +134,7 @@ test('a cluster keeps its data over stop and start, and its ports whatever the e
   assert.equal(listed.out, 'hello\norders\npayments\n', listed.err)
 })
 
-test('what the script does not understand changes nothing', async () => {
+test('unknown script arguments change nothing', async () => {
   for (const words of ['begin', 'kill', 'kill x', 'kill 9', 'start 9', 'add 2', 'stop 1 2']) {
     const { code, err } = await script(words)
     assert.equal(code, 1, words)

@@ -18,7 +18,7 @@ async function snippet(): Promise<string> {
   return found
 }
 
-// In a folder of the package, so that 'eastguard' means this package, as it does for those who installed it.
+// Inside the package, so that 'eastguard' resolves to it as it would after installation.
 async function inPackage(name: string, text: string): Promise<string> {
   const path = join('build', `${process.pid}-${name}`)
   await writeFile(path, text)

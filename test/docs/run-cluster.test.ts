@@ -1,5 +1,5 @@
-// How long run_cluster.sh waits, and what it says meanwhile: with programs in the place of the broker and eg-cli that are as slow,
-// or as stuck, as a test wants them.
+// Timeouts and progress output of run_cluster.sh, with slow or stuck stubs for the broker and
+// eg-cli.
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
@@ -104,7 +104,7 @@ function script(words: string, env: Readonly<Record<string, string>> = {}): Prom
   })
 }
 
-test('a broker that says how far it is has as long as it needs, and what it waits for is told', async () => {
+test('a broker that reports progress is not timed out, and the script shows what it waits for', async () => {
   const slow = await script('start 1', { HOW: 'slow' })
   assert.equal(slow.code, 0, slow.out + slow.err)
   assert.match(slow.out, /broker 1 is not ready yet: step \d+\n[\s\S]*broker 1 is ready on/)

@@ -1,5 +1,4 @@
-// A disk that fails: a write or a sync that did stops the broker, which says what it was; a read that did concerns its
-// reader alone.
+// A failed write or sync stops the broker with the cause. A failed read affects only its reader.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -16,7 +15,9 @@ interface LastWords {
   readonly hint: string
 }
 
-/** From now on: a single failure could meet an index file, which is written again and stops nobody. */
+/**
+ * The fault persists, because a single failure might hit an index file, which is simply rewritten.
+ */
 const ALWAYS = 1_000_000_000
 
 /** What a coordinator says of a restart that takes longer than fence_wait_ms, which on a busy machine it may. */
@@ -63,7 +64,7 @@ test('a write or sync that fails under load stops the broker with its message; n
   await rig.verifyAll()
 })
 
-test('a read that fails is told to its reader; the broker and the other readers go on', async (t) => {
+test('a failed read is reported to its reader; the broker and other readers continue', async (t) => {
   const rig = await startRig(t, ['--cache-bytes=4MiB', '--unflushed-bytes-max=2MiB'])
   rig.addWriters()
   // More than the cache holds, so that the oldest is read from files.

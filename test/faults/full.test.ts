@@ -52,7 +52,7 @@ function storageFull(error: unknown): boolean {
   return true
 }
 
-test('a full disk: producers wait, readers read on, and writing goes on by itself when there is space', async (t) => {
+test('on a full disk producers wait, reads continue, and writes resume when space is freed', async (t) => {
   const rig = await startRig(t)
   const admin = rig.client.admin()
   await admin.createTopic('spare')

@@ -1,5 +1,5 @@
-// A real broker whose data directory is put back as it was before its last start: the others refuse it, and its process ends
-// with the exit code that tells a supervisor to leave it alone.
+// Peers reject a broker restored from an outdated data directory. Its exit code tells a supervisor
+// not to restart it.
 
 import assert from 'node:assert/strict'
 import { cp, mkdtemp, readFile, rm } from 'node:fs/promises'

@@ -1,5 +1,5 @@
-// Producers without pause and an oracle around a real broker whose disk can be broken: what each test of this folder
-// begins with. Files are small, so that rolls, flushing and recycling go on all the time.
+// Shared setup: a real broker with disk fault injection, continuous producers and an oracle. Small
+// files keep rolls, flushes and recycling running constantly.
 
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'

@@ -1,4 +1,4 @@
-// A disk whose every sync takes half a second. Writes wait for it, a group at a time; nothing else does.
+// Every disk sync takes half a second. Only writes wait for it, one group commit at a time.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,4 +1,4 @@
-// Where the other brokers are, written down for the next start.
+// Peer addresses are persisted for the next start.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -46,7 +46,7 @@ function kept(before: readonly Address[]) {
   }
 }
 
-test('those who are there are kept, and those of whom nothing was heard; not who has left', () => {
+test('addresses of live and not yet seen peers are kept; those of peers that left are dropped', () => {
   const { peers, world, told } = kept([A, B])
   world.known = [
     { cluster: B, state: 'left' },
@@ -56,7 +56,7 @@ test('those who are there are kept, and those of whom nothing was heard; not who
   assert.deepEqual(told, [[C, A]])
 })
 
-test('what a full disk did not take is written when there is room, though nothing changes any more', async () => {
+test('a write that failed on a full disk is retried even without further changes', async () => {
   const { peers, world, told, clock, log } = kept([])
   world.known = [{ cluster: A, state: 'alive' }]
   world.fault = 'full'

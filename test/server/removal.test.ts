@@ -1,4 +1,4 @@
-// When a broker that was removed for good has nothing left that the cluster needs.
+// Detecting that a removed broker no longer holds anything the cluster needs.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,4 +1,4 @@
-// A broker that is stopped as asked, and whose disk takes its time.
+// Graceful shutdown with a slow disk.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,5 +1,6 @@
-// Whoever reaches the ports between brokers, where there is no cluster key, and says what a broker could: he may do harm, but no
-// broker ends for it. Messages are arbitrary, and aimed: at shards, topics, nodes, terms and indexes that there are.
+// Fuzzes the inter-broker ports without a cluster key. Well-formed messages may do harm but must
+// not crash a broker. They are random but refer to existing shards, topics, nodes, terms and
+// indexes.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -36,7 +37,7 @@ const COMMAND = encodeCommand({ kind: 'AllocateProducerIds', count: 1 })
 interface Known {
   readonly topicId: string
   readonly nodes: readonly string[]
-  /** The term of a shard and the end of its log, as whoever is spoken to knows them. */
+  /** The term and log end of a shard, as known to the receiving broker. */
   endOf(shard: number): { readonly term: number; readonly index: number }
 }
 
@@ -75,7 +76,7 @@ function aimed<T>(message: T, known: Known, chance: Prng): T {
   return one(message, '') as T
 }
 
-/** Entries of a log stand one behind another. */
+/** Log entries have consecutive indexes. */
 function inOrder(items: readonly unknown[], first?: number): readonly unknown[] {
   const [begin] = items as readonly { index?: number; payload?: unknown }[]
   if (begin?.payload === undefined) return items

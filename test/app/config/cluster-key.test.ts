@@ -37,7 +37,7 @@ test('a key comes from any source, or from a file of up to four lines', () => {
   assert.deepEqual(two.clusterKeys, [utf8(NEXT), utf8(KEY)])
 })
 
-test('what is wrong with a key is said without it', () => {
+test('errors about a key do not reveal the key', () => {
   const messages = [
     faultOf({ flags: { cluster_key: SHORT } }),
     faultOf({ flags: FILE, ...holding(`${KEY}\n${SHORT}`) }),
@@ -66,7 +66,7 @@ test('a file of keys must be there, readable, and hold keys', () => {
   assert.match(faultOf({ flags: FILE, readFile }), /cannot be read: EACCES/)
 })
 
-test('who listens to other machines without a key is warned', () => {
+test('listening beyond loopback without a key causes a warning', () => {
   const host = { host: '0.0.0.0' }
   const warned = (inputs: ConfigInputs): boolean =>
     loadConfig(inputs).warnings.some((line) => line.includes('no cluster key'))

@@ -98,7 +98,7 @@ test('an unknown key names key, value and source, and what was perhaps meant', (
   assert.match(faultOf({ flags: { nonsense: 'x' } }), /--nonsense/)
 })
 
-test('a bad value names key, value, source and what is allowed; all faults are told at once', () => {
+test('a bad value names key, value, source and what is allowed; all errors are reported together', () => {
   const message = faultOf({
     flags: { client_port: '70000' },
     env: { WAL_FILE_BYTES: 'plenty', EASTGUARD_LOG_LEVEL: 'loud' },
@@ -131,7 +131,7 @@ test('the metadata may be divided into as many shards as a cluster can name, and
   assert.match(faultOf({ flags: { metadata_shards: String(2 * SHARDS_MAX) } }), /metadata_shards/)
 })
 
-test('names are as short as brokers tell them to one another', () => {
+test('names are limited to the length that the inter-broker protocol carries', () => {
   const long = 'ä'.repeat(33)
   for (const key of ['display_name', 'host_label'] as const) {
     assert.match(faultOf({ flags: { [key]: long } }), new RegExp(`${key} has 66 bytes: at most 64`))
@@ -166,7 +166,7 @@ test('sizes and durations are read in the forms that people write', () => {
   }
 })
 
-test('what a key is given is what it holds, for every number key and every allowed number', () => {
+test('every numeric key accepts and keeps every allowed value', () => {
   for (const key of CONFIG_KEYS) {
     const { kind, unlimited } = keySpec(key)
     if (kind !== 'size' && kind !== 'duration') continue

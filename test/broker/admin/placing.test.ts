@@ -14,7 +14,7 @@ function places(count: number) {
   }))
 }
 
-test('the ranges of a topic, and who leads them, are spread evenly over brokers that had nothing', () => {
+test('the ranges and leaders of a topic are spread evenly over empty brokers', () => {
   const sizes = [fc.integer({ min: 1, max: 7 }), fc.nat(60), fc.string()] as const
   fc.assert(
     fc.property(...sizes, (brokers, ranges, salt) => {
@@ -39,7 +39,7 @@ test('the ranges of a topic, and who leads them, are spread evenly over brokers 
   )
 })
 
-test('who holds much is given nothing before the others have caught up', () => {
+test('a heavily loaded broker gets no replicas until the others have caught up', () => {
   const at = places(3)
   const full = at[0]?.node
   const loadOf = (node: string) => (node === full ? { held: 5, led: 5 } : NOTHING)

@@ -1,4 +1,4 @@
-// How many replicas a topic gets, on which brokers, and when there are too few of these.
+// Replica count and placement for topics, including clusters with too few brokers.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -99,14 +99,14 @@ test('a topic whose creator names no number gets the default, or as many as ther
   }
 })
 
-test('what an operator set as the fewest copies holds, but not for a topic that got fewer replicas', async () => {
+test('the configured minimum replica count applies, except to a topic with fewer replicas', async () => {
   const full = await create(cluster({ others: THREE, minInsync: 3 }).topics)
   assert.equal(full.policy.minInsyncReplicas, 3)
   const two = cluster({ others: [[SECOND, 'alive', 'member']], minInsync: 3 })
   assert.equal((await create(two.topics)).policy.minInsyncReplicas, 1)
 })
 
-test('who is away is given nothing, but counts: its replica comes later', async () => {
+test('an absent broker counts towards the replication factor but gets its replica later', async () => {
   const { topics } = cluster({
     others: [
       [SECOND, 'dead', 'member'],
@@ -123,7 +123,7 @@ test('who is away is given nothing, but counts: its replica comes later', async 
   await assert.rejects(topics.alter({ topicId }, { replicationFactor: 4 }), tooMany)
 })
 
-test('a topic is not made where too few are there to write to it, but one that was made is found', async () => {
+test('topic creation fails with too few brokers for writes, but an existing topic is found', async () => {
   const others: [NodeId, PeerInfo['state'], NodeRole][] = [
     [SECOND, 'alive', 'member'],
     [THIRD, 'suspect', 'member'],
@@ -140,7 +140,7 @@ test('a topic is not made where too few are there to write to it, but one that w
   assert.equal((await topics.create(request)).topic.topicId, topic.topicId)
 })
 
-test('what is about to stop or has no room is given nothing new, unless too few are left to write to', async () => {
+test('stopping or full brokers get no new replicas unless too few others remain', async () => {
   const few = cluster({ others: THREE, unfit: [OWN] })
   const { policy, active } = await create(few.topics)
   assert.deepEqual([policy.replicationFactor, policy.minInsyncReplicas], [3, 2])

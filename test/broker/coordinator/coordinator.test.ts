@@ -95,7 +95,7 @@ describe('a broker whose disk is full', () => {
     }
   })
 
-  it('counts for the sealed segments that it holds: who leaves stays until whoever gets its part has it', async () => {
+  it('counts as a replica of its sealed segments until its replacement has copied them', async () => {
     const world = new World(4)
     const topicId = world.create('a', [1, 2, 3], 2)
     await world.run(500)
@@ -169,7 +169,7 @@ describe('a coordinator', () => {
     }
   })
 
-  it('that was stopped for a while takes nobody for silent who asked meanwhile', async () => {
+  it('that was paused does not treat brokers that sent requests meanwhile as unresponsive', async () => {
     const world = new World(3)
     world.create('a', [2, 3])
     await world.run(500)
@@ -195,19 +195,19 @@ describe('a coordinator', () => {
     assert.ok(world.fenced(3).length > 0)
   })
 
-  it('sees to no more at a time than it can', async () => {
+  it('limits its concurrent work', async () => {
     const world = new World(2)
     for (let i = 0; i < 300; i++) world.create(`t${i}`, [2])
     await world.run(500)
     world.cut.add(node(2))
     while (world.fenced(1).length === 0) await world.run(1)
     assert.ok(world.fenced(1).length <= 64, `${world.fenced(1).length} at once`)
-    // Who cannot be helped keeps nobody else waiting.
+    // A request that cannot be served does not block the others.
     await world.run(10_000)
     assert.equal(new Set(world.fenced(1)).size, 300)
   })
 
-  it('stages no more at a time than brokers are done with soon: all is staged once, and nobody is fenced for being slow', async () => {
+  it('limits concurrent staging, so each segment is staged once and no broker is fenced as slow', async () => {
     const world = new World(2)
     const stageMs = 200
     const topics = Array.from({ length: 200 }, (_, i) => world.create(`t${i}`, [2, 1]))
@@ -346,7 +346,7 @@ describe('a sealed segment', () => {
     assert.equal(world.sealed(topicId)?.digest, 'd')
   })
 
-  it('is not settled by what a replica said in an earlier start', async () => {
+  it('is not settled by a response from a previous run of a replica', async () => {
     const world = new World(3)
     const topicId = await rolled(world, [1, 2, 3])
     const restarted = world.machine(3)

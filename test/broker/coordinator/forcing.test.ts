@@ -1,4 +1,4 @@
-// An operator ends what no coordinator can.
+// Force-ending a segment that the coordinator cannot seal.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -50,7 +50,7 @@ function refusal(run: () => unknown): EastGuardError {
 }
 
 describe('an end by force', () => {
-  it('is told of with all that is known, and nothing is done', async () => {
+  it('is reported with all known details and left unchanged', async () => {
     const { world, topicId } = await stuck()
     assert.deepEqual(force(world, 1, topicId, -1, -1), {
       segment: 1,
@@ -72,7 +72,7 @@ describe('an end by force', () => {
     assert.match(again.message, /segment 1 of range 0 is not the open one: that is 2/)
   })
 
-  it('is not behind what any replica has, nor of another segment or range', async () => {
+  it('is rejected past the end of every replica, or for another segment or range', async () => {
     const { world, topicId } = await stuck()
     const beyond = refusal(() => force(world, 1, topicId, 1, 8))
     assert.equal(beyond.code, 'END_NOT_FORCED')
@@ -92,7 +92,7 @@ describe('an end by force', () => {
     assert.deepEqual(world.rolls, [])
   })
 
-  it('is decided by who coordinates the topic: others name it', async () => {
+  it('is decided by the coordinator of the topic; other brokers redirect to it', async () => {
     const { world, topicId } = await stuck()
     const elsewhere = refusal(() => force(world, 2, topicId, 1, 5))
     assert.equal(elsewhere.code, 'NOT_LEADER')
@@ -102,14 +102,14 @@ describe('an end by force', () => {
   })
 })
 
-describe('a range that nobody can end', () => {
+describe('a range that cannot be sealed automatically', () => {
   const stuckAt = (world: World, number: number) =>
     world
       .machine(number)
       .control?.troubles()
       .map((trouble) => trouble.stuck)
 
-  it('is known to every broker until it has been ended, and then nothing more is said', async () => {
+  it('is reported by every broker until it is ended', async () => {
     const { world, topicId } = await stuck()
     assert.deepEqual([stuckAt(world, 1), stuckAt(world, 2)], [[true], [true]])
     force(world, 1, topicId, 1, 5)
@@ -121,7 +121,7 @@ describe('a range that nobody can end', () => {
     assert.ok(sent.every(({ message }) => message.kind !== 'troubles'))
   })
 
-  it('is believed of known brokers only, and no more is kept than a coordinator tells', () => {
+  it('is accepted from known brokers only, up to the report limit of a coordinator', () => {
     const world = new World(2)
     const key = { topicId: world.create('a', [1, 2], 1), range: 0, segment: 1 }
     const troubles = Array.from({ length: 300 }, () => ({ key, text: 'x' }))
@@ -133,7 +133,7 @@ describe('a range that nobody can end', () => {
     assert.deepEqual(control.troubles(), troubles.slice(0, 256))
   })
 
-  it('is forgotten when its coordinator says so no more', async () => {
+  it('is forgotten when its coordinator stops reporting it', async () => {
     const { world } = await stuck()
     world.stop(world.machine(1))
     await world.run(3100)

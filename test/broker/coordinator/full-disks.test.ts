@@ -1,4 +1,4 @@
-// Retention drops sealed segments only: where too few brokers have room, a segment must be able to end all the same.
+// Retention drops only sealed segments, so sealing must work even when too few brokers have space.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -46,7 +46,7 @@ test('with two of three full, one that has refused entries leads the successor, 
   assert.deepEqual(world.replicasOf(key.topicId), [3, 2, 1])
 })
 
-test('without room even for what is staged the end is taken back, and nobody is fenced', async () => {
+test('without space for staging, the roll is cancelled and no replica is fenced', async () => {
   const [world, key] = await filled([1], [1])
   const machine = world.machine(1)
   machine.stageMs = 1_000_000

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test'
 import { node } from '../../core/metadata/support.ts'
 import { World } from './world.ts'
 
-describe('a sealed segment of which a replica is lost that nobody can replace', () => {
+describe('a sealed segment with a lost replica and no replacement broker', () => {
   it('is settled by those that are left', async () => {
     const world = new World(3)
     const topicId = world.create('a', [1, 2, 3], 2)

@@ -4,7 +4,7 @@ import { node } from '../../core/metadata/support.ts'
 import { World } from './world.ts'
 
 describe('a policy that is altered', () => {
-  it('lets a range go on for which there were too few brokers', async () => {
+  it('unblocks a range that had too few brokers', async () => {
     const world = new World(2)
     const topicId = world.create('a', [1, 2], 2)
     await world.run(500)

@@ -1,4 +1,4 @@
-// What the coordinator logs of rolls, fences and repairs says why.
+// The coordinator logs the reason for each roll, fence and repair.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -10,7 +10,7 @@ function logged(world: World, line: string): void {
   assert.ok(lines.includes(line), `'${line}' is not among:\n${lines.join('\n')}`)
 }
 
-test('a planned roll, and each change of who holds the sealed segment, is logged with its reason', async () => {
+test('a planned roll and each replica change of the sealed segment are logged with a reason', async () => {
   const world = new World(3)
   const topicId = world.create('a', [2])
   await world.run(500)

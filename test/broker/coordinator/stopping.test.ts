@@ -25,9 +25,9 @@ describe('brokers that stop', () => {
       // It will be back, with all of it.
       assert.ok(world.sealed(topicId)?.replicas.includes(node(2)), topicId)
     }
-    // The end was given, nobody was fenced.
+    // The leader reported the end, so no replica was fenced.
     assert.ok(!world.machine(1).sent.some(({ message }) => message.kind === 'fence'))
-    // Nothing new is given to it meanwhile, by itself or by those who coordinate.
+    // Meanwhile no coordinator, including its own, assigns it anything new.
     for (const asked of [1, 2]) {
       const stopping = (number: number): boolean | undefined =>
         world.machine(asked).control?.isStopping(node(number))

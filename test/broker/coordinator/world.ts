@@ -1,5 +1,5 @@
-// Some brokers as far as the control of segments goes, in virtual time: each has a Control, toy replicas that hold numbers of
-// entries instead of entries, and the one metadata that all of them see. Messages take a few milliseconds; who is cut off loses them.
+// Simulates segment coordination in virtual time. Brokers share one metadata state, and their fake
+// replicas store only entry counts. Messages take a few milliseconds; isolated brokers lose them.
 
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
@@ -139,9 +139,9 @@ export class World {
   readonly clock: SimClock = new SimClock()
   readonly state: MetadataState = emptyState()
   readonly machines: readonly Machine[]
-  /** Who leads each shard, and in which term. */
+  /** The leader and term of each shard. */
   readonly leaders: { node: NodeId; term: number }[]
-  /** Nodes that hear and reach nobody. */
+  /** Isolated nodes. */
   readonly cut: Set<NodeId> = new Set()
   /** Nodes whose Raft leases have run out: another may lead by now. */
   readonly unsure: Set<NodeId> = new Set()
@@ -220,7 +220,7 @@ export class World {
     return (this.open({ topicId })?.replicas ?? []).map(Number)
   }
 
-  /** Segments that a broker has told others to fence, each as often as it has. */
+  /** The segments in fence requests, one entry per request. */
   fenced(number: number): readonly string[] {
     return this.machine(number).sent.flatMap(({ message }) => {
       return message.kind === 'fence' ? [keyText(message.key)] : []

@@ -1,4 +1,4 @@
-// Brokers with a cluster key, and others that would like to be among them.
+// Membership authentication with the cluster key.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -70,7 +70,7 @@ test('brokers with another key, or none, form no part of a cluster and disturb n
     await net.start('z', ['a', 'b', 'c'], WITH_OTHER),
     await net.start('n', ['a', 'b', 'c', 'x']),
   ]
-  // A broker of the cluster that is told to ask the others' finds out, too.
+  // A cluster member that uses one of the outsiders as a seed also detects the mismatch.
   const d = await net.start('d', ['x', 'n', 'a'], WITH_KEY)
   const socket = lost[0]?.process.ports.datagrams
   const other = await socket?.bind({ host: 'z', port: 9 }, () => {})
@@ -116,7 +116,7 @@ test('both sides of a refusal log what has to hold, and not again at every attem
   }
 })
 
-test('a key is changed by restarting brokers one after another, and nobody is lost on the way', async () => {
+test('a rolling restart rotates the key without losing members', async () => {
   const net = new Net(76)
   const names = ['a', 'b', 'c']
   const brokers = new Map<string, Broker>()
@@ -139,7 +139,7 @@ test('a key is changed by restarting brokers one after another, and nobody is lo
   }
 })
 
-test('packets that are sent again, by somebody else and much later, change nothing', async () => {
+test('packets replayed much later by another sender have no effect', async () => {
   const net = new Net(74)
   const packets: Uint8Array[] = []
   const options = { ...WITH_KEY, ports: recorded(packets) }

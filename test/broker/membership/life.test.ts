@@ -38,7 +38,7 @@ test('a broker that comes back with a higher boot count is counted on again', as
   for (const one of living) assert.ok(one.log.includes('info: a broker restarted: c'))
 })
 
-test('a broker that leaves is gone at once, and nobody suspects it', async () => {
+test('a broker that leaves is marked as gone at once and is never suspected', async () => {
   const net = new Net(13)
   const all = await net.cluster(FIVE)
   const leaver = net.brokers.get('b') as Broker
@@ -77,13 +77,13 @@ test('a broker that has left is counted on again when it starts again', async ()
   await net.until('all see it', () => agreed([...living, again]), 5000)
 })
 
-test('what is done in answer to news, while it is told, is told in its turn', async () => {
+test('events caused by an event handler are delivered in order', async () => {
   const net = new Net(23)
   const [a] = await net.cluster(['a', 'b'])
   assert.ok(a !== undefined)
   let shard = 0
   const c = await net.start('c', ['b'], {
-    // Whenever it hears of somebody it leads one more shard.
+    // Each member event makes it the leader of one more shard.
     onMember: (members) => members.lead(shard++, 1),
   })
   await net.until('its hints have come', () => a.hints.some((hint) => hint.endsWith(' c')), 5000)
@@ -129,7 +129,7 @@ test('a whole cluster that restarts finds itself by the addresses that its broke
   for (const one of after) assert.deepEqual(one.joined, before[0]?.joined)
 })
 
-test('a broker that was stopped for long accuses nobody when it goes on', async () => {
+test('a broker that resumes after a long pause suspects no peers', async () => {
   const net = new Net(17)
   const all = await net.cluster(FIVE)
   const sleeper = net.brokers.get('d') as Broker
@@ -142,14 +142,14 @@ test('a broker that was stopped for long accuses nobody when it goes on', async 
   assert.ok(sleeper.log.every((line) => !line.includes('dead')))
 })
 
-test('a timer that comes on time is never taken for sleep', async () => {
+test('a punctual timer is never mistaken for a process pause', async () => {
   const net = new Net(18)
   const all = await net.cluster(['a', 'b', 'c'])
   await net.run(120_000)
   for (const one of all) {
     assert.equal(await one.metric('failed_probes_total'), 0)
     const probes = await one.metric('probes_total')
-    // One a second: whoever takes itself for slow probes less often.
+    // One per second: a broker that considers itself slow probes less often.
     assert.ok(probes > 110 && probes < 130, `${probes} probes in 120 s`)
   }
 })
@@ -176,7 +176,7 @@ test('a copy of a disk that is restored to an earlier start is refused, and stop
   await net.until('a good start is let in', () => agreed([...living, third]), 15_000)
 })
 
-test('who leads a shard is told to all, and the newest term wins', async () => {
+test('shard leadership reaches all brokers, and the newest term wins', async () => {
   const net = new Net(20)
   const all = await net.cluster(['a', 'b', 'c'])
   const [a, b, c] = all as [Broker, Broker, Broker]
@@ -202,7 +202,7 @@ test('listeners hear of each view once, in order, and the last is the one that h
   for (const [i, { version }] of a.views.entries()) {
     assert.ok(version >= (a.views[i - 1]?.version ?? 0))
   }
-  // While it is suspect the view moves, and that is told as well.
+  // The view changes while it is suspect, which also emits an event.
   assert.ok(
     a.views.some(({ stableSince, members }) => stableSince === undefined && members.length === 3),
   )

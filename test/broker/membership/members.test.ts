@@ -59,7 +59,7 @@ test('a founder by mistake hears of the other cluster, and what to do; that one 
   await net.run(100)
   assert.ok(a?.joined !== undefined && b !== undefined && lost.joined !== undefined)
   b.process.kill()
-  // Somebody of the other cluster still knows its address, from before its disk was replaced.
+  // A member of the other cluster still has its address from before the disk was replaced.
   const restarted = await net.start('b', ['lost', 'a'])
   await net.until('both have met', () => lost.foreign.length > 0 && restarted.foreign.length > 0)
   assert.deepEqual(lost.foreign, [{ cluster: { ...a.joined, lone: false }, yields: true }])

@@ -16,7 +16,7 @@ import { SYNC_BYTES_MAX, writeSyncRequest } from '../../../src/wire/swim/sync.ts
 import { Node, numbered, Net as PeerNet } from '../transport/control/support.ts'
 import { addressOf, agreed, type Broker, idOf, Net, PORT } from './support.ts'
 
-/** What came on a connection that somebody else has opened, and how it ended. */
+/** The data received on an inbound connection, and how the connection ended. */
 class Dialled {
   readonly connection: Connection
   bytes = 0
@@ -85,7 +85,7 @@ test('a sync that is malformed, too large or too slow gets no answer and is clos
   assert.ok(agreed(all))
 })
 
-test('of more connections than are waited for the oldest are closed, and syncs go on beside the silent', async () => {
+test('the oldest pending connections are closed past the limit, and idle ones do not block syncs', async () => {
   const net = new Net(33)
   const a = await net.start('a')
   const stranger = net.world.process('stranger')
@@ -100,7 +100,7 @@ test('of more connections than are waited for the oldest are closed, and syncs g
   await net.until('a silent one has made room', () => agreed([a, b]), 1000)
 })
 
-test('a sync with nobody at the other end delays no other', async () => {
+test('a sync with an unresponsive peer does not delay other syncs', async () => {
   const net = new Net(34)
   const a = await net.start('a')
   // It takes connections, and says nothing.
@@ -118,7 +118,7 @@ test('a sync with nobody at the other end delays no other', async () => {
   assert.ok(net.now() - from < 2000)
 })
 
-test('whoever is asked and does not answer is waited for as long as was said, and no longer', async () => {
+test('a request to an unresponsive peer ends at the given timeout', async () => {
   const net = new Net(43)
   const hole = net.world.process('hole')
   let open = 0
@@ -146,7 +146,7 @@ test('whoever is asked and does not answer is waited for as long as was said, an
   assert.deepEqual([failure, open], ['Error: sync timed out after 700 ms', 0])
 })
 
-test('whoever waits for seeds that do not answer says so once, and joins when one does', async () => {
+test('a broker waiting for unresponsive seeds logs that once and joins when one responds', async () => {
   const net = new Net(35)
   const b = await net.start('b', ['a', 'c'])
   const c = await net.start('c', ['b'])
@@ -229,7 +229,7 @@ test('nothing goes out of a new broker before its cluster is written down', asyn
   const net = new Net(37)
   const a = await net.start('a')
   const { broker: b, write, sent } = await slowJoiner(net)
-  // Whoever asks it meanwhile goes on asking.
+  // Brokers that contact it meanwhile keep retrying.
   const c = await net.start('c', ['b'])
   await net.run(60_000)
   assert.deepEqual(

@@ -1,4 +1,4 @@
-// The same membership over real sockets.
+// Membership over real sockets.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

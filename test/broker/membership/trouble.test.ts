@@ -1,5 +1,5 @@
-// Brokers that are killed, started again, stopped, cut off and reset while packets are lost, doubled and overtaken. Then all
-// of that ends, and those that live must find one another.
+// Brokers are killed, restarted, paused, isolated and reset while packets are dropped, duplicated
+// and reordered. Membership must converge once the faults stop.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -9,7 +9,9 @@ import { agreed, type Broker, Net } from './support.ts'
 
 const NAMES = ['a', 'b', 'c', 'd', 'e', 'f']
 const TROUBLES = 25
-/** The dead are tried again after half a minute at the latest, and who comes and goes is held back no longer than the test. */
+/**
+ * Dead members are retried within 30 s, and flapping members are readmitted before the test ends.
+ */
 const CALM_MS = 120_000
 
 async function trouble(net: Net, chance: Prng): Promise<void> {

@@ -114,7 +114,7 @@ test('a closed log refuses, after it has answered what it took', async () => {
   await closing
 })
 
-test('a disk that fails rejects what waits and all that follows, and is told of once', async () => {
+test('a disk failure rejects pending and later requests and is reported once', async () => {
   const { log, journal, failures } = await open(simDisk().mount())
   const cause = new Error('no more')
   Object.assign(journal, { sync: () => Promise.reject(cause) })
@@ -125,7 +125,7 @@ test('a disk that fails rejects what waits and all that follows, and is told of 
   assert.equal(log.state.topics.size, 0)
 })
 
-test('a full disk refuses new topics, and goes on with what frees space', async () => {
+test('a full disk rejects new topics but accepts changes that free space', async () => {
   const { log, journal } = await open(simDisk().mount())
   await log.propose(create(1))
   Object.assign(journal, { hasRoom: () => false })
@@ -183,7 +183,7 @@ test('the state comes back after every kind of end, through snapshots too, and t
   }
 })
 
-test('whatever operation it crashes at, what was answered is there after the restart', async () => {
+test('acknowledged changes survive a crash at any operation', async () => {
   for (let operation = 1; ; operation += 3) {
     const sim = simDisk({ seed: operation })
     let answered = 0

@@ -18,7 +18,7 @@ function rangeAt(segment: number): Range {
   return { range: 0, firstPartition: 0, endPartition: 1, segments } as unknown as Range
 }
 
-test('who is woken by a roll, and loads the range, asks for the state of the segment that is open now', () => {
+test('a waiter woken by a roll loads the range state of the newly opened segment', () => {
   const asked: string[] = []
   const context = {
     staged: new StagedSnapshots(),

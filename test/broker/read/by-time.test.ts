@@ -1,4 +1,4 @@
-// What is damaged, or dropped while it is searched, is no answer to who looks for a time.
+// Timestamp lookups in segments that are damaged or are dropped during the search.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -33,7 +33,7 @@ async function drop(rig: Rig, belowSegment: number): Promise<void> {
   await rig.until('it is dropped', () => rig.node(A).store.find(last) === undefined)
 }
 
-test('who looks for a time where a segment turns out to be damaged is sent to others, and it is mended', async () => {
+test('a timestamp lookup that finds a damaged segment is redirected, and the segment is repaired', async () => {
   await using rig = await sealed(1)
   const log = logOf(rig, 1)
   log.readByTime = () => Promise.reject(new EastGuardError('DAMAGED', 'a bad block'))
@@ -62,7 +62,7 @@ test('nor does one that is dropped while another is searched', async () => {
   assert.equal((await rig.node(A).broker.partitions.findOffset(rig.key.topicId, 0, 0)).offset, 2)
 })
 
-test('who finds no record so young is told where the search ended: what commits meanwhile is not passed over', async () => {
+test('a timestamp lookup without a match returns where it ended, so concurrent commits are not skipped', async () => {
   await using rig = await sealed(1)
   logOf(rig, 1).readByTime = async () => {
     await rig.produce(A, 'meanwhile')
@@ -74,7 +74,7 @@ test('who finds no record so young is told where the search ended: what commits 
   assert.deepEqual(found, { offset: 1, timestamp: -1 })
 })
 
-test('a time is found though no broker holds all segments: each says where the next goes on', async () => {
+test('a timestamp lookup continues across brokers when none holds all segments', async () => {
   await using rig = await Rig.make({ segmentEntries: 1 })
   let leader = A
   // Segments 2 to 5; segment n has one record of the time n.

@@ -1,4 +1,4 @@
-// What a leader says of a partition's end when another broker may have gone on.
+// The end offset that a leader reports when another broker may have taken over.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -37,7 +37,7 @@ async function goOnAtB(rig: Rig): Promise<void> {
   await rig.produce(B, '1')
 }
 
-test('the only replica of a segment that has restarted tells its end when it has learned that nobody goes on', async () => {
+test('a restarted sole replica reports its end offset once it knows that no other broker took over', async () => {
   await using rig = await Rig.make({ minInsyncReplicas: 1 })
   const again = await aloneAndRestarted(rig)
   const { metadata } = again.broker.parts
@@ -66,7 +66,7 @@ test('nor does it say that there is no record so young before it has learned tha
   })
 })
 
-test('the only replica of a segment that has restarted says of nobody that he is out of range', async () => {
+test('a restarted sole replica reports no offset as out of range', async () => {
   await using rig = await Rig.make({ minInsyncReplicas: 1 })
   await aloneAndRestarted(rig)
   assert.deepEqual(await rig.read(A, 2), [])

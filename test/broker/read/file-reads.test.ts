@@ -1,4 +1,4 @@
-// Reads that end when the test says so.
+// File read scheduling. The test controls when each read completes.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -50,7 +50,7 @@ test('a read that is larger than all that may be read goes alone', async () => {
   assert.equal(await disk.end('large'), 'b')
 })
 
-test('nothing more is read for a client that is behind, nor what was given up', async () => {
+test('reads are skipped for a backlogged client and for cancelled requests', async () => {
   const disk = new Disk()
   const client = newReadAccount()
   const reader = {}

@@ -1,4 +1,4 @@
-// A stream of one partition by hand: its cursor is what the test says.
+// A single-partition consume stream with a cursor controlled by the test.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -21,7 +21,7 @@ test('a reader that has read more elsewhere than this replica has waits, and is 
   }
   let pushes = 0
   const stream = new ConsumeStream([cursor as unknown as Cursor], 1000, undefined, {
-    // Whoever is pushed to without end would never come back.
+    // An endless push loop would never return.
     push: () => ++pushes < 3,
     ended: () => true,
   })

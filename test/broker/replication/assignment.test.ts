@@ -1,4 +1,5 @@
-// Declarative assignment as a dialogue between the log and three brokers, byte for byte. REWRITE_TRANSCRIPTS=1 writes it anew.
+// Byte-exact transcripts of declarative assignment between the metadata log and three brokers.
+// REWRITE_TRANSCRIPTS=1 regenerates them.
 
 import assert from 'node:assert/strict'
 import { readFileSync, writeFileSync } from 'node:fs'

@@ -1,4 +1,4 @@
-// What is said of a segment and arrives when the next one is open already: by a leader that does not know of it yet, or by the disk.
+// Messages from stale leaders and disk completions that arrive after the next segment has opened.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -44,7 +44,7 @@ test('a late high watermark of the segment before makes nothing readable on a fo
   assert.equal((await rig.node(B).replicas.fence(rig.key)).highWatermark, 1)
 })
 
-test('a late high watermark of the segment before acknowledges nothing on who leads now', async () => {
+test('a late high watermark of the previous segment acknowledges nothing on the new leader', async () => {
   await using rig = await Rig.make()
   for (const value of ['0', '1', '2']) await rig.produce(A, value)
   await rollTo(rig, [B, A, C])
@@ -121,13 +121,13 @@ test('a batch below the end of its segment is acknowledged, though the next one 
     const more = { tailFrom: 0, nextOffsets: [1, 0], placement, timeMs: 2 }
     assert.ok(apply(state, { ...roll, ...more }, state.appliedIndex + 1).result.ok)
   }
-  // Now those who listen hear of all of it.
+  // Now deliver all the changes to the listeners.
   const altered = { kind: 'AlterTopic', topicId, changes: { segmentMs: 60_000 } } as const
   assert.ok((await rig.metadata.propose(altered)).ok)
   assert.deepEqual(await answer, { offset: 0, code: undefined })
 })
 
-test('a retry whose segment has been dropped when its leader hears that it ended is told so, and waits for no later one', async () => {
+test('a retry whose segment is dropped before its leader sees the roll is answered without waiting for a later segment', async () => {
   await using rig = await Rig.make()
   rig.placement = []
   rig.node(C).store.automatic = false

@@ -57,7 +57,7 @@ test('entries are encoded once for two followers, also when one link takes sever
   assert.equal(log.reads, 3)
 })
 
-test('what all followers have had is not kept, nor anything of one that has a single follower', () => {
+test('entries are not cached once all followers have read them, or with a single follower', () => {
   for (const followers of [1, 2, 3]) {
     const { log, source } = make(followers)
     log.add(5)
@@ -75,7 +75,7 @@ test('nothing is kept when all has been committed', () => {
   assert.equal(log.reads, 2)
 })
 
-test('what memory has no more is not there', () => {
+test('entries evicted from memory are not returned', () => {
   const { log, source } = make(2)
   log.add(5)
   log.start = 3
@@ -83,7 +83,7 @@ test('what memory has no more is not there', () => {
   assert.equal(source.read(3, 1000)?.count, 2)
 })
 
-test('a follower that lags behind the others makes its own', () => {
+test('a lagging follower reads its own entries from the log', () => {
   const { log, source } = make(2)
   log.add(100)
   for (let from = 0; from < 100; from += 10) source.read(from, 10 * ENTRY_BYTES)
@@ -92,7 +92,7 @@ test('a follower that lags behind the others makes its own', () => {
   assert.equal(log.reads, 1)
 })
 
-test('whatever followers ask for and whenever entries come, each is given its entries in order, and no more than have room', () => {
+test('for any mix of reads and appends, each follower gets its entries in order and within the size limit', () => {
   const step = fc.oneof(
     fc.record({ add: fc.integer({ min: 1, max: 20 }) }),
     fc.record({ follower: fc.nat(2), budget: fc.integer({ min: 1, max: 12 }) }),

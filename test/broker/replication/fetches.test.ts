@@ -1,4 +1,4 @@
-// Who asks another broker for entries: how long it waits, and what it takes.
+// Fetching entries from another broker: timeouts and response validation.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -54,7 +54,7 @@ test('entries that come part by part over a slow link are waited for as long as 
   assert.deepEqual(plain(result.entries), plain(model.entries))
 })
 
-test('who gives nothing more for long is not waited for', async () => {
+test('a fetch from a stalled peer times out', async () => {
   const { clock, client, result } = asked()
   client.receive(OTHER, part([new Model().make(0, 100)], false))
   clock.advance(PATIENCE_MS)

@@ -1,4 +1,4 @@
-// Replicas of a range fold the same entries, and the digest in each roll says to what.
+// Replicas derive the same range state from the same entries, checked by the digest in each roll.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -28,7 +28,7 @@ function astray(bytes: Uint8Array): RangeState {
   return RangeState.decode(changed, EXPIRY_MS)
 }
 
-test('a replica whose fold has gone astray says so at the next roll, and goes on from the one that was staged', async () => {
+test('a replica with diverged range state reports it at the next roll and adopts the staged state', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
   await rig.produce(A, '0')
   const copy = copyAt(rig, B)

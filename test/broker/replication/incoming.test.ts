@@ -1,4 +1,4 @@
-// What a follower says to its leader finds no room on the link.
+// A follower's responses when the link to its leader is full.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,4 +1,4 @@
-// What a leader without a lease says of itself, and of its followers.
+// What a leader without a lease reports about itself and its followers.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -14,7 +14,7 @@ test('a follower whose leader has had no lease for long sends readers elsewhere:
   await rig.until('B serves again', async () => (await rig.read(B, 1)).length === 0)
 })
 
-test('a range to which nobody wrote for long waits as patiently for its lease as others', async () => {
+test('a long-idle range waits as long for its lease as other ranges', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'one')
   const idleFrom = rig.clock.monotonic()

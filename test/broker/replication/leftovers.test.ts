@@ -1,4 +1,4 @@
-// What was staged, or copied, and is needed no more.
+// Cleanup of staged and copied data that is no longer needed.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

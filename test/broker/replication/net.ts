@@ -1,4 +1,4 @@
-// Links between brokers of one process: frames as they would go over the data port, given from turn to turn. A pair can be cut.
+// In-process links that deliver data port frames on each event loop turn. Any link can be cut.
 
 import { concatBytes, getU32 } from '../../../src/base/bytes.ts'
 import type {

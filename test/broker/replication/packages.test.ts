@@ -1,4 +1,4 @@
-// What a holder is told of the packages that it sent, and how long it waits for that.
+// Acknowledgements and timeouts for package transfers between brokers.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -130,7 +130,7 @@ function refusals(told: readonly DataControlMessage[]): readonly number[] {
   })
 }
 
-test('what is announced is refused before it is there when others have taken the room, from whichever holders', () => {
+test('an announced package is rejected before it arrives if other transfers have used the space', () => {
   const { receiver, told } = world()
   for (let order = 1; order <= 200; order++) {
     receiver.receive(order % 2 === 0 ? HOLDER : ANOTHER, announced(order, 4 * MIB))
@@ -145,7 +145,7 @@ test('what is announced is refused before it is there when others have taken the
   assert.equal(told.length, 200 - taken)
 })
 
-test('room is there again when a holder gives up what it sent, its link breaks, or all of it is on the disk', async () => {
+test('space is released when the sender cancels, the link breaks or the package is on disk', async () => {
   const { receiver, told, writes } = world()
   const large = announced(1, 256 * MIB - 3)
   receiver.receive(HOLDER, large)
@@ -167,7 +167,7 @@ test('room is there again when a holder gives up what it sent, its link breaks, 
   assert.equal(told.length, 1)
 })
 
-test('where room is short, what nobody has sent anything of for long makes way', () => {
+test('long-idle transfers are evicted when space is short', () => {
   const { receiver, told, clock } = world()
   receiver.receive(HOLDER, announced(1, 100 * MIB))
   receiver.receive(ANOTHER, announced(2, 100 * MIB))
@@ -182,7 +182,7 @@ test('where room is short, what nobody has sent anything of for long makes way',
     told.slice(1).map((word) => word.kind === 'stage-stored' && word.order),
     [1],
   )
-  // Who moves is not driven out.
+  // A transfer that makes progress is not evicted.
   receiver.receive(ANOTHER, { ...more, stateOffset: 6 })
   assert.equal(told.length, 2)
 })
@@ -268,7 +268,7 @@ test('a package is not waited for when its replica never says what became of it'
   assert.match(link.outcome ?? '', /has not stored/)
 })
 
-test('a package of which the link takes no more is given up, and so is one that never gets farther than before the link broke', async () => {
+test('a transfer is abandoned if its link stalls or it makes no progress across reconnects', async () => {
   const stuck = new SlowLink()
   stuck.store(40 * MIB)
   await stuck.passes(8000)

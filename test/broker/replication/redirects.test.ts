@@ -1,4 +1,4 @@
-// Where a broker sends a producer whose batch it does not take.
+// Where a broker redirects a producer after rejecting its batch.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

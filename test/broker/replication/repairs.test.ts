@@ -1,4 +1,4 @@
-// A sealed segment that is not whole here: what is copied from whom, and when a damaged copy makes way.
+// Repair of an incomplete sealed replica: choosing a source and replacing a damaged copy.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -94,7 +94,7 @@ async function repaired({ repairs, clock, topic, store }: World): Promise<boolea
   return false
 }
 
-test('what is missing at the end comes from another replica, or from the tail that is kept here or elsewhere', async () => {
+test('missing final entries come from another replica or from a local or remote tail', async () => {
   for (const from of ['replica', 'own tail', 'tail elsewhere']) {
     const w = world(from === 'replica' ? undefined : 8)
     const log = w.store.create(KEY, LISTENER)
@@ -110,7 +110,7 @@ test('what is missing at the end comes from another replica, or from the tail th
   }
 })
 
-test('of a tail that is kept here, which may be large, a copy that lacked little keeps no more than that in memory', async () => {
+test('a repair from a large local tail keeps only the missing entries in memory', async () => {
   const w = world(0)
   const log = w.store.create(KEY, LISTENER)
   for (const entry of entries().slice(0, END - 1)) log.append(entry)
@@ -127,7 +127,7 @@ test('of a tail that is kept here, which may be large, a copy that lacked little
   assert.equal(last?.batch.buffer.byteLength, last?.batch.length)
 })
 
-test('a damaged copy makes way when another replica has all of the segment, and not before', async () => {
+test('a damaged replica is replaced only when another replica has the whole segment', async () => {
   const w = world()
   const damaged = w.store.create(KEY, LISTENER)
   for (const entry of entries()) damaged.append(entry)
@@ -153,7 +153,7 @@ test('a damaged tail here is as none: others keep it too', async () => {
   await until(() => w.repairs.pendingCount === 0)
 })
 
-test('the log says of a repair which topic, why, and from whom', async () => {
+test('a repair is logged with its topic, reason and source', async () => {
   for (const [why, kept, damage] of [
     ['it was missing', 0, undefined],
     ['it had 9 of 12 entries', 9, undefined],

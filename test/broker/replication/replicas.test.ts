@@ -1,11 +1,11 @@
-// What a broker says of its replicas to coordinators.
+// The replica status that a broker reports to coordinators.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { requestContext } from '../../../src/broker/api.ts'
 import { A, B, C, Rig } from './rig.ts'
 
-test('a copy that a broker is about to give up is not said to be whole: another might be given up for it', async () => {
+test('a replica about to be deleted is not reported as complete, so no other is deleted in its place', async () => {
   await using rig = await Rig.make({ segmentEntries: 1 })
   await rig.produce(A, '0')
   await rig.until('the next segment is open', () => rig.segments().length === 2)

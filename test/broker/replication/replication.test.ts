@@ -1,4 +1,4 @@
-// A segment on three brokers: what followers take, when producers are answered, how segments end, and what becomes of copies.
+// Segment replication on three brokers: follower appends, acknowledgements, sealing and repair.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -16,7 +16,7 @@ test('a batch is acknowledged when all replicas have it on their disks, and read
   }
 })
 
-test('what one follower has not synced is neither acknowledged to acks=all nor readable anywhere', async () => {
+test('an entry that one follower has not synced is neither acknowledged to acks=all nor readable', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'before')
   rig.node(C).store.automatic = false
@@ -42,7 +42,7 @@ test('a full segment rolls while producers wait, and offsets run on', async () =
   }
 })
 
-test('a follower out of reach is left out: its batch is acknowledged by the roll, and it is mended later', async () => {
+test('an unreachable follower is excluded: the roll acknowledges the batch, and the follower is repaired later', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'before')
   rig.placement = [A, B]
@@ -99,7 +99,7 @@ test('a fence is answered when what it found in flight is durable', async () => 
   await rig.produce(A, 'before')
   rig.placement = []
   for (const id of [B, C]) rig.node(id).store.automatic = false
-  // The leader is not fenced: nobody reaches it but its followers.
+  // The leader is not fenced, because only its followers can reach it.
   const inFlight = rig.produce(A, 'in flight')
   for (const id of [B, C]) await rig.until('it is in flight', () => rig.entriesAt(id, 1) === 2)
   const ends: number[] = []
@@ -162,7 +162,7 @@ test('a follower opens its segment to the leader alone, under the token that com
   assert.equal(await asked(A, 1, ''), 'refused')
 })
 
-test('a broker whose open segment was fenced says so until it has a successor: whoever fenced it may be gone', async () => {
+test('a broker reports a fenced segment until it has a successor, in case the coordinator failed', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'before')
   rig.placement = []
@@ -219,7 +219,7 @@ test('min_insync_replicas above what a segment has refuses acks=all at once, unt
   assert.equal((await rig.produce(A, 'three are enough')).offset, 2)
 })
 
-test('what the coordinator refuses to end is refused to whoever waits, and to who comes meanwhile', async () => {
+test('when the coordinator refuses a roll, waiting and new requests are rejected', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'before')
   rig.placement = []
@@ -280,7 +280,7 @@ test('a follower answers out of range for nothing above what it knows', async ()
   assert.deepEqual(await rig.read(B, 5), [])
 })
 
-test('a leader whose end is given says of nobody that he is out of range: others may have it as sealed', async () => {
+test('a leader that reported its segment end returns no out-of-range error, since the segment may be sealed', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
   rig.placement = []
   await Promise.all([rig.produce(A, '0'), rig.produce(A, '1')])
@@ -304,7 +304,7 @@ test('a follower whose open segment is damaged is left out', async () => {
   )
 })
 
-test('what was staged goes when another token has committed, and a tail when the segment is settled', async () => {
+test('staged data is dropped when another token commits, and a tail when its segment is settled', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'before')
   rig.placement = [A, B]
@@ -320,7 +320,7 @@ test('what was staged goes when another token has committed, and a tail when the
   await rig.until('the tail is gone', async () => (await tails()) === 0)
 })
 
-test('a copy that others have been given is kept while nobody can say so for sure, and goes afterwards', async () => {
+test('a reassigned replica is deleted only after the reassignment is confirmed', async () => {
   await using rig = await Rig.make({ segmentEntries: 2, retentionMs: -1 })
   for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
   const { broker, store } = rig.node(B)
@@ -338,7 +338,7 @@ test('a copy that others have been given is kept while nobody can say so for sur
   await rig.until('it is gone', () => store.find(key) === undefined)
 })
 
-test('what was staged in vain is not kept in memory either', async () => {
+test('unused staged data is also released from memory', async () => {
   await using rig = await Rig.make()
   rig.placement = [A, B]
   const context = rig.node(C).broker['context']
@@ -356,7 +356,7 @@ test('what was staged in vain is not kept in memory either', async () => {
   assert.equal(staged.has(later, 'in vain'), false)
 })
 
-test('who reads a copy when it is given away is sent to others, and not out of range', async () => {
+test('a reader of a reassigned replica gets a redirect, not an out-of-range error', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
   for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
   const { broker, store } = rig.node(B)
@@ -385,7 +385,7 @@ test('a follower whose stream has just ended serves on, and sends readers elsewh
   await rig.until('B knows that it lags', async () => (await rig.read(B, 1)) === 'NOT_REPLICA')
 })
 
-test('who waits at the end of a follower is not sent elsewhere by a roll', async () => {
+test('a roll does not redirect a reader that is tailing a follower', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'one')
   await rig.until('B knows', async () => (await rig.read(B)).length === 1)
@@ -460,7 +460,7 @@ test('a damaged copy, when there is no other, is the best that an end by force c
   await rig.until('all is read', async () => (await rig.read(A)).length === 4)
 })
 
-test('who returns with more than an end by force has left gives that up, serves none of it, and copies the rest', async () => {
+test('a returning replica discards entries past a forced end, never serves them, and copies the rest', async () => {
   await using rig = await Rig.make({ minInsyncReplicas: 1 })
   for (let i = 0; i < 4; i++) await rig.produce(A, `${i}`)
   for (const id of [B, C])
@@ -491,7 +491,7 @@ test('who returns with more than an end by force has left gives that up, serves 
   }
 })
 
-test('nothing is said of a segment that is not here', async () => {
+test('a broker reports nothing about a segment that it does not hold', async () => {
   await using rig = await Rig.make()
   const nowhere = { ...rig.key, segment: 7 }
   await assert.rejects(rig.node(B).replicas.fence(nowhere), EastGuardError)

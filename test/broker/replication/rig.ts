@@ -1,6 +1,6 @@
-// Three brokers of one process: each with its own store in memory, links that can be cut, and one metadata log that all see at
-// once. The coordinator is the test's: it rolls an end as soon as a leader gives one, or when the test says so. Time passes with what
-// happens, a millisecond with so many turns of the event loop: however slow the machine is, a message takes no longer.
+// Three in-process brokers with in-memory stores, links that can be cut and a shared metadata log.
+// A fake coordinator rolls a segment when the leader reports its end, or when the test asks. The
+// clock advances with event loop turns, so message latency does not depend on machine speed.
 
 import { fromHex } from '../../../src/base/bytes.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'
@@ -54,9 +54,9 @@ export class Rig {
   readonly net: MemoryNet = new MemoryNet()
   readonly metadata: MemoryMetadata = new MemoryMetadata(emptyState())
   readonly nodes: Map<NodeId, Node> = new Map()
-  /** Who gets the next segment, leader first. Ends are left alone while it is empty. */
+  /** The replicas of the next segment, leader first. Nothing rolls while this is empty. */
   placement: readonly NodeId[] = [A, B, C]
-  /** Those who have no lease. */
+  /** Brokers without a lease. */
   readonly unleased: Set<NodeId> = new Set()
   readonly given: LeadersEnd[] = []
   /** Of each batch that was refused. */

@@ -1,4 +1,4 @@
-// Copies of sealed segments: what is a proof of one, and what becomes of a damaged one.
+// Verification and repair of sealed segment replicas.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -6,7 +6,7 @@ import type { InspectAnswer } from '../../../src/model/segment-ends.ts'
 import { MemoryLog } from '../support/memory-store.ts'
 import { A, B, Rig } from './rig.ts'
 
-test('a damaged copy of a sealed segment is thrown away and copied anew', async () => {
+test('a damaged replica of a sealed segment is discarded and copied again', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
   for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
   const key = { ...rig.key, segment: 1 }
@@ -21,7 +21,7 @@ test('a damaged copy of a sealed segment is thrown away and copied anew', async 
   assert.deepEqual(await rig.node(B).replicas.inspect(key), await rig.node(A).replicas.inspect(key))
 })
 
-test('what is copied is no proof before it is durable: another copy may go for it', async () => {
+test('a copy does not count until it is durable, because another replica may then be deleted', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
   for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
   const { replicas, store } = rig.node(B)
@@ -33,7 +33,7 @@ test('what is copied is no proof before it is durable: another copy may go for i
   assert.deepEqual(await replicas.inspect(key), { kind: 'part', end: 1 })
 })
 
-test('who meets damage in a sealed segment is sent to others, and the copy is mended', async () => {
+test('a read that finds a damaged sealed segment is redirected, and the replica is repaired', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
   for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
   await rig.until('B is up to date', async () => (await rig.read(B)).length === 3)
@@ -64,7 +64,7 @@ test('a broker digests two segments at a time, however many it is asked for', as
   assert.equal(most, 2)
 })
 
-test('a digest shows progress before it is done: a slow one is not taken for a stalled one', async () => {
+test('a digest reports progress, so a slow one is not mistaken for a stalled one', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
   for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
   const { replicas, store } = rig.node(A)
@@ -82,7 +82,7 @@ test('a digest shows progress before it is done: a slow one is not taken for a s
   assert.deepEqual(told, [1, 2])
 })
 
-test('a copy that waits for its turn tells how far those ahead of it have come', async () => {
+test('a queued copy reports the progress of the copies ahead of it', async () => {
   await using rig = await Rig.make({ segmentEntries: 1 })
   for (let i = 0; i < 6; i++) await rig.produce(A, `${i}`)
   const { replicas, store } = rig.node(B)

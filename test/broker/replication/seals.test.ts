@@ -13,7 +13,7 @@ interface Stage {
   readonly r: Rig
   readonly segment: StoredSegment
   readonly seals: SegmentSealer
-  /** How often one was told to be done. */
+  /** The number of completion notifications. */
   sealed: number
 }
 
@@ -69,7 +69,7 @@ test('none is tried again of a broker that stops, whether it failed before or fa
   }
 })
 
-test('of a segment that turns out to be damaged the seal is given up, and told', async () => {
+test('sealing a damaged segment is abandoned and reported', async () => {
   const s = await stage()
   s.disk.flipBit(s.disk.paths().find((path) => path.endsWith('.log')) ?? '', 7000, 3)
   s.seals.seal(KEY, s.segment, 5)

@@ -1,4 +1,4 @@
-// How long a coordinator's order for a successor lives, and what is said of it meanwhile.
+// Expiry and status reports of a coordinator's request to stage the next segment.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -104,13 +104,13 @@ function large(bytes: number): RangeState {
   return Object.defineProperty(new RangeState(0, [0], 1000), 'encodedBytesMax', { value: bytes })
 }
 
-test('what is sent to slow replicas takes no more than its room: others are made when something has left, small ones at once', async () => {
+test('staging to slow replicas stays within its memory budget: large packages wait, small ones do not', async () => {
   const world = new World()
   for (let range = 1; range <= 8; range++) await world.order('one', range, large(60 * MIB))
   assert.deepEqual(world.ranges, [1, 2, 3, 4])
   await world.order('one', 9)
   assert.deepEqual(world.ranges, [1, 2, 3, 4, 9])
-  // Nobody wants it any more: it is passed over.
+  // It is no longer needed, so it is skipped.
   world.stager.cancel({ ...KEY, range: 5 })
   world.sent[1]?.stored()
   await turn()
@@ -136,7 +136,7 @@ test('packages under a token that was given up are sent no further', async () =>
   assert.deepEqual(world.givenUp, ['one', 'two'])
 })
 
-/** A leader stages a successor, and nobody says that it is stored. */
+/** A leader stages a successor, and no replica confirms storing it. */
 async function staging(): Promise<{ rig: Rig; givenUp: string[] }> {
   const rig = await Rig.make({ segmentEntries: 1 })
   let asked = 0

@@ -1,4 +1,4 @@
-// How much later than at the leader a record is read at a follower: three whole brokers and the SDK, in virtual time.
+// The extra latency of reading from a follower, with three brokers and the SDK in virtual time.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -16,7 +16,7 @@ const TOPIC = 'tail'
 const SEED = 3
 const WITHIN_MS = 60_000
 const LATER_MS_MAX = 10
-/** In a stream the next entry carries the high watermark; behind a lone record nothing does. */
+/** In a stream the next entry carries the high watermark; a lone record has no next entry. */
 const LOADS = [
   { what: 'a stream', records: 100, everyMs: 1 },
   { what: 'lone records', records: 20, everyMs: 70 },

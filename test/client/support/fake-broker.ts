@@ -81,7 +81,7 @@ export class FakeBroker {
   acks: number | undefined
   lookups = 0
   receivedBytes = 0
-  /** From the others: nobody tells it what is true. */
+  /** Isolated from the other brokers, so it receives no metadata updates. */
   cutOff = false
   searchMs = 0
   /** What it says is amiss in the cluster. */

@@ -241,7 +241,9 @@ export class FakeCluster {
     await this.member(index).broker.stop()
   }
 
-  /** The partition goes on in a new segment, whose first replica leads. Who hears of it, and when, is another matter. */
+  /**
+   * Rolls the partition to a new segment led by its first replica. Brokers are notified separately.
+   */
   move(partition: number, replicas: readonly number[]): void {
     const firstOffset = this.topic.partitions[partition]?.end ?? 0
     this.segments[partition]?.push({ replicas, firstOffset })

@@ -28,7 +28,7 @@ export interface Ruling {
   notLeader(topic: FakeTopic, partition: number): Refused | undefined
   /** How far a reader that stands at `offset` may read here, or why it may not. */
   reads(topic: FakeTopic, partition: number, offset: number): { readonly end: number } | Refused
-  /** A batch was stored here: who is to push it? */
+  /** Called when a batch is stored here, so that it can be pushed to consumers. */
   stored(own: FakeStreams): void
 }
 

@@ -36,7 +36,7 @@ export class FakeStreams {
     return this.streams.size
   }
 
-  /** Who reads a partition here, by how many streams. */
+  /** The number of streams that read a partition on this broker. */
   readersOf(partition: number): number {
     let count = 0
     for (const { places } of this.streams) {
@@ -99,7 +99,7 @@ export class FakeStreams {
 
   private pumpOne(stream: Stream): void {
     for (const [index, place] of stream.places.entries()) {
-      // Behind the end of a segment another rule may hold.
+      // A different rule may apply after the end of a segment.
       for (let from = -1; place !== undefined && !place.over && from !== place.offset; ) {
         from = place.offset
         this.pumpPlace(stream, index, place)

@@ -19,7 +19,7 @@ export interface World {
   readonly client: EastGuardClient
   /** Lets `ms` of virtual time pass. */
   pass(ms: number): Promise<void>
-  /** Resolves after `ms` of virtual time, which somebody else makes pass. */
+  /** Resolves after `ms` of virtual time. Does not advance the clock itself. */
   sleep(ms: number): Promise<void>
   /** Runs time until the promise has settled; its value or its error. */
   until<T>(promise: Promise<T>): Promise<T>

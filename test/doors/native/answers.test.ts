@@ -1,4 +1,4 @@
-// What the door hands to a connection, seen from behind the socket.
+// The responses that the native listener writes to a connection.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -82,7 +82,7 @@ test('a fetch answers with the very bytes of the batches, not with copies', asyn
   )
 })
 
-test('a consumer that comes to lost records is told where it can go on', async () => {
+test('a consumer that reaches lost records receives the offset to resume from', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topicId = await client.createTopic('t', { partitions: 1 })
@@ -134,12 +134,12 @@ test('a topic asked for briefly comes without old segments and offsets, asked fo
   client.close()
 })
 
-test('every request of the protocol has somebody to answer it', async () => {
+test('every request type has a handler', async () => {
   await using running = await runBroker()
   const unanswered = new Set<number>([OPERATION.CONSUME_CREDIT, OPERATION.CONSUME_CLOSE])
   const kept = await greeted(running)
   for (const [name, operation] of Object.entries(OPERATION)) {
-    // A body of no known message, so that most are refused; who refuses it has read it.
+    // Most handlers reject this invalid body, which shows that they read it.
     const frame = Buffer.from([0, 0, 0, 9, operation, 1, 0, 0, 0, 9, 1, 1, 1])
     if (unanswered.has(operation)) continue
     const [answer] = await kept.ask(frame)

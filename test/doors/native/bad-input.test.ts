@@ -30,7 +30,7 @@ function raw(operation: number, version: number, id: number, body: Uint8Array): 
   return frame
 }
 
-/** The good client beside all others: what it sends is answered though time stands, so it waits for nobody's time-out. */
+/** A well-behaved client. It is served with the clock stopped, so it never waits for a timeout. */
 async function goodClientIsServed(running: Running, topic: TopicId): Promise<void> {
   const client = await RawClient.ready(running.port)
   assert.ok((await client.send(topic, 0, 'good')) >= 0)
@@ -229,7 +229,7 @@ test('a client that vanishes in the middle of a frame leaves nothing behind', as
   await goodClientIsServed(running, topic)
 })
 
-test('a client that vanishes with produces in flight: they are stored, nobody is harmed', async () => {
+test('in-flight produces of a disconnected client are stored, and other clients are unaffected', async () => {
   await using running = await runBroker()
   const topic = await withTopic(running)
   const client = await RawClient.ready(running.port)
@@ -311,7 +311,7 @@ test('connections beyond the limit are closed, and a place that is free again is
   second.close()
 })
 
-test('random bytes after the hello harm nobody', async () => {
+test('random bytes after the hello do not affect other clients', async () => {
   await using running = await runBroker()
   const topic = await withTopic(running)
   await fc.assert(

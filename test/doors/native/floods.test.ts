@@ -1,4 +1,4 @@
-// A client that asks for much at once, and one that then reads nothing of it.
+// Clients that send many requests at once, including one that never reads the responses.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,5 +1,5 @@
-// One bad client never slows another. In virtual time nothing is spent on computing, so what a good client waits longer for
-// than alone, it waits for a bad one.
+// A misbehaving client never slows another. Computation takes no virtual time, so any extra latency
+// is caused by the misbehaving client.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -113,7 +113,7 @@ function at(sorted: readonly number[], share: number): number {
   return sorted[Math.floor(share * (sorted.length - 1))] as number
 }
 
-test('ten bad clients of each kind slow nobody', async () => {
+test('ten misbehaving clients of each kind do not slow other clients', async () => {
   const alone = await sendTimes([])
   const all = Object.values(BAD).flatMap((behave) => Array.from({ length: 10 }, () => behave))
   const beside = await sendTimes(all)

@@ -8,7 +8,7 @@ import { simLog } from '../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../src/sim/ports/metrics.ts'
 import { SETTINGS } from '../../broker/support/harness.ts'
 
-test('whoever comes before there is a broker to serve is turned away at once, and the port is taken', async () => {
+test('before the broker is ready, the port is bound and connections are rejected at once', async () => {
   const clock = systemClock({ keepAlive: false })
   const ports = { streams: nodeStreams, clock, log: simLog(), metrics: simMetrics() }
   const door = new NativeListener(ports, SETTINGS)

@@ -1,4 +1,4 @@
-// The streams of one connection, with a stub broker.
+// The streams of one connection, against a stub broker with no topics.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -57,7 +57,7 @@ test('a batch with gaps ends its frame, so that SDK 0.0.1 gets its end offset', 
   assert.deepEqual(frames, ['2 up to 10', '1 up to 20', '2 up to 22'])
 })
 
-test('one connection has no more partitions streamed than it may, and others again when it closes some', async () => {
+test('streamed partitions are limited per connection, and closing streams frees capacity', async () => {
   const unknown = new EastGuardError('UNKNOWN_TOPIC', 'there is no such topic')
   const broker = { records: { openReader: () => unknown } } as unknown as BrokerApi
   const outbox = { push: () => {}, blocked: false } as unknown as ResponseWriter

@@ -48,7 +48,8 @@ test('a broker that stops waits for no snapshot whose records find no room in th
   assert.ok(log !== undefined && journal !== undefined)
   disk.capacityBytes = disk.usedBytes()
   const sync = journal.sync.bind(journal)
-  // Behind the topic that is made come records that no file takes; the snapshot that is due by then waits for them.
+  // The records after the topic creation cannot be written, and the pending snapshot waits for
+  // them.
   journal.sync = () => {
     const synced = sync()
     for (let i = 0; i < 1000; i++) journal.append(i % SHARDS, new Uint8Array(100))

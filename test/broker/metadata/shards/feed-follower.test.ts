@@ -114,7 +114,7 @@ test('a snapshot of any size reaches a copy in parts, of which one at a time is 
   assert.equal(await follow(10, () => false), 0)
 })
 
-test('a snapshot over a slow link is not begun anew while its parts come', async () => {
+test('a snapshot transfer over a slow link is not restarted while chunks keep arriving', async () => {
   assert.equal(await follow(900, () => false), 0)
   // Slower than it asks again, each part may come twice, and the next is asked for all the same.
   await follow(1500, () => false)

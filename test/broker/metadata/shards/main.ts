@@ -1,5 +1,5 @@
-// node build/test/broker/metadata/shards/main.js --seed S --count N: one world after another; tells what is wrong in the first that
-// violates something and exits 1.
+// Runs one simulation per seed. Prints the first violation and exits with code 1.
+//   node build/test/broker/metadata/shards/main.js --seed S --count N
 
 import { parseArgs } from 'node:util'
 import { runSeed } from './trouble.ts'

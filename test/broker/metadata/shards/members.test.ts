@@ -59,7 +59,7 @@ async function isFresh(world: World, log: ShardedLog): Promise<boolean> {
   return world.runUntil(() => fresh, 3000)
 }
 
-test('a learner that was removed, which nobody tells it, goes on to know what its shard does', async () => {
+test('a learner removed without notice keeps following its shard', async () => {
   const world = await started(2)
   const [leader, learner] = world.brokers as [Broker, Broker]
   await change(world, leader, 'add-learner', learner)
@@ -71,7 +71,7 @@ test('a learner that was removed, which nobody tells it, goes on to know what it
   assert.deepEqual(logOf(learner).state.topics, logOf(leader).state.topics)
 })
 
-test('who waits for brokers that are away to know all says so once, and goes on when they are there', async () => {
+test('a broker that needs absent peers to catch up logs that once and continues when they return', async () => {
   const world = new World(1, 2)
   const [founder, late] = world.brokers as [Broker, Broker]
   world.start(late)
@@ -115,7 +115,7 @@ test('who is cut off counts its shards as without a leader, and says so once; wh
   assert.ok(!removed.logged.lines.some((line) => line.includes('leader')))
 })
 
-test('a shard is handed over to nobody who lags, however often that is asked for: proposals go on', async () => {
+test('shard leadership is never transferred to a lagging member, and proposals continue', async () => {
   const world = await group(3)
   const [leader, , behind] = world.brokers as [Broker, Broker, Broker]
   const { shards } = logOf(leader)
@@ -133,7 +133,7 @@ test('a shard is handed over to nobody who lags, however often that is asked for
   assert.ok(await isAnswered(world, logOf(leader)))
 })
 
-test('a leader whose term is over by what the copy has applied is not said to lead', async () => {
+test('a broker is not reported as leader once the replica has applied a later term', async () => {
   const world = await started(2)
   const [leader, learner] = world.brokers as [Broker, Broker]
   await change(world, leader, 'add-learner', learner)

@@ -1,9 +1,7 @@
-// What brokers have said of their disks, and whether it is there when they start again:
-//
-//   a vote            the term, and for whom
-//   an acknowledgement  the term, and the log up to where it agrees with the leader's
-//
-// Whatever a crash took, a member that has said so and forgot it would help to elect, or to commit, against its own word.
+// Checks that the state behind each Raft response survives a restart:
+//   vote             the term and the candidate
+//   acknowledgement  the term and the log up to the match index
+// Losing this state could elect a second leader or lose a committed entry.
 
 import { restoreShard } from '../../../../src/broker/metadata/shards/records.ts'
 import type { Message } from '../../../../src/model/raft.ts'

@@ -53,7 +53,7 @@ function pass({ clock, proposals }: Asked, ms: number): void {
   proposals.tick()
 }
 
-test('a proposal whose only offer was refused is offered anew, and has not happened', async () => {
+test('a proposal whose only offer was rejected is retried and counts as not applied', async () => {
   const asked = ask()
   for (const refusal of ['leadership-is-leaving', 'not-leader'] as const) {
     refuse(asked, refusal)
@@ -76,7 +76,7 @@ test('a refusal says nothing of a proposal that was offered twice: the other off
   }
 })
 
-test('while there is no word of a proposal others are asked who leads: this broker may have missed it', () => {
+test('an unanswered proposal triggers a leader lookup, in case the broker missed an election', () => {
   const asked = ask()
   pass(asked, 600)
   const seen = asked.offers.map(({ to, term }) => [to, term])
@@ -103,7 +103,7 @@ test('a proposal for one term is offered in no other', async () => {
   term = TERM
   const taken = ask(TERM, () => term)
   term++
-  // Nobody has said that it is not in the log.
+  // No broker has confirmed that it is absent from the log.
   pass(taken, 600)
   taken.proposals.onLeaderChanged(0)
   assert.deepEqual(
@@ -121,7 +121,7 @@ test('a proposal for one term is offered in no other', async () => {
   assert.equal(taken.offers.length, 3)
 })
 
-test('asking who leads carries no command: only an offer does', async () => {
+test('a leader lookup carries no command; only an offer does', async () => {
   const asked = ask()
   asked.proposals.onResponse({
     kind: 'propose-answer',

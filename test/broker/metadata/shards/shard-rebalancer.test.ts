@@ -83,7 +83,7 @@ test('a shard that comes back to a keeper again and again is handed over more an
   assert.deepEqual(pauses.slice(0, 5), [2000, 4000, 8000, 10_000, 10_000])
 })
 
-test('a keeper that has just started waits for those who belong here as long as for those who disappear', async () => {
+test('a newly started rebalancer gives unseen members the same grace period as members that disappear', async () => {
   const clock = manualClock()
   const all = [1, 2, 3, 4].map(node)
   const [self = node(1)] = all

@@ -5,7 +5,7 @@ import { runSeed } from './trouble.ts'
 
 const SEEDS = seedCount(200)
 
-test('whatever happens to brokers, disks and links, metadata that was answered stays as it was answered', async () => {
+test('acknowledged metadata survives broker, disk and link faults unchanged', async () => {
   let answered = 0
   for (let seed = 1; seed <= SEEDS; seed++) {
     const { truth } = await runSeed(seed)

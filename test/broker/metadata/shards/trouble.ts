@@ -1,4 +1,5 @@
-// What happens in a world: proposals and reads at any broker, steps of membership, hand-overs, crashes and cuts.
+// Random simulation events: proposals, reads, membership changes, leadership transfers, crashes and
+// partitions.
 
 import type { Prng } from '../../../../src/base/prng.ts'
 import type { ShardedLog } from '../../../../src/broker/metadata/sharded-log.ts'
@@ -39,7 +40,7 @@ function lookAll({ brokers, truth }: World): void {
   for (let shard = 0; shard < SHARDS; shard++) lookAtLeaders(brokers, truth, shard)
 }
 
-/** Who leads for certain is alone in that, and knows all that anybody was answered. */
+/** A confirmed leader is unique and has every acknowledged change. */
 function lookAtLeaders(brokers: readonly Broker[], truth: Truth, shard: number): void {
   const certain = brokers.filter(({ log }) => log?.shards.holdsLease(shard) === true)
   if (certain.length > 1)

@@ -1,10 +1,9 @@
-// What was asked, what was answered, and what follows from both:
-//
-//   a change that was answered is in every copy, once, and for ever; one that was refused is in none
-//   copies agree where they have come equally far
-//   a copy that is fresh has all that was answered before it was asked
-//   an id is given once
-//   what a broker has said of its disk is there when it starts again (promises.ts)
+// Records requests and responses, and checks these invariants:
+//   - An acknowledged change stays in every replica exactly once; a rejected one is in none.
+//   - Replicas at the same index have the same state.
+//   - A fresh read includes every change acknowledged before it began.
+//   - Ids are unique.
+//   - State reported as durable survives a restart (promises.ts).
 
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import type { ShardedLog } from '../../../../src/broker/metadata/sharded-log.ts'
@@ -14,7 +13,7 @@ import type { Entry, Message } from '../../../../src/model/raft.ts'
 import type { PeerMessage } from '../../../../src/wire/peer/types.ts'
 import { Promises } from './promises.ts'
 
-/** What is known of a change: nobody has said, it was made, or it will never be. */
+/** The outcome of a change: unknown, applied or definitely rejected. */
 type Outcome = 'open' | 'made' | 'never'
 
 export interface TopicTruth {

@@ -1,10 +1,9 @@
-// Brokers as far as metadata goes, in virtual time: journals on simulated disks, shards, and links that delay, reorder and
-// lose. A seed decides who proposes what and where, who crashes and what is left of what was not synced, who is cut off, who
-// becomes a member and who is removed; snapshots are tiny and journal files short, so that there is always one being written.
+// Seeded simulation of the metadata shards, with journals on simulated disks and links that delay,
+// reorder and drop messages. The seed selects proposals, crashes, loss of unsynced data, partitions
+// and membership changes. Small snapshots and journal files keep checkpoints running constantly.
 //
-//   trouble for a while ─> peace: all links and brokers are back ─> every broker has to know everything in time
-//
-// What must hold stands in truth.ts.
+// After the fault phase, all links and brokers recover and every broker must catch up in time. The
+// invariants are in truth.ts.
 
 import { type Prng, prng } from '../../../../src/base/prng.ts'
 import { openShardedLog, type ShardedLog } from '../../../../src/broker/metadata/sharded-log.ts'

@@ -1,4 +1,4 @@
-// What is kept, for how long, how often a dial is tried, and how it all ends.
+// Queue limits, timeouts, reconnect back-off and shutdown of control links.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -8,8 +8,8 @@ import { Net, type Node, numbered } from './support.ts'
 
 const KIB = 1024
 
-describe('what waits for a peer that takes nothing', () => {
-  it('is bounded; more is dropped and counted, told once, and others get theirs', async () => {
+describe('the queue for a peer that does not read', () => {
+  it('is bounded; the excess is dropped, counted and logged once, and other peers are unaffected', async () => {
     const net = new Net(1)
     const a = await net.start('a', { settings: { outboxBytesMax: 3 * KIB * KIB } })
     const b = await net.start('b')
@@ -59,7 +59,7 @@ describe('what waits for a peer that takes nothing', () => {
   })
 })
 
-describe('what is sent while a dial is under way', () => {
+describe('a message sent while connecting', () => {
   it('is kept up to a bound, and goes first when the link is up', async () => {
     const net = new Net(3)
     const a = await net.start('a', { settings: { dialBytesMax: 10 * KIB } })
@@ -89,7 +89,7 @@ describe('what is sent while a dial is under way', () => {
     assert.deepEqual(b.numbersFrom(a), [3])
   })
 
-  it('is dropped while nobody knows the address', async () => {
+  it('is dropped while the address is unknown', async () => {
     const net = new Net(5)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -102,7 +102,7 @@ describe('what is sent while a dial is under way', () => {
 })
 
 describe('a message that no frame can hold', () => {
-  it('is dropped and told; those beside it arrive', async () => {
+  it('is dropped and reported, while the other messages arrive', async () => {
     const net = new Net(6)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -171,7 +171,7 @@ describe('dials', () => {
     assert.equal(most.atOnce, 1)
   })
 
-  it('that nobody answers are given up after a second, one at a time', async () => {
+  it('that get no response time out after a second, one at a time', async () => {
     const net = new Net(8)
     const calls: number[] = []
     const most = { atOnce: 0 }
@@ -198,7 +198,7 @@ describe('dials', () => {
     assert.equal(await a.metric('failed_dials_total'), 1)
   })
 
-  it('are not made for somebody to whom nothing is sent any more', async () => {
+  it('stop when nothing more is sent to the peer', async () => {
     const net = new Net(10)
     const calls: number[] = []
     const a = await net.start('a', { streams: watched(net, calls, { atOnce: 0 }) })
@@ -317,7 +317,7 @@ describe('stop', () => {
     }
   })
 
-  it('closes its door', async () => {
+  it('closes its listener', async () => {
     const net = new Net(15)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -328,7 +328,7 @@ describe('stop', () => {
     assert.equal(await b.metric('failed_dials_total'), 1)
   })
 
-  it('may come from who receives', async () => {
+  it('may be called from a receive handler', async () => {
     const net = new Net(16)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -345,8 +345,8 @@ describe('stop', () => {
   })
 })
 
-describe('what a receiver throws', () => {
-  it('is thrown on, and never taken for the fault of who sent', async () => {
+describe('an error thrown by a receive handler', () => {
+  it('is rethrown and never blamed on the sender', async () => {
     const net = new Net(17)
     const a = await net.start('a')
     const b = await net.start('b')

@@ -1,4 +1,4 @@
-// What arrives: whole, in order, from whom it says, and together what was sent together.
+// Control messages arrive intact, in order, with the correct sender and with batches preserved.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -43,7 +43,7 @@ describe('links between brokers', () => {
     await fc.assert(holds, { numRuns: seedCount(40, 10) })
   })
 
-  it('tell the wall clock of a broker before anything that it says, and again and again', async () => {
+  it('report the wall clock of a peer before its first message and periodically afterwards', async () => {
     const net = new Net(1)
     const a = await net.start('a')
     const b = await net.start('b')

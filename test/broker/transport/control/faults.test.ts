@@ -1,4 +1,5 @@
-// What goes wrong between machines: messages may be lost then, but never come twice, late or mixed, and links come back.
+// Control links under network faults. Messages may be lost but are never duplicated, reordered or
+// mixed up, and links reconnect.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -30,7 +31,7 @@ describe('a link that is reset', () => {
     ['on the way out', 'a', 'b'],
     ['on the way back', 'b', 'a'],
   ] as const) {
-    it(`${what}, behind any byte, comes up again; nothing comes twice or in another order`, async () => {
+    it(`${what} after any byte reconnects without duplicating or reordering messages`, async () => {
       // More than a hello and a frame are long.
       for (let bytes = 1; bytes <= 150; bytes++) {
         const net = new Net(bytes)
@@ -53,7 +54,7 @@ describe('a link that is reset', () => {
     })
   }
 
-  it('tells that it went down and up', async () => {
+  it('reports that it went down and came back', async () => {
     const net = new Net(5)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -69,7 +70,7 @@ describe('a link that is reset', () => {
 })
 
 describe('a half-open connection', () => {
-  it('is found by its dialer, who dials again', async () => {
+  it('is detected by the dialer, which reconnects', async () => {
     const net = new Net(7)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -84,7 +85,7 @@ describe('a half-open connection', () => {
     assert.deepEqual(b.numbersFrom(a), [1, 2])
   })
 
-  it('is found although its dialer goes on sending', async () => {
+  it('is detected although its dialer keeps sending', async () => {
     const net = new Net(8)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -110,7 +111,7 @@ describe('a half-open connection', () => {
 })
 
 describe('a peer that does not answer', () => {
-  it('delays nobody else, nor who sends to it', async () => {
+  it('delays neither its senders nor other peers', async () => {
     const net = new Net(10)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -136,7 +137,7 @@ describe('a peer that does not answer', () => {
     assert.equal(b.numbersFrom(a).at(-1), number)
   })
 
-  it('and one that refuses connections are told once in the log, until they are there again', async () => {
+  it('and one that refuses connections are logged once until they return', async () => {
     const net = new Net(11)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -150,14 +151,14 @@ describe('a peer that does not answer', () => {
 })
 
 describe('a slow link', () => {
-  it('is not taken for a dead one while bytes arrive', async () => {
+  it('is not considered dead while bytes arrive', async () => {
     const net = new Net(12)
     const a = await net.start('a')
     const b = await net.start('b')
     a.send(b, 0)
     await net.run(100)
     net.world.network.change('a', 'b', { bytesPerMs: 20 })
-    // Twenty seconds' worth of bytes, with every ping behind them.
+    // Twenty seconds of data, with every ping queued after it.
     const bytes = 40_000
     for (let number = 1; number <= 10; number++) {
       assert.ok(a.peers.send(b.id, [numbered(number, bytes)]))
@@ -183,7 +184,7 @@ describe('a process that was paused', () => {
   })
 })
 
-describe('a broker that starts anew', () => {
+describe('a restarted broker', () => {
   it('is linked to at once when it dials, whatever pause was under way', async () => {
     const net = new Net(14)
     const a = await net.start('a')
@@ -197,7 +198,7 @@ describe('a broker that starts anew', () => {
     assert.ok(took < 10, `${took} ms`)
   })
 
-  it('is linked to anew at once, although nobody has told that its machine went off', async () => {
+  it('is reconnected at once, even though its host went down unnoticed', async () => {
     const net = new Net(15)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -215,7 +216,7 @@ describe('a broker that starts anew', () => {
   })
 })
 
-describe('whatever happens between three brokers', () => {
+describe('random faults between three brokers', () => {
   const fault = fc.record({
     kind: fc.constantFrom('cut', 'cutOneWay', 'reset', 'resetAfter', 'halfOpen', 'pause', 'slow'),
     who: fc.nat(2),

@@ -1,4 +1,5 @@
-// Whom brokers have met, and that an older copy of one is not let in and falls silent.
+// Brokers remember their peers. A broker started from an outdated data directory is rejected and
+// stops sending.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -6,7 +7,7 @@ import { newestStart } from '../../../../src/model/starts.ts'
 import { idOf, Memory, Net, startNumber, startsTo } from './support.ts'
 
 describe('a broker that is met', () => {
-  it('is remembered by whom it dials, and by who dials it', async () => {
+  it('is remembered by peers on both inbound and outbound connections', async () => {
     const net = new Net(1)
     const a = await net.start('a', { bootCount: 3 })
     const b = await net.start('b', { bootCount: 5 })
@@ -42,7 +43,7 @@ describe('a broker that is met', () => {
     await net.until('it came', () => b.numbersFrom(again).length === 2)
   })
 
-  it('is not let in when that cannot be kept, and comes again', async () => {
+  it('is rejected when it cannot be persisted, and reconnects', async () => {
     const net = new Net(3)
     const memory = new Memory()
     const a = await net.start('a')
@@ -86,7 +87,7 @@ describe('an older copy of a broker', () => {
     'that has come further by itself': startsTo(20, 5, 1),
   }
   for (const [what, starts] of Object.entries(copies)) {
-    it(`${what} is refused, told who refuses it, and silent from then on`, async () => {
+    it(`${what} is rejected, learns which peer rejected it, and stops sending`, async () => {
       const net = new Net(5)
       const memory = new Memory()
       memory.starts.set(idOf('a'), startNumber(5))
@@ -112,7 +113,7 @@ describe('an older copy of a broker', () => {
       await a.peers.stop()
     })
 
-    it(`${what} is not taken for the broker by who dials it, either`, async () => {
+    it(`${what} is also rejected by peers that dial it`, async () => {
       const net = new Net(6)
       const memory = new Memory()
       memory.starts.set(idOf('a'), startNumber(5))
@@ -127,7 +128,7 @@ describe('an older copy of a broker', () => {
     })
   }
 
-  it('is let in where its starts reach back too little: the count decides', async () => {
+  it('is accepted by boot count when its start history is too short', async () => {
     const net = new Net(7)
     const memory = new Memory()
     memory.starts.set(idOf('a'), startNumber(5))
@@ -141,7 +142,7 @@ describe('an older copy of a broker', () => {
 })
 
 describe('a refusal for another reason', () => {
-  it('makes nobody fall silent', async () => {
+  it('does not make any broker stop sending', async () => {
     const net = new Net(8)
     const a = await net.start('a')
     const b = await net.start('b')

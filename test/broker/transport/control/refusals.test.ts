@@ -1,4 +1,4 @@
-// Who is not let in, and bytes that no broker writes: nobody else is disturbed by either.
+// Rejected peers and malformed input do not affect other control links.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -15,7 +15,7 @@ import {
 } from '../../../../src/wire/peer/hello.ts'
 import { CLUSTER, idOf, Memory, Net, type Node, numbered, startsTo } from './support.ts'
 
-/** Somebody who speaks to a broker byte by byte. */
+/** A fake peer that sends raw bytes to a broker. */
 class Stranger {
   readonly connection: Connection
   readonly got: Uint8Array[] = []
@@ -86,7 +86,7 @@ describe('a broker refuses, and says why', () => {
     'unsupported protocol version 1 to 2': () => ({ version: 1, versionMax: 2 }),
   }
   for (const [why, wrong] of Object.entries(cases)) {
-    it(`who says wrongly: ${why}`, async () => {
+    it(`with an invalid handshake: ${why}`, async () => {
       const net = new Net(1)
       const b = await net.start('b')
       const stranger = await Stranger.dial(net, b)
@@ -153,7 +153,7 @@ describe('a broker refuses, and says why', () => {
 })
 
 describe('a dialer that is refused', () => {
-  it('says why in its log, and goes on trying with pauses', async () => {
+  it('logs the reason and retries with back-off', async () => {
     const net = new Net(2)
     const a = await net.start('a', { clusterId: clusterId('d'.repeat(32)) })
     const b = await net.start('b')
@@ -281,7 +281,7 @@ describe('bytes that no broker writes', () => {
     'expected a hello frame, got welcome': [welcome],
   }
   for (const [why, frames] of Object.entries(misplaced)) {
-    it(`are told in the log: ${why}`, async () => {
+    it(`are logged: ${why}`, async () => {
       const net = new Net(6)
       const b = await net.start('b')
       const stranger = await Stranger.dial(net, b)
@@ -295,7 +295,7 @@ describe('bytes that no broker writes', () => {
     })
   }
 
-  it('are told once a minute of each address, with how often there were more', async () => {
+  it('are logged once a minute per address, with a count of suppressed repeats', async () => {
     const net = new Net(6)
     const b = await net.start('b')
     for (let i = 0; i < 150; i++) {
@@ -342,7 +342,7 @@ describe('bytes that no broker writes', () => {
     assert.equal(await b.metric('bad_frames_total'), 3)
   })
 
-  it('end a link when they come from whom it dialled', async () => {
+  it('close a link when they come from the dialled peer', async () => {
     const refusal = refusalFrame({ reason: 'cluster', text: 'no' })
     for (const [answers, why] of [
       [[new Uint8Array(40).fill(7)], 'exceeds the limit of 1024 bytes'],
@@ -412,7 +412,7 @@ describe('bytes that no broker writes', () => {
   })
 })
 
-describe('a connection on which nobody says who it is', () => {
+describe('a connection whose peer never identifies itself', () => {
   it('is closed after a while, however many bytes trickle in', async () => {
     const net = new Net(9)
     const b = await net.start('b')

@@ -95,7 +95,7 @@ export class Node {
   readonly process: SimProcess
   readonly peers: ControlTransport
   readonly memory: Memory
-  /** Who has refused it as an older copy. */
+  /** The peers that rejected it as an outdated copy. */
   readonly refusedBy: NodeId[] = []
   readonly received: Received[] = []
   /** What came in one call. */

@@ -1,4 +1,4 @@
-// The same links over real sockets.
+// Control links over real sockets.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -36,7 +36,7 @@ function peersOf(
   })
 }
 
-test('links carry small and large frames over sockets both ways, and end when told', async () => {
+test('links carry small and large frames over sockets both ways, and close on request', async () => {
   const addresses = new Map<NodeId, Address>()
   const sizes = Array.from({ length: 300 }, (_, i) => (i % 50 === 49 ? 900_000 : i * 7))
   const got: number[] = []

@@ -1,4 +1,4 @@
-// What waits, for how long, and what a peer can do to others.
+// Queue limits, timeouts and isolation between peers on data links.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -49,7 +49,7 @@ describe('a peer that takes nothing', () => {
     assert.equal(b.words.filter((kind) => kind === 'watermarks').length, taken)
   })
 
-  it('is found by its dialer, who goes on elsewhere meanwhile', async () => {
+  it('is detected by the dialer, which keeps serving other peers', async () => {
     const net = new DataNet(3)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -65,7 +65,7 @@ describe('a peer that takes nothing', () => {
 })
 
 describe('a large entry on a slow link', () => {
-  it('is not taken for silence, whichever way it goes', async () => {
+  it('is not mistaken for an idle link in either direction', async () => {
     const net = new DataNet(4)
     const a = await net.start('a')
     const b = await net.start('b')

@@ -1,4 +1,4 @@
-// What arrives while nothing goes wrong, and whenever something does: every entry once, each the next of its channel.
+// Data links deliver each channel's entries once and in order, with and without faults.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -51,7 +51,7 @@ describe('links on the data port', () => {
     await fc.assert(holds, { numRuns: seedCount(20, 5) })
   })
 
-  it('are made when a flow is, and told to both sides with the starts', async () => {
+  it('are opened with a flow and reported to both sides with their boot counts', async () => {
     const net = new DataNet(1)
     const a = await net.start('a', { bootCount: 3 })
     const b = await net.start('b', { bootCount: 5 })
@@ -89,7 +89,7 @@ describe('links on the data port', () => {
     assert.deepEqual([a.events.length, b.events.length], [1, 1])
   })
 
-  it('ask a closed flow no more, and give up dialling when the last one is closed', async () => {
+  it('stop polling a closed flow, and stop dialling when the last flow closes', async () => {
     const net = new DataNet(1)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -125,7 +125,7 @@ describe('a connection that is reset', () => {
     ['on the way out', 'a', 'b'],
     ['on the way back', 'b', 'a'],
   ] as const) {
-    it(`${what}, behind any byte, comes up again, and entries go on where they were`, async () => {
+    it(`${what} after any byte reconnects and resumes at the next entry`, async () => {
       // More than a hello, the words and some frames are long.
       for (let bytes = 1; bytes <= 700; bytes += bytes < 150 ? 1 : 7) {
         const net = new DataNet(bytes)
@@ -143,7 +143,7 @@ describe('a connection that is reset', () => {
   }
 })
 
-describe('whatever happens between three brokers', () => {
+describe('random faults between three brokers', () => {
   const fault = fc.record({
     kind: fc.constantFrom('cut', 'cutOneWay', 'reset', 'resetAfter', 'halfOpen', 'pause', 'slow'),
     who: fc.nat(2),

@@ -1,4 +1,4 @@
-// Whose turn it is: by bytes, whatever the sizes of entries, and bulk a quarter at most while anything else is ready.
+// Flows are scheduled fairly by bytes. Bulk traffic gets at most a quarter while others are ready.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'

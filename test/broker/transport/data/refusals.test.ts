@@ -1,4 +1,4 @@
-// What is not taken: damaged entries, messages that go the wrong way, and brokers that do not belong here.
+// Data links reject corrupt entries, messages in the wrong direction and foreign brokers.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -49,7 +49,7 @@ describe('a broker that does not belong here', () => {
     assert.ok(a.log.some((line) => line.includes('(cluster)')))
   })
 
-  it('is refused as an older copy, told so, and silent from then on', async () => {
+  it('is rejected as an outdated copy, is notified, and stops sending', async () => {
     const net = new DataNet(3)
     const memory = new Memory()
     memory.starts.set(idOf('a'), startNumber(5))
@@ -82,7 +82,7 @@ describe('a broker that does not belong here', () => {
     await wrong.peers.stop()
   })
 
-  it('is let in anew, and what hangs on its last start is told to be gone', async () => {
+  it('is accepted again, and state tied to its previous run is reported as closed', async () => {
     const net = new DataNet(5)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -153,7 +153,7 @@ describe('with a cluster key', () => {
     await net.until('all arrive', () => small.acked === 50 && large.acked === 10)
   })
 
-  it('who has another one, or none, is not let in', async () => {
+  it('a peer with a wrong or missing key is rejected', async () => {
     const net = new DataNet(7)
     const b = await net.start('b', { streams: sealedWith('the key of the cluster') })
     const a = await net.start('a', { streams: sealedWith('another key of a cluster') })

@@ -1,4 +1,4 @@
-// A small flow and one that saturates the link: what the first waits, and what the second gets.
+// The latency of a small flow and the throughput of a saturating flow on the same link.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
@@ -12,7 +12,9 @@ const KIB = 1024
 const GIGABIT = 125_000
 /** Of the simulated network. */
 const WINDOW_BYTES = 256 * KIB
-/** Many times what a connection holds: it never runs out, and whatever queued behind it would show. */
+/**
+ * Far larger than the connection buffer, so it never runs out and exposes head-of-line blocking.
+ */
 const BACKLOG_BYTES = 24 * WINDOW_BYTES
 const STEPS = 30
 

@@ -1,4 +1,4 @@
-// The same links over real sockets.
+// Data links over real sockets.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -40,7 +40,7 @@ function peersOf(
   })
 }
 
-test('data links carry small and large entries over sockets, answers come back, and they end when told', async () => {
+test('data links carry small and large entries and their responses over sockets, and close on request', async () => {
   const addresses = new Map<NodeId, Address>()
   const sizes = Array.from({ length: 200 }, (_, i) => (i % 50 === 49 ? 3_000_000 : i * 97))
   let done = (): void => {}
