@@ -1,9 +1,10 @@
 // A pipelining client of the Walrus protocol, for walrus-cli.
 
 import type { Address } from '../base/address.ts'
-import { utf8 } from '../base/bytes.ts'
+import { equalBytes, utf8 } from '../base/bytes.ts'
 import { Deque } from '../base/deque.ts'
 import { EastGuardError } from '../base/errors.ts'
+import { TLS_REQUIRED_ALERT } from '../base/tls-records.ts'
 import { encodeFrames, WalrusFrameReader } from '../model/walrus-frame.ts'
 import type { Connection, Streams } from '../ports/streams.ts'
 
@@ -23,13 +24,24 @@ export class WalrusClient {
   private constructor(socket: Connection) {
     this.socket = socket
     const reader = new WalrusFrameReader(RESPONSE_BYTES_MAX)
+    let answered = false
     socket.handle({
-      onData: (chunk) =>
+      onData: (chunk) => {
+        if (!reader.midFrame && equalBytes(chunk, TLS_REQUIRED_ALERT)) {
+          return this.close('the node requires TLS; use --tls or --tls-ca-file')
+        }
         reader.push(chunk, (body) => {
+          answered = true
           if (body === undefined) this.close('the response is not in the Walrus protocol')
           else this.waiting.shift()?.(decoder.decode(body))
-        }),
-      onClose: () => this.close('the node closed the connection'),
+        })
+      },
+      onClose: () => {
+        const hint = answered
+          ? ''
+          : '; it may be stopping, or need TLS or a valid client certificate'
+        this.close(`the node closed the connection${hint}`)
+      },
     })
   }
 

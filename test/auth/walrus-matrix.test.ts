@@ -9,7 +9,12 @@ import type { WalrusRequest } from '../../src/wire/walrus/request.ts'
 import { secured, topicGrant } from './support.ts'
 import { connectAs } from './walrus-support.ts'
 
-const CURSOR: GrantSpec = { operation: 'consume', resource: 'group', name: 'walrus.t', prefix: false }
+const CURSOR: GrantSpec = {
+  operation: 'consume',
+  resource: 'group',
+  name: 'walrus.t',
+  prefix: false,
+}
 const ALLOWED = /^(OK|EMPTY|\{)/
 const DENIED = /^ERR .*'app'/
 
@@ -27,7 +32,9 @@ function substitutesFor(grant: GrantSpec): GrantSpec[] {
   // Every operation includes describe.
   const others = grant.operation === 'describe' ? [] : OPERATIONS_OF[grant.resource]
   return [
-    ...others.filter((each) => each !== grant.operation).map((operation) => ({ ...grant, operation })),
+    ...others
+      .filter((each) => each !== grant.operation)
+      .map((operation) => ({ ...grant, operation })),
     { ...grant, name: 'other' },
   ]
 }
@@ -37,10 +44,15 @@ for (const [command, needs] of Object.entries(NEEDS)) {
     secured(1, async (cluster) => {
       const request = `${command} t x`
       assert.match(await (await connectAs(cluster, '')).request(request), /^ERR .*set walrus_user/)
-      assert.match(await (await connectAs(cluster, 'app')).request(request), /^ERR .*'app', which does not exist/)
+      assert.match(
+        await (await connectAs(cluster, 'app')).request(request),
+        /^ERR .*'app', which does not exist/,
+      )
       await cluster.user('app')
       if (command !== 'REGISTER') {
-        await cluster.admin.admin().createTopic('t', { policy: { partitions: 1, tier: 'critical' } })
+        await cluster.admin
+          .admin()
+          .createTopic('t', { policy: { partitions: 1, tier: 'critical' } })
         await cluster.access.grant('admin', [topicGrant('produce', 't')])
         const producer = cluster.admin.producer()
         for (const value of ['a', 'b', 'c']) await producer.send({ topic: 't', value })

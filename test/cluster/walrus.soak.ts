@@ -80,7 +80,8 @@ test('multi-topic: interleaved topics keep their own entries and cursors', () =>
     await Promise.all(
       IDS.map((id) => nodes.send(id, ...topics.map((topic) => `REGISTER ${topic}`))),
     )
-    await nodes.send(2, ...entries.map(([topic, value]) => `PUT ${topic} ${value}`))
+    const written = await nodes.send(2, ...entries.map(([topic, value]) => `PUT ${topic} ${value}`))
+    assert.deepEqual(new Set(written), new Set(['OK']))
     assert.deepEqual(
       await nodes.send(3, ...entries.map(([topic]) => `GET ${topic}`)),
       entries.map(([, value]) => `OK ${value}`),

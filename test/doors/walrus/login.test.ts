@@ -50,4 +50,20 @@ test('a client certificate decides the user, without falling back to walrus_user
     assert.match(await send('METRICS', 'app'), /^\{/)
     assert.match(await send('PUT t x', 'app'), /^ERR .*'app'/)
     assert.match(await send('METRICS', 'other'), /^ERR .*'other', which does not exist/)
+
+    const { host, ports } = cluster.broker(0)
+    const address = { host, port: ports['walrus_port'] ?? assert.fail() }
+    const { cert, key } = await issue({ name: 'app' })
+    for (const [tls, command, cause] of [
+      [undefined, 'METRICS', /requires TLS/],
+      // The length 22 is also the first byte of a TLS handshake.
+      [undefined, 'METRICS'.padEnd(22), /TLS/],
+      [{ ...options.tls, cert, key }, 'METRICS', /client certificate/],
+    ] as const) {
+      const connecting = WalrusClient.connect(clientStreams(tls), address)
+      await assert.rejects(
+        connecting.then((client) => client.request(command)),
+        cause,
+      )
+    }
   }))
