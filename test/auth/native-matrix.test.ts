@@ -9,6 +9,7 @@ import { alterAccess, checkAccess, listUsers, whoami } from '../../src/wire/nati
 import { addPartitions } from '../../src/wire/native/add-partitions.ts'
 import { allocateProducerId } from '../../src/wire/native/allocate-producer-id.ts'
 import { alterTopic } from '../../src/wire/native/alter-topic.ts'
+import { compactTopic } from '../../src/wire/native/compact-topic.ts'
 import { consume } from '../../src/wire/native/consume.ts'
 import { createTopic } from '../../src/wire/native/create-topic.ts'
 import { deleteRecords } from '../../src/wire/native/delete-records.ts'
@@ -120,6 +121,10 @@ const CASES: Partial<Record<OperationName, Case>> = {
     changes: { tier: 'low' as const },
   })),
   ADD_PARTITIONS: needing(['reshape topic'], addPartitions, () => ({ name, partitions: 3 })),
+  COMPACT_TOPIC: {
+    ...needing(['reshape topic'], compactTopic, (t) => ({ ...t, endOffsets: [] })),
+    allowed: 'INVALID_POLICY',
+  },
   RESIZE_RANGES: needing(['reshape topic'], resizeRanges, () => ({
     topic: name,
     change: { kind: 'split' as const, range: 0 },
