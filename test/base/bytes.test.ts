@@ -40,7 +40,7 @@ describe('numbers in bytes', () => {
 })
 
 describe('hexadecimal text', () => {
-  it('is what Buffer makes of the bytes, and gives them back', () => {
+  it('matches the encoding by Buffer and round-trips', () => {
     fc.assert(
       fc.property(fc.uint8Array(), (bytes) => {
         const text = Buffer.from(bytes).toString('hex')

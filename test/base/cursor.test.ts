@@ -46,7 +46,7 @@ describe('a number below 2^53', () => {
 })
 
 describe('a writer', () => {
-  it('forgets what it is told to take back, and nothing else', () => {
+  it('discards only the bytes that are rolled back', () => {
     const w = new ByteWriter(1).u16(0x0102).u32(7)
     w.truncate(2)
     assert.deepEqual([...w.u8(3).finish()], [1, 2, 3])

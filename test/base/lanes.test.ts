@@ -40,7 +40,7 @@ test('so many run at a time, and the others in the order in which they came', as
   assert.deepEqual(work.begun.slice(4), ['e', 'f'])
 })
 
-test('what is calm waits for what is urgent', async () => {
+test('background work waits for urgent work', async () => {
   const lanes = new PrioritySemaphore(1)
   const work = new Work()
   void lanes.run(work.of('a'))
@@ -50,7 +50,7 @@ test('what is calm waits for what is urgent', async () => {
   assert.deepEqual(work.begun, ['a', 'urgent', 'calm'])
 })
 
-test('what fails makes room like anything else', async () => {
+test('a failed task frees its slot', async () => {
   const lanes = new PrioritySemaphore(1)
   const work = new Work()
   const failing = assert.rejects(lanes.run(work.of('a')), /no space/)

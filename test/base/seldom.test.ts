@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { LogRateLimiter } from '../../src/base/log-rate-limiter.ts'
 
-describe('what is told seldom', () => {
-  it('is told at once, and then once in a while, with how often it was not', () => {
+describe('rate-limited reporting', () => {
+  it('reports immediately, then periodically with the suppressed count', () => {
     const seldom = new LogRateLimiter(100, 10)
     assert.equal(seldom.next('a', 0), 0)
     assert.equal(seldom.next('a', 1), undefined)
@@ -15,7 +15,7 @@ describe('what is told seldom', () => {
     assert.equal(seldom.next('a', 2000), 0)
   })
 
-  it('is told no more often by whoever makes up names, and all are told again later', () => {
+  it('stays limited when given many distinct names, and reports them all again later', () => {
     const seldom = new LogRateLimiter(100, 10)
     const told = (nowMs: number): number => {
       const names = Array.from({ length: 1000 }, (_, i) => `name ${nowMs} ${i}`)

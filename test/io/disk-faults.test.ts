@@ -27,7 +27,7 @@ test('a write that finds no room may be tried again; a sync that finds none has 
   })
 })
 
-test('what finds no file descriptor waits until there is one, and then does all that it was asked for', async (t) => {
+test('an operation waits for a free file descriptor and then completes', async (t) => {
   await inTempDir(async (dir) => {
     const missed: string[] = []
     const disk = fileDisk(dir, (path) => missed.push(path))

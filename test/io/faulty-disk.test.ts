@@ -8,7 +8,7 @@ import { settle } from '../ports/support.ts'
 
 diskSuite('faultless faulty', (body) => body(faultyDisk(simDisk().mount(), new SimClock()).disk))
 
-test('a planned failure hits the operations it names, as often as it says', async () => {
+test('an injected failure hits the named operations the configured number of times', async () => {
   const { disk, faults } = faultyDisk(simDisk().mount(), new SimClock())
   const [a, b] = [
     await disk.open('a', { mode: 'create' }),
@@ -40,7 +40,7 @@ test('a full disk takes nothing new and is read as before, until it is not full'
   await refused('full', file.write([Uint8Array.of(2)], 1))
   await refused('full', file.allocate(2))
   await refused('full', disk.makeDir('d'))
-  // What a file has already it may write over.
+  // Overwriting existing bytes is allowed.
   await file.write([Uint8Array.of(3)], 0)
   assert.equal((await disk.space()).freeBytes, 0)
   assert.equal(await file.read(new Uint8Array(9), 0), 1)
@@ -48,7 +48,7 @@ test('a full disk takes nothing new and is read as before, until it is not full'
   await file.write([Uint8Array.of(2)], 1)
 })
 
-test('a slow disk takes as long as it was told', async () => {
+test('a slow disk applies the configured delay', async () => {
   const clock = new SimClock()
   const { disk, faults } = faultyDisk(simDisk().mount(), clock)
   faults.slowDown(100)

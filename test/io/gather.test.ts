@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { gather } from '../../src/io/gather.ts'
 
-/** What the kernel takes in one vectored write. */
+/** Maximum number of buffers in one vectored write. */
 const IOV_MAX = 1024
 
 test('gathering keeps the bytes and their order, and never gives more than one system call takes', () => {

@@ -1,4 +1,4 @@
-// TLS behind the Streams port, on real sockets.
+// The TLS implementation of the Streams port, on real sockets.
 
 import assert from 'node:assert/strict'
 import { once } from 'node:events'

@@ -44,7 +44,7 @@ function stored(p: Of<typeof place>, e: Of<typeof entry>): Uint8Array {
   return bytes
 }
 
-it('an entry is read as it was written, wherever it lies', () => {
+it('an entry round-trips at any position', () => {
   fc.assert(
     fc.property(place, entry, fc.nat(50), (p, e, at) => {
       const bytes = new Uint8Array(at + ENVELOPE_BYTES + e.batch.length + 9)

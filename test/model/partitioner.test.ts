@@ -13,7 +13,7 @@ const KNOWN: readonly (readonly [string, number])[] = [
   ['abc', 479_470_107],
 ]
 
-it('murmur2 gives what Kafka gives', () => {
+it('murmur2 matches Kafka', () => {
   for (const [key, hash] of KNOWN) assert.equal(murmur2(Buffer.from(key)), hash, key)
 })
 

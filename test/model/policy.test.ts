@@ -75,7 +75,7 @@ describe('a topic policy', () => {
     )
   })
 
-  it('in texts refuses what is no key, no number or no word, and says what is', () => {
+  it('as text refuses an invalid key, number or word, and names the valid ones', () => {
     const cases: readonly (readonly [string, string, RegExp])[] = [
       ['colour', 'red', /'colour'/],
       ['partitions', 'many', /partitions is 'many'/],

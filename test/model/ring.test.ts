@@ -47,7 +47,7 @@ test('shards and their leading are even, within a fifth of the mean', () => {
   }
 })
 
-test('of few shards nobody holds more than the bound, whatever the ids are', () => {
+test('with few shards, no broker exceeds the bound for any ids', () => {
   const ids = fc.uniqueArray(fc.uint8Array({ minLength: 16, maxLength: 16 }), {
     minLength: 3,
     maxLength: 7,
@@ -75,7 +75,7 @@ test('the order in which brokers are listed does not matter', () => {
   fc.assert(property, { numRuns: 20 })
 })
 
-test('when a broker comes, most of the others stay where they are', () => {
+test('adding a broker leaves most assignments unchanged', () => {
   const before = shardPlan(nodes(5), SHARDS, 3, VNODES)
   const after = shardPlan(nodes(6), SHARDS, 3, VNODES)
   let moved = 0
@@ -86,7 +86,7 @@ test('when a broker comes, most of the others stay where they are', () => {
   assert.ok(moved < (SHARDS * 3) / 3, `${moved} moved`)
 })
 
-test('holders stand on different hosts, and in different racks, as far as there are any', () => {
+test('replicas are on different hosts and racks where possible', () => {
   const six = [
     node(1, 'h1', 'r1'),
     node(2, 'h1', 'r1'),

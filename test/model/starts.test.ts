@@ -56,7 +56,7 @@ describe('the starts of a directory and of its copies', () => {
   }
   const told = (all: readonly Start[]): Starts => all as unknown as Starts
 
-  it('tell them apart: nobody who has met a later start takes a copy, unless it has started too often since', () => {
+  it('let a peer that saw a later start reject a disk copy, unless the copy has restarted too often', () => {
     const holds = fc.property(
       fc.nat(80),
       fc.integer({ min: 1, max: 80 }),
@@ -65,7 +65,7 @@ describe('the starts of a directory and of its copies', () => {
         const common = startAgain([], before)
         const original = startAgain(common, since)
         const copy = startAgain(common, ofCopy)
-        // Of those after the copy was made each may be the last that somebody has met, and none is in the copy's past.
+        // A peer may have last seen any start made after the copy; none is in the copy's history.
         for (const met of original.filter(({ bootCount }) => bootCount > before)) {
           assert.ok(!isInBootHistory(met, told(copy)))
         }

@@ -8,7 +8,7 @@ it('topic names of letters, digits, dots, underscores and hyphens are allowed', 
   }
 })
 
-it('any other name is refused with what is wrong', () => {
+it('any other name is refused with a reason', () => {
   const cases: readonly (readonly [string, RegExp])[] = [
     ['', /empty/],
     ['.', /may not be/],

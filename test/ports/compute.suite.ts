@@ -11,7 +11,7 @@ const MIB = 1024 * 1024
 
 export function computeSuite(name: string, compute: Compute): void {
   for (const codec of CODECS) {
-    test(`${name} compute: ${codec} gives back what it took`, async () => {
+    test(`${name} compute: ${codec} round-trips`, async () => {
       const content = fc.oneof(
         fc.uint8Array({ maxLength: 200 }),
         // Long, and compressible to varying degrees: runs of seeded noise.
@@ -32,7 +32,7 @@ export function computeSuite(name: string, compute: Compute): void {
   }
 
   for (const codec of REAL_CODECS) {
-    test(`${name} compute: ${codec} refuses what is not of the codec, or cut off`, async () => {
+    test(`${name} compute: ${codec} refuses foreign or truncated input`, async () => {
       const good = await compute.compress(codec, prng(1).bytes(3000))
       for (const length of [1, 2, 5, 9, good.length >> 1, good.length - 1]) {
         await refused(compute.decompress(codec, good.subarray(0, length), MIB))

@@ -12,7 +12,7 @@ function datagramsSuite(
   name: string,
   run: (body: (datagrams: Datagrams, host: string) => Promise<void>) => Promise<void>,
 ): void {
-  test(`${name} datagrams: a packet arrives whole and says who sent it`, () =>
+  test(`${name} datagrams: a packet arrives intact with its sender address`, () =>
     run(async (datagrams, host) => {
       const anyPort = { host, port: 0 }
       let arrived: (got: { packet: Uint8Array; from: Address }) => void = () => undefined
@@ -31,7 +31,7 @@ function datagramsSuite(
       await receiver.close()
     }))
 
-  test(`${name} datagrams: sending to nobody is no error; a port is taken once`, () =>
+  test(`${name} datagrams: sending to an unbound port succeeds; a port binds only once`, () =>
     run(async (datagrams, host) => {
       const socket = await datagrams.bind({ host, port: 0 }, () => undefined)
       const gone = await datagrams.bind({ host, port: 0 }, () => undefined)

@@ -37,7 +37,7 @@ async function holder(dir: string): Promise<{ said: string; kill(): Promise<void
   }
 }
 
-test('the lock excludes another process, says which, and is free when that is killed', () =>
+test('the lock excludes other processes, names its owner, and is freed when the owner is killed', () =>
   inTempDir(async (dir) => {
     const other = await holder(dir)
     assert.equal(other.said, 'held')
@@ -48,7 +48,7 @@ test('the lock excludes another process, says which, and is free when that is ki
     await lock.release()
   }))
 
-test('the lock leaves no more than one name behind, however often it was taken', () =>
+test('repeated locking leaves at most one directory entry', () =>
   inTempDir(async (dir) => {
     for (let i = 0; i < 5; i++) await (await fileDisk(dir).lock('lock')).release()
     assert.deepEqual(await readdir(join(dir, 'lock')), ['5'])
@@ -63,7 +63,7 @@ test('the lock works in a directory whose path is longer than a socket address',
     await lock.release()
   }))
 
-test('a lock directory that lost its names begins anew', () =>
+test('a lock directory that lost its entries is reinitialised', () =>
   inTempDir(async (dir) => {
     await mkdir(join(dir, 'lock'))
     await (await fileDisk(dir).lock('lock')).release()

@@ -18,7 +18,7 @@ for (const [name, secrets] of SIDES) {
   const seal = (number: number, ...parts: readonly Uint8Array[]): Uint8Array =>
     concatBytes(secrets.encrypt(key, number, parts))
 
-  test(`${name} secrets: what was sealed opens, however it was cut, and is 16 bytes longer`, () => {
+  test(`${name} secrets: sealed data opens regardless of chunking, and is 16 bytes longer`, () => {
     const parts = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 5 })
     const numbers = fc.nat({ max: Number.MAX_SAFE_INTEGER })
     fc.assert(

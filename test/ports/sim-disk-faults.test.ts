@@ -1,4 +1,4 @@
-// What the simulated disk does to a process that lives: it fails, fills up, is slow, and lies about syncs.
+// Simulated disk faults other than crashes: IO errors, a full disk, latency and ignored syncs.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -10,7 +10,7 @@ import { driven } from './support.ts'
 const PAGE = 4096
 const POWER_CUT: Crash = { keepUnsynced: false }
 
-test('after a sync that failed the pages count for clean: they can be read, later syncs lie, a power cut tells', async () => {
+test('after a failed sync, pages stay readable and later syncs succeed, but a power cut exposes the loss', async () => {
   const fates = new Set<string>()
   for (let seed = 1; seed <= 60; seed++) {
     const sim = simDisk({ seed })
@@ -55,7 +55,7 @@ test('buffers that change under a write are caught', async () => {
   await assert.rejects(writing, /changed before it was done/)
 })
 
-test('a full disk refuses to grow, and takes again what removing or more room gave back', async () => {
+test('a full disk refuses to grow until files are removed or space is added', async () => {
   const sim = simDisk({ capacityBytes: 100 })
   const disk = sim.mount()
   const file = await disk.open('a', { mode: 'create' })
@@ -76,7 +76,7 @@ test('a full disk refuses to grow, and takes again what removing or more room ga
   await other.allocate(200)
 })
 
-test('a planned fault strikes the operations it names, as often as it says, and can be taken back', async () => {
+test('an injected fault hits the named operations the configured number of times, and can be cancelled', async () => {
   const sim = simDisk()
   const disk = sim.mount()
   const [a, b] = [

@@ -1,7 +1,6 @@
-// Whatever happens to the simulated disk, what was synced, bytes and names, is there after any crash. The model beside it
-// is the plainest that can be: of each file every content that it had since it was certain, of each name every file that
-// it stood for. After a power cut each byte must come from one of the contents and each name stand for one of the files,
-// and then what is found is certain.
+// Model-based test that synced data and names survive any crash of the simulated disk. The model
+// tracks each file's contents and each name's targets since they were last durable. After a power
+// cut, every byte and name must match one of those versions, which then counts as durable.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -32,7 +31,7 @@ class Life {
   private disk: Disk
   private readonly files: TrueFile[] = []
   private readonly now = new Map<Path, TrueFile>()
-  /** What a name may stand for after a power cut; absent: nothing but what it stands for now. */
+  /** A name's possible targets after a power cut. If absent, only its current target. */
   private readonly may = new Map<Path, Set<TrueFile | undefined>>()
 
   constructor(seed: number) {
@@ -127,7 +126,7 @@ class Life {
     this.crash()
   }
 
-  /** What is told to be certain is what the worst power cut leaves of a copy. */
+  /** The state reported as durable is what a copy holds after a worst-case power cut. */
   private checkDurable(): void {
     const copy = simDisk({ image: this.sim.snapshot() })
     copy.crash({ keepUnsynced: false })
@@ -197,7 +196,7 @@ function checkContent(content: Uint8Array, { contents, id }: TrueFile, path: str
   }
 }
 
-test('whatever happens, what was synced is there after any crash, and nothing that never was', async () => {
+test('synced data survives any crash, and unwritten data never appears', async () => {
   for (let seed = 1; seed <= 400; seed++) {
     try {
       await new Life(seed).run()

@@ -1,4 +1,4 @@
-// What the simulated disk may lose, and may not: it judges all of storage, so it is judged first.
+// What the simulated disk may and may not lose in a crash. The storage tests rely on these rules.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -24,7 +24,7 @@ async function names(disk: Disk, path: string): Promise<string[]> {
   return (await disk.list(path)).map((entry) => entry.name).sort()
 }
 
-/** The disks of so many seeds, each after the same life and a power cut that kept some of it. */
+/** One disk per seed, each after the same workload and a power cut. */
 async function outcomes(seeds: number, live: (sim: SimDisk) => Promise<void>): Promise<SimDisk[]> {
   const after: SimDisk[] = []
   for (let seed = 1; seed <= seeds; seed++) {
@@ -161,7 +161,7 @@ test('a name made, moved away and synced there does not come back', async () => 
   assert.deepEqual(await names(sim.mount(), 'to'), ['a'])
 })
 
-test('unsynced names survive each by itself, and those of one file in their order', async () => {
+test('unsynced directory changes survive independently, but in order for each file', async () => {
   const after = await outcomes(300, async (sim) => {
     const disk = sim.mount()
     for (const path of ['old', 'gone']) await (await disk.open(path, { mode: 'create' })).close()
@@ -240,7 +240,7 @@ test("after a cut that keeps some, each sector is the old one or a new one, and 
   assert.ok(mixed.pages > 0 && mixed.sectors > 0)
 })
 
-test('a page written twice may come back as it was in between, and so may the length', async () => {
+test('a page written twice, and the file length, may revert to the intermediate version', async () => {
   const after = await outcomes(200, async (sim) => {
     const disk = sim.mount()
     const file = await disk.open('a', { mode: 'create' })
@@ -254,7 +254,7 @@ test('a page written twice may come back as it was in between, and so may the le
   assert.ok(seen.has('1 of 1') && seen.has(`1 of ${3 * PAGE}`) && seen.has(`2 of ${3 * PAGE}`))
 })
 
-test('a sync promises what was written before it began, and nothing that came later', async () => {
+test('a sync covers only writes made before it began', async () => {
   const clock = new SimClock()
   let delayMs = 0
   const sim = simDisk({ later: (run) => void clock.after(delayMs, run) })

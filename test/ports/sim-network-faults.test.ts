@@ -18,7 +18,7 @@ test('a cut stalls a connection, and healing it brings every byte across, in ord
   assert.equal(network.counts.stalls, 1)
 })
 
-test('what is under way when the cut comes is lost and sent again', async () => {
+test('bytes in flight when a partition starts are retransmitted', async () => {
   const { network, near, far, pass } = await pair({ latencyMs: [10, 10] })
   near.send(1)
   await pass(5)
@@ -30,7 +30,7 @@ test('what is under way when the cut comes is lost and sent again', async () => 
   assert.deepEqual(far.bytes, [1])
 })
 
-test('what was under way when lost bytes are sent again comes behind them', async () => {
+test('in-flight bytes arrive after retransmitted ones', async () => {
   const { network, near, far, pass } = await pair({ latencyMs: [10, 10] })
   network.cut('a', 'b')
   near.send(1)
@@ -43,7 +43,7 @@ test('what was under way when lost bytes are sent again comes behind them', asyn
   assert.deepEqual(far.bytes, [1, 2])
 })
 
-test('a cut that lasts breaks the connection at the end that has something to say', async () => {
+test('a lasting partition breaks the connection at the sending end', async () => {
   const { network, near, far, pass } = await pair({ streamTimeoutMs: 8000 })
   network.cut('a', 'b')
   network.cut('b', 'a')
@@ -62,7 +62,7 @@ test('a cut that lasts breaks the connection at the end that has something to sa
   assert.equal(network.counts.timeouts, 1)
 })
 
-test('a cut in one direction: bytes still come the other way, and break for want of acknowledgement', async () => {
+test('a one-way partition delivers bytes the other way until missing acknowledgements break the connection', async () => {
   const { network, near, far, pass } = await pair({ streamTimeoutMs: 8000 })
   network.cut('a', 'b')
   far.send(1, 2)
@@ -87,7 +87,7 @@ test('acknowledgements that come late are enough', async () => {
   assert.deepEqual([near.closes, far.closes], [0, 0])
 })
 
-test('a receiver behind a cut gives its window back only when it is healed', async () => {
+test('a partitioned receiver reopens its window only after the partition heals', async () => {
   const { network, near, far, pass } = await pair()
   network.cut('b', 'a')
   const bytes = prng(7).bytes(400_000)
@@ -135,7 +135,7 @@ test('a call to a host that is cut off is not refused; it is made again and gets
   }
 })
 
-test('a connection is reset behind any byte that is asked for', async () => {
+test('a connection can be reset after any chosen byte', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer({ min: 1, max: 50_000 }), fc.nat(1000), async (at, seed) => {
       const { network, near, far, pass } = await pair({ seed })
@@ -152,7 +152,7 @@ test('a connection is reset behind any byte that is asked for', async () => {
   )
 })
 
-test('of a half-open connection one end is gone; what the other writes vanishes until it times out', async () => {
+test('writes on a half-open connection are lost until it times out', async () => {
   const { network, near, far, pass } = await pair({ streamTimeoutMs: 8000 })
   assert.equal(network.halfOpen('b', 'a'), 1)
   await pass(5000)
@@ -165,7 +165,7 @@ test('of a half-open connection one end is gone; what the other writes vanishes 
   assert.match(near.error ?? '', /ETIMEDOUT/)
 })
 
-test('an end that has nothing to send finds after a while that nobody is at the other', async () => {
+test('an idle endpoint eventually detects that its peer is gone', async () => {
   const forsaken = await pair()
   forsaken.network.halfOpen('b', 'a')
   await forsaken.pass(19_000)
@@ -182,7 +182,7 @@ test('an end that has nothing to send finds after a while that nobody is at the 
   assert.match(restarted.near.error ?? '', /ECONNRESET/)
 })
 
-test('a machine without power tells nobody; on again, it resets what it does not know', async () => {
+test('a machine loses power silently, and resets unknown connections after rebooting', async () => {
   const { network, near, dial, pass } = await pair()
   network.powerOff('b')
   await pass(5000)
@@ -235,7 +235,7 @@ test('a lossy link slows a connection down and loses none of its bytes', async (
   assert.ok(network.counts.stalls > 0)
 })
 
-test('packets are lost in a cut, doubled, and overtaken by those behind them', async () => {
+test('packets are lost in a partition, duplicated and reordered', async () => {
   const { network, pass } = await pair({ latencyMs: [1, 1] })
   const got: number[] = []
   await network.datagrams('b').bind({ host: 'b', port: 5 }, (packet) => got.push(packet[0] ?? -1))

@@ -1,4 +1,4 @@
-// Two simulated hosts with a connection between them, and what each end hears.
+// Two connected simulated hosts that record the events at each end.
 
 import { prng } from '../../src/base/prng.ts'
 import type { Address, Connection } from '../../src/ports/streams.ts'

@@ -53,7 +53,7 @@ test('TCP: all writes of one turn leave in one segment', async () => {
   assert.deepEqual(chunks, [12_000])
 })
 
-test('TCP: the system asks an end that says nothing whether it is there', {
+test('TCP: keep-alive is enabled on idle connections', {
   skip: process.platform !== 'linux',
 }, async () => {
   let far: Connection | undefined
@@ -70,7 +70,7 @@ test('TCP: the system asks an end that says nothing whether it is there', {
     .filter(
       ([, from = '', to = '', state]) => state === '01' && `${from}${to}`.includes(`:${port}`),
     )
-  // Of each end: the keep-alive timer is the one that runs.
+  // The keep-alive timer must be active at both ends.
   assert.deepEqual(
     established.map((fields) => fields[5]?.slice(0, 2)),
     ['02', '02'],
@@ -108,7 +108,7 @@ const listening = new Promise<{ close(): Promise<void> }>((resolve) => {
   begun = resolve
 })
 
-test('simulated: a killed process hears nothing more, and its peers see a reset', async () => {
+test('simulated: a killed process gets no further events, and its peers see a reset', async () => {
   const clock = new SimClock()
   const network = simNetwork({ clock, seed: 5 })
   await driven(clock, async () => {

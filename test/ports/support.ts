@@ -12,7 +12,7 @@ export async function settle(): Promise<void> {
   await turn()
 }
 
-/** Promises that nobody handles are only noticed in a turn of their own. */
+/** Unhandled rejections are detected only on a later event loop turn. */
 const TICKS_PER_TURN = 100
 
 /**

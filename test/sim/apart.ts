@@ -1,7 +1,7 @@
-// Long lives apart from the test runner: in a thread of their own, the same file once more.
+// Runs a soak test's file in a worker thread, isolated from the test runner.
 //
-// The runner keeps an entry for every promise until that is collected, to tell whose an error is. The table of these entries, and
-// whatever other tests of the process keep, would lie in the heap that is measured.
+// The runner tracks every promise to attribute errors. That table, and memory held by other tests,
+// would distort the heap measurement.
 
 import { test } from 'node:test'
 import { isMainThread, parentPort, Worker } from 'node:worker_threads'

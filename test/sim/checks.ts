@@ -1,5 +1,5 @@
-// What is asked of every scenario: that a run is the same wherever it runs, that many seeds find nothing, and that what was
-// once found is not found again.
+// Checks shared by all scenarios: runs are deterministic, many seeds pass, and saved regression
+// plans pass.
 
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -11,7 +11,7 @@ function named(name: string): Scenario {
   return SCENARIOS[name] as Scenario
 }
 
-/** What many seeds found, which is nothing: counts and the digest of each story. */
+/** Asserts that all seeds pass. Returns the counts and each trace's digest. */
 export async function findNothing(name: string, seeds: number): Promise<SeedsResult> {
   const result = await runSeeds(name, 1, seeds)
   const { failed, seeds: done } = result
@@ -22,8 +22,8 @@ export async function findNothing(name: string, seeds: number): Promise<SeedsRes
 }
 
 /**
- * The first `seeds` seeds once more, here and not in a worker. The other way round: what a run leaves behind in its process
- * would show in the next. Their stories have more than `lines` lines.
+ * Reruns the first `seeds` seeds in this thread, in reverse order to expose state leaking between
+ * runs. Each trace must have more than `lines` lines.
  */
 export async function sameHere(
   name: string,

@@ -1,7 +1,7 @@
-// Topics that come and go, in waves of many alive at once: some empty, some with records in the WAL only, some in segment
-// files, some with sealed segments and range states beside them. When all are gone, disk and memory are as they were.
+// Creates and deletes topics in waves: empty, with records only in the WAL, with segment files, and
+// with sealed segments. Disk and memory use must return to their initial levels.
 //
-// EASTGUARD_CHURN_TOPICS=100000 makes it as many; the default is what the time of a test run allows.
+// EASTGUARD_CHURN_TOPICS=100000 sets the topic count. The default is sized for a test run.
 
 import assert from 'node:assert/strict'
 import { queryObjects } from 'node:v8'
@@ -14,7 +14,7 @@ import { heapBytes, Living } from './living.ts'
 
 const TOPICS = Number(process.env['EASTGUARD_CHURN_TOPICS'] ?? 1500)
 const WAVE = 500
-/** Of a topic that has left nothing: what engines and their compilers keep is not of its making. */
+/** Heap allowance per deleted topic, for memory retained by the runtime and its compiler. */
 const HEAP_BYTES_PER_TOPIC = 100
 const HEAP_BYTES_NOISE = 2 * 1024 * 1024
 
@@ -29,7 +29,7 @@ await testApart(import.meta.url, PROMISE, async (tell) => {
     const producer = client.producer({ lingerMs: 1 })
     await admin.createTopic('stays', { policy: { partitions: 1 } })
     await producer.send({ topic: 'stays', value: 'here' })
-    // What is made once, whatever the number of topics, is made by the first waves.
+    // Warm-up waves absorb one-time allocations.
     await wave(living, client, producer, -2 * WAVE)
     await wave(living, client, producer, -WAVE)
     await living.pause(120_000)
@@ -76,7 +76,7 @@ async function wave(
     await admin.createTopic(`topic-${n}`, { policy: { partitions: 2, segmentEntries: 2 } })
   })
   await eachOf(numbers, async (n) => {
-    // Of five one has segment files and states, one a file, one has records in the WAL only.
+    // Of every five topics, one has segment files and states, one a file, and one only WAL records.
     const records = [8, 1, 0, 0, 0][Math.abs(n % 5)] ?? 0
     for (let i = 0; i < records; i++) {
       await producer.send({ topic: `topic-${n}`, partition: i % 2, value: `record ${i}` })

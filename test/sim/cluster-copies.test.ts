@@ -74,7 +74,7 @@ test('copies that are at the same place must be the same, also when one has gone
   assert.match(look()[0] ?? '', /b2: its copy of shard 0 at 6 differs from another broker's/)
 })
 
-test('a copy never goes back while its broker runs, and a new start may begin behind', () => {
+test('a copy never regresses while its broker runs, but may after a restart', () => {
   const { parts, look } = rig()
   parts[0].copy.state.appliedIndex = 5
   assert.deepEqual(look(), [])
@@ -85,7 +85,7 @@ test('a copy never goes back while its broker runs, and a new start may begin be
   assert.match(look()[0] ?? '', /fell from 4 to 3/)
 })
 
-test('a term has one leader, and who led others is in no older term again', () => {
+test('a term has one leader, and a leader with followers never returns to an older term', () => {
   const { parts, look } = rig()
   const [one, other] = parts
   one.view = viewOf('leader', 4, NODES)
@@ -99,7 +99,7 @@ test('a term has one leader, and who led others is in no older term again', () =
   assert.match(look()[0] ?? '', /b1 is in term 3 of shard 0, after it led in 4/)
 })
 
-test('one that led alone may have been the only one who knew of it', () => {
+test('a leader without followers may be the only broker that saw its term', () => {
   const { parts, look } = rig()
   parts[0].view = viewOf('leader', 4, NODES.slice(0, 1))
   assert.deepEqual(look(), [])
@@ -107,7 +107,7 @@ test('one that led alone may have been the only one who knew of it', () => {
   assert.deepEqual(look(), [])
 })
 
-test('what has committed is the same everywhere, and no proposal is in two places', () => {
+test('committed entries match on all brokers, and no proposal commits twice', () => {
   const { parts, look } = rig()
   const [one, other] = parts
   const entry = (index: number, id: string): Entry => ({

@@ -19,7 +19,7 @@ interface Rig {
   readonly lost: readonly number[]
   readonly violations: readonly string[]
   readonly pass: (ms: number) => Promise<void>
-  /** Who reaches whom within 30 ms, as `b1b2`. */
+  /** Pairs of brokers that can communicate within 30 ms, as `b1b2`. */
   readonly reached: () => Promise<string>
 }
 
@@ -105,7 +105,7 @@ test('cuts between brokers: of one from all, in one direction, and between two o
   }
 })
 
-test('a cut that ends leaves those alone that have not ended; calm ends all but one that lasts', async () => {
+test('healing one partition leaves the others; calm heals all but a permanent one', async () => {
   const { faults, reached, pass } = await rig()
   faults.take({ kind: 'partition', side: ['b1'], way: 'both', forMs: 100 })
   faults.take({ kind: 'cut', from: 'b1', to: 'b2', way: 'both', forMs: 300 })

@@ -1,4 +1,4 @@
-// Whole brokers and their clients on a network that fails, under many seeds; and that a run is the same wherever it runs.
+// The cluster scenario (brokers and clients on a faulty network): many seeds, and determinism.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -8,7 +8,7 @@ import { findNothing, sameHere, testBugbase } from './checks.ts'
 
 const SEEDS = seedCount(200, 8)
 
-/** What must have struck somewhere. Packets are not sent yet. */
+/** Faults that must occur in at least one run. Packet faults are not covered. */
 const KINDS = [
   'partition',
   'cut',
@@ -50,7 +50,7 @@ test('all numbers of brokers and both modes are met, and cuts that last', () => 
   }
 })
 
-test('what brokers promise holds whatever the network, the machines and their clocks do', async (t) => {
+test('broker guarantees hold under network, host and clock faults', async (t) => {
   const { counts, digests } = await findNothing('cluster', SEEDS)
   assert.equal(counts['seeds below 500 operations'], 0)
   assert.ok((counts['virtual seconds'] ?? 0) >= 60 * SEEDS)

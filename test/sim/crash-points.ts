@@ -1,5 +1,5 @@
-// One workload, crashed at each of its disk operations: rolls, flushes, snapshots of the journal, recycled log files, a
-// deletion, a creation and restarts. The start after the crash crashes too.
+// Crashes one workload at each disk operation, then crashes the recovery too. Covers rolls,
+// flushes, journal snapshots, log file recycling, deletion, creation and restarts.
 
 import { readFileSync } from 'node:fs'
 import type { StoragePlan, TimedStep } from '../../src/sim/storage/plan.ts'

@@ -1,5 +1,5 @@
-// A simulated broker that lives for long: started on a world's ports, killed and started again at will, with time passing
-// as fast as there is nothing to do. What it holds is measured: bytes by folder, and the heap of this process.
+// A long-running simulated broker that soak tests can kill and restart. Measures disk use per
+// folder and this process's heap.
 
 import { getHeapCodeStatistics, setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
@@ -58,7 +58,7 @@ export class Living {
   readonly settings: ServerSettings
   private life: SimProcess | undefined
   private running: RunningBroker | undefined
-  /** What the broker said that nobody wants to hear. */
+  /** Unexpected log messages from the broker. */
   readonly complaints: string[] = []
 
   constructor(seed: number, settings: Partial<ServerSettings> = {}) {
@@ -110,7 +110,7 @@ export class Living {
     })
   }
 
-  /** Of the files below `folder`: how many, and their bytes. */
+  /** Count and total size of the files under `folder`. */
   below(folder: string): { readonly files: number; readonly bytes: number } {
     const paths = this.disk.paths().filter((path) => path.startsWith(`${folder}/`))
     let bytes = 0

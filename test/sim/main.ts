@@ -1,9 +1,8 @@
 // npm run sim -- --scenario storage|cluster|membership|replication --seed S [--count N]
-//                [--keep STEPS] [--trace]            one seed, or a part of its plan
-//                [--save FILE] [--plan FILE]         a shortened plan is kept, or one that was kept is run
+//                [--keep STEPS] [--trace]            run one seed, or part of its plan
+//                [--save FILE] [--plan FILE]         save a minimised plan, or run a saved one
 //
-// The first seed that violates something ends it: its plan is shortened to the steps that matter, its story is told, and
-// the command that replays it is printed. Exit code 1 then.
+// On the first violation, minimises the plan, prints its trace and a replay command, and exits 1.
 
 import { readFileSync, writeFileSync } from 'node:fs'
 import { Command, InvalidArgumentError } from 'commander'

@@ -1,4 +1,4 @@
-// Brokers that find one another by themselves, come and go, and are drained and removed, under many seeds.
+// The membership scenario under many seeds: discovery, joins, departures, drains and removals.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -8,7 +8,7 @@ import { findNothing, sameHere } from './checks.ts'
 
 const SEEDS = seedCount(100, 4)
 
-/** What must have happened somewhere. */
+/** Events that must occur in at least one run. */
 const KINDS = [
   'join',
   'retire',
@@ -56,7 +56,7 @@ test('from one broker to twenty, all there from the beginning or joining later',
   for (const { seeds, i } of seedsOf) assert.ok(i === 0 || seeds.some((seed) => seed < i))
 })
 
-test('who is there is known by all, and metadata follows the ring, whoever comes and goes', async (t) => {
+test('membership converges and metadata follows the ring as brokers join and leave', async (t) => {
   const { counts, digests } = await findNothing('membership', SEEDS)
   assert.ok((counts['moves'] ?? 0) > 10 * SEEDS)
   assert.ok((counts['answered'] ?? 0) > 0.6 * (counts['operations'] ?? 0))

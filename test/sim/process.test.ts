@@ -43,7 +43,7 @@ async function served(): Promise<Served> {
   return { world, server, client, near, far: ends[0] as End, accepted, pass }
 }
 
-test('a paused process hears of nothing, and of all of it in order when it is resumed', async () => {
+test('a paused process gets no events, then all of them in order on resuming', async () => {
   const { world, server, client, near, far, accepted, pass } = await served()
   const order: string[] = []
   const { clock, datagrams } = server.ports
@@ -74,7 +74,7 @@ test('a paused process hears of nothing, and of all of it in order when it is re
   assert.equal(order.at(-1), 'timer asked for later')
 })
 
-test('what comes while a resumed process catches up stands behind what waited', async () => {
+test('a resumed process handles queued events before new ones', async () => {
   const { server, pass } = await served()
   const order: number[] = []
   const { clock } = server.ports
@@ -141,7 +141,7 @@ test("a paused process's machine takes bytes until the window is full, and the c
   assert.equal(far.bytes.length, 1_000_000)
 })
 
-test('packets for a paused process are dropped when its machine keeps no more', async () => {
+test('packets for a paused process are dropped when its buffer is full', async () => {
   const { server, client, pass } = await served()
   let got = 0
   await server.ports.datagrams.bind({ host: 'server', port: 2 }, () => got++)
@@ -176,7 +176,7 @@ test('an operation of a paused process has not happened when its machine crashes
   assert.deepEqual(disk.paths(), ['g'])
 })
 
-test('a killed process is heard of; one whose machine lost its power is not', async () => {
+test('peers are notified of a killed process, but not of a power loss', async () => {
   const killed = await served()
   killed.server.kill()
   await killed.pass(10)

@@ -1,4 +1,4 @@
-// Records that three brokers hold, under many seeds: whatever happens to links, machines and disks, what was promised holds.
+// The replication scenario under many seeds: three replicas with network, host and disk faults.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -8,7 +8,7 @@ import { findNothing, sameHere, testBugbase } from './checks.ts'
 
 const SEEDS = seedCount(150, 6)
 
-/** What must have struck somewhere. */
+/** Faults that must occur in at least one run. */
 const KINDS = [
   'partition',
   'cut',
@@ -60,7 +60,7 @@ test('a disk is lost only where every topic has three replicas, and of one broke
   }
 })
 
-test('what is acknowledged stays, and is what all replicas have, whatever the brokers go through', async (t) => {
+test('acknowledged records survive broker faults and match on all replicas', async (t) => {
   const { counts, digests } = await findNothing('replication', SEEDS)
   assert.equal(counts['seeds below 500 operations'], 0)
   assert.ok((counts['virtual seconds'] ?? 0) >= 60 * SEEDS)

@@ -1,5 +1,5 @@
-// A broker whose disk was put back as it was before its last start: it has forgotten what it told the others since, and they
-// must not let it tell them otherwise. Whole brokers of one cluster, on simulated machines.
+// A simulated cluster must reject a broker restored from a disk copy older than its last start,
+// because the broker could contradict messages it has sent since.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -118,7 +118,7 @@ class Cluster {
     return (JSON.parse(text) as { readonly starting: number }).starting
   }
 
-  /** It is down for good, because others said what it is; and they work on. */
+  /** Asserts that the broker stopped after its peers refused it, and that they keep working. */
   async refused(number: 1 | 2 | 3, others: readonly (1 | 2 | 3)[]): Promise<void> {
     const machine = this.machine(number)
     await this.until('the copy is refused', () => machine.refuses)
@@ -150,7 +150,7 @@ test('a copy from before the last start is refused, and the others go on; on an 
   await cluster.works(2)
 })
 
-test('also after those who have met the later start have all restarted', async () => {
+test('also after every broker that saw the later start has restarted', async () => {
   const cluster = new Cluster(2)
   await cluster.start()
   const image = await cluster.copyAndRestart(3)
@@ -158,14 +158,14 @@ test('also after those who have met the later start have all restarted', async (
   await cluster.restart(2)
   cluster.cutOff(3, true)
   cluster.machine(3).restore(image, 10, 'before its last start')
-  // Whoever has the later start in memory only has forgotten it when the copy comes.
+  // A broker that kept the later start only in memory would forget it before the copy joins.
   await cluster.restart(1)
   await cluster.restart(2)
   cluster.cutOff(3, false)
   await cluster.refused(3, [1, 2])
 })
 
-test('also when the copy has started many times where it reached nobody', async () => {
+test('also when the copy has restarted many times in isolation', async () => {
   const cluster = new Cluster(3)
   await cluster.start()
   const image = await cluster.copyAndRestart(2)
@@ -183,7 +183,7 @@ test('also when the copy has started many times where it reached nobody', async 
   await cluster.refused(2, [1, 3])
 })
 
-test('a broker that restarts many times on its own disk is refused by nobody', async () => {
+test('a broker that restarts many times on its own disk is never refused', async () => {
   const cluster = new Cluster(4)
   await cluster.start()
   cluster.cutOff(2, true)

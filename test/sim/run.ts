@@ -1,5 +1,5 @@
-// Runs in this process. What simulated brokers or their clients throw without anyone to catch it would end a real process,
-// so it is a violation.
+// Runs simulations in this process. An uncaught error in a broker or client counts as a violation,
+// because it would end a real process.
 
 import type { Loop } from '../../src/sim/simulation.ts'
 import type { StoragePlan } from '../../src/sim/storage/plan.ts'

@@ -1,5 +1,5 @@
-// The scenarios by name: what a seed means, how its plan is run, and how the result is told. Everything that runs many
-// seeds, shortens a plan or replays one knows no more of a scenario than this.
+// Scenario registry: how each scenario builds a plan from a seed, runs it and reports the result.
+// Seed runs, minimisation and replay use only this interface.
 
 import { createHash } from 'node:crypto'
 import { type ClusterPlan, clusterPlan } from '../../src/sim/cluster/plan.ts'
@@ -103,7 +103,7 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   elastic: { ...replication, planOf: elasticPlan },
 }
 
-/** Of the whole story, to the letter. */
+/** Digest of the exact trace. */
 export function digestOf(story: readonly string[]): string {
   return createHash('sha256').update(story.join('\n')).digest('hex')
 }

@@ -1,4 +1,4 @@
-// Many seeds on all processors: each worker takes the next one, and the first that finds something ends it for all.
+// Runs seeds in parallel on all processors and stops at the first violation.
 
 import { availableParallelism } from 'node:os'
 import { Worker } from 'node:worker_threads'
@@ -6,9 +6,9 @@ import type { SeedsReport, SeedsTask } from './worker.ts'
 
 export interface SeedsResult {
   readonly seeds: number
-  /** Of all seeds together. */
+  /** Totals over all seeds. */
   readonly counts: Readonly<Record<string, number>>
-  /** Of each seed's story. */
+  /** Digest of each seed's trace. */
   readonly digests: ReadonlyMap<number, string>
   /** Some seed that violated something; of several the least that was met. */
   readonly failed: number | undefined
@@ -23,15 +23,15 @@ export interface SeedsOptions {
 }
 
 /**
- * Nothing is explained in a worker: a seed that fails is run again to be told. And a run throws much away at once, which costs
- * least when the young generation is large.
+ * Workers produce no diagnostics: a failing seed is rerun for its trace. Runs create much
+ * short-lived garbage, which a large young generation collects most cheaply.
  */
 const WORKER = {
   execArgv: [],
   resourceLimits: { maxYoungGenerationSizeMb: 192 },
 }
 
-/** Kept for what comes next: until all that brokers run is compiled, a worker takes more than twice as long for a seed. */
+/** Workers are reused, because a seed takes over twice as long before JIT warm-up. */
 const idle: Worker[] = []
 
 export async function runSeeds(

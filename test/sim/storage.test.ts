@@ -1,5 +1,4 @@
-// The whole broker on a disk that fails, under many seeds; and what makes that worth something: that a run is the same each
-// time, and that what was once found is not found again.
+// The storage scenario (a broker on a faulty disk): many seeds, determinism and regression plans.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -21,7 +20,7 @@ test('one seed gives one story, to the letter', async () => {
   }
 })
 
-test('every kind of trouble is met, and runs get somewhere all the same', async () => {
+test('every fault type occurs, and runs still make progress', async () => {
   const kinds = new Set<string>()
   for (let seed = 1; seed <= 200; seed++) {
     for (const { kind } of storagePlan(seed).steps) kinds.add(kind)
@@ -48,7 +47,7 @@ test('every kind of trouble is met, and runs get somewhere all the same', async 
   ])
 })
 
-test('nothing acknowledged is lost and nothing else is there, whatever the disk does', async () => {
+test('disk faults lose no acknowledged records and create no spurious ones', async () => {
   const { acknowledged = 0 } = (await findNothing('storage', SEEDS)).counts
   assert.ok(acknowledged > SEEDS * 20, `${acknowledged} records were acknowledged`)
 })

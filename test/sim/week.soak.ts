@@ -1,8 +1,7 @@
-// A busy topic and an idle one side by side for a simulated week. Everything that could grow with time is looked at every
-// virtual hour: the WAL, which the idle topic's record must not hold; the journal and the metadata, through which every
-// roll and every drop goes; the files of segments and what lies beside them; the heap.
+// Runs a busy and an idle topic for a simulated week. Checks hourly for growth of the WAL (which
+// the idle topic must not pin), the journal, metadata, segment files and the heap.
 //
-// EASTGUARD_WEEK_EVERY_MS=1000 makes it a batch a second; a batch a minute is what the time of a test run allows.
+// EASTGUARD_WEEK_EVERY_MS=1000 sends a batch per second. The default is one per minute.
 
 import assert from 'node:assert/strict'
 import type { Admin, Producer } from '../../src/client/api.ts'
@@ -76,7 +75,7 @@ await testApart(import.meta.url, PROMISE, async (tell) => {
       const value = `day ${idle}`
       const { offset } = await producer.send({ topic: 'idle', partition: 0, value })
       assert.equal(offset, idle++)
-      // The machine fails now and then in a week; what a restart leaves behind would add up, too.
+      // Crash occasionally, so that leaks caused by restarts accumulate too.
       if (day === 2 || day === 4) {
         living.cutPower()
         await living.start()
@@ -113,12 +112,12 @@ await testApart(import.meta.url, PROMISE, async (tell) => {
   assert.ok(most((s) => s.wal.files) <= walFilesMax + 2)
   assert.ok(most((s) => s.wal.bytes) <= (walFilesMax + 2) * walFileBytes)
   assert.ok(most((s) => s.journal.bytes) <= 5 * journalFileBytes)
-  // A day of hours, the one that is open, and the one that the next look at retention takes.
+  // 24 hourly segments, the open one, and one awaiting the next retention check.
   assert.ok(most((s) => s.segments) <= 24 + 2 + 3 + DAYS + 1)
   assert.ok(most((s) => s.states) <= 2)
   assert.ok(most((s) => s.topics.files) - least((s) => s.topics.files) <= 6 + 2 * DAYS)
   const heaps = settled.filter(({ heap }) => heap > 0).map(({ heap }) => heap)
-  // One measurement varies by a megabyte with what the compiler has just made: the middle of three does not.
+  // JIT output makes samples vary by a megabyte, so use the median of three.
   const grown = middle(heaps.slice(-3)) - middle(heaps.slice(0, 3))
   assert.ok(grown < 1.5 * 1024 * 1024, `the heap grew by ${grown} bytes in three days`)
   assert.deepEqual(
@@ -127,7 +126,7 @@ await testApart(import.meta.url, PROMISE, async (tell) => {
   )
 })
 
-/** The idle topic whole, and of the busy one all that its retention does not let go. */
+/** Reads the whole idle topic and the retained part of the busy one. */
 async function readsAll(living: Living, busyAt: readonly number[], idle: number): Promise<void> {
   await using client = living.client()
   let next = 0

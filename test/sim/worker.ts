@@ -1,4 +1,4 @@
-// Runs one seed after another, as it is told.
+// Worker thread that runs the seeds sent by its parent.
 
 import { constants, getPriority, setPriority } from 'node:os'
 import { parentPort } from 'node:worker_threads'
@@ -16,11 +16,11 @@ export interface SeedsTask {
 export interface SeedsReport extends Pick<Told, 'counts'> {
   readonly seed: number
   readonly violations: number
-  /** Of its story. */
+  /** Digest of the trace. */
   readonly digest: string
 }
 
-// Brokers refuse and disks fail thousands of times in a run, and nobody reads here where that was.
+// A run raises thousands of expected errors, and their stack traces are not needed.
 Error.stackTraceLimit = 0
 // A soak keeps every core busy, and the real brokers running beside it have deadlines.
 if (SOAK) setPriority(Math.max(getPriority(), constants.priority.PRIORITY_BELOW_NORMAL))
@@ -33,6 +33,6 @@ async function told({ scenario, runs, seed }: SeedsTask): Promise<SeedsReport> {
 }
 
 parentPort?.on('message', (task: SeedsTask) => {
-  // What it rejects with ends the worker, which whoever waits for it is told.
+  // A rejection ends the worker and is reported to the parent.
   void told(task).then((report) => parentPort?.postMessage(report))
 })

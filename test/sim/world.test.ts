@@ -55,7 +55,7 @@ test('one seed gives one run, to the byte and the microsecond; another gives ano
   assert.notDeepEqual(await transcript(2), first)
 })
 
-test('a simulation that can go no further says so instead of hanging', async () => {
+test('a deadlocked simulation fails instead of hanging', async () => {
   const { clock } = simWorld(1)
   await assert.rejects(
     clock.runUntil(() => false, settle),

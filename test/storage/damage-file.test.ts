@@ -1,4 +1,4 @@
-// The list of damaged segments when an operator accepts what is lost: what others hold too is not his to accept.
+// The damaged segment list when an operator accepts data loss. Replicated segments stay listed.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -35,7 +35,7 @@ async function marked(sim: ReturnType<typeof simDisk>): Promise<readonly string[
   return [...(await readDamage(sim.mount())).keys()]
 }
 
-test('marks of segments that are nowhere else go, those of others stay', async () => {
+test('marks are cleared for unreplicated segments and kept for replicated ones', async () => {
   const sim = await listed([key(1), key(2), key(3)])
   await forgetDamage(sim.mount(), CATALOG)
   assert.deepEqual(await marked(sim), [keyText(key(2)), keyText(key(3))])
@@ -44,14 +44,14 @@ test('marks of segments that are nowhere else go, those of others stay', async (
   assert.deepEqual(alone.paths(), [])
 })
 
-test('one mark goes with the copy that was given up', async () => {
+test('discarding a copy clears its mark', async () => {
   const sim = await listed([key(2), key(3)])
   await forgetSegmentDamage(sim.mount(), key(3))
   await forgetSegmentDamage(sim.mount(), key(1))
   assert.deepEqual(await marked(sim), [keyText(key(2))])
 })
 
-test('in the place of a list that nobody can read comes one with all open segments that others have: each may have been on it', async () => {
+test('an unreadable list is replaced by one naming every replicated open segment', async () => {
   const sim = await listed([key(2)])
   sim.flipBit('damaged', 20, 2)
   assert.ok(await unreadableDamage(sim.mount()))

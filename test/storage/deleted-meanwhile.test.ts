@@ -1,4 +1,4 @@
-// A broker that starts is told of the metadata's changes while it recovers its records: also that a topic of these is no more.
+// A topic is deleted while a starting broker is still recovering its records.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,4 +1,4 @@
-// A start with many segments takes long: how far it is, is told, so that nobody takes it for stuck.
+// Recovery reports progress, so that a slow start does not look like a hang.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -42,7 +42,7 @@ function open(disk: SimDisk, told: string[]): Promise<LogStore> {
   })
 }
 
-test('a recovery tells of each segment that it opens and writes out', async () => {
+test('recovery reports each segment that it opens and flushes', async () => {
   const disk = simDisk()
   const first: string[] = []
   const store = await open(disk, first)

@@ -1,4 +1,4 @@
-// A broker that recovers its records leads shards and votes in others already: it must not keep the thread for long.
+// Recovery must yield to the event loop, because the broker is already active in Raft groups.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

@@ -1,5 +1,5 @@
-// Damage on one replica of several: what is missing of a sealed segment is copied, and a damaged copy is given up and copied
-// anew, whatever the process dies of meanwhile. An open segment that may miss something stays marked: nobody may believe it.
+// Replica repair across crashes: missing entries of a sealed segment are copied and a damaged copy
+// is replaced. An open segment that may lack entries stays marked as damaged.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -85,7 +85,7 @@ async function written(count: number, fenced: boolean): Promise<SimDisk> {
   return disk
 }
 
-/** As a broker repairs it: what is damaged is given up, the rest copied, and all of it proven. */
+/** Repairs as a broker does: discards damaged data, copies missing entries and verifies. */
 async function repaired(store: LogStore): Promise<SegmentLog> {
   if (store.find(KEY)?.damage !== undefined) {
     await store.replaceSegment(KEY)
@@ -128,7 +128,7 @@ async function repairedDespite(image: DiskImage, note: string): Promise<void> {
   }
 }
 
-test('a sealed segment of which the end is missing is no damage, and is filled up, whatever crashes meanwhile', async () => {
+test('a sealed segment missing its end is completed, not marked damaged, despite crashes', async () => {
   for (const fenced of [false, true]) {
     const disk = await written(40, fenced)
     const image = disk.snapshot()
@@ -140,14 +140,14 @@ test('a sealed segment of which the end is missing is no damage, and is filled u
   }
 })
 
-test('with no other replica, what is missing of a sealed segment is damage', async () => {
+test('missing entries of a sealed segment count as damage if there is no other replica', async () => {
   const disk = await written(40, true)
   const store = await open(disk, { endEntry: ENTRIES, elsewhere: false })
   assert.match(store.find(KEY)?.damage ?? '', /sealed at 60 entries, 40 are left/)
   await store.close()
 })
 
-test('a damaged copy is given up and copied anew, whatever crashes meanwhile; states and tails stay', async () => {
+test('a damaged copy is replaced despite crashes, keeping its states and tails', async () => {
   const disk = await written(ENTRIES, true)
   // All of it is in the file, and the WAL has been begun anew.
   await (await open(disk, SEALED)).close()
@@ -192,7 +192,7 @@ test('entries of a copy that was given up, which the WAL still has, are no obsta
   await isWhole(disk, 'given up twice')
 })
 
-test('a copy that is made anew while the one before is being removed keeps its file, whenever it comes', async () => {
+test('a new copy keeps its file when it races with removal of the old one', async () => {
   const others = [3, 4].map((segment) => ({ ...KEY, segment }))
   for (let turns = 0; turns < 40; turns++) {
     const note = `after ${turns} turns`
@@ -240,7 +240,7 @@ test('an open segment that lost entries is marked, though others have it, and st
     const damage = store.find(KEY)?.damage ?? ''
     assert.match(damage, /lost/)
     if (start === 0) assert.equal(damage, `entry 30 of segment ${KEY.segment} is lost`)
-    // What it has seen committed it tells, though it has lost it: no end may lie below.
+    // The replica still reports the high watermark of lost entries, so no seal can be lower.
     if (start === 0) assert.equal(store.find(KEY)?.knownHighWatermark, 47)
     await store.close()
   }
@@ -248,7 +248,7 @@ test('an open segment that lost entries is marked, though others have it, and st
   await repairedDespite(disk.snapshot(), 'marked')
 })
 
-/** Entry 30 is lost in the WAL, and what is behind it. */
+/** Entry 30 and all later entries are lost from the WAL. */
 async function withoutEnd(): Promise<SimDisk> {
   const disk = await written(ENTRIES, false)
   const wal = disk.paths().filter((path) => path.startsWith('wal/'))
@@ -264,7 +264,7 @@ async function salvaged(log: SegmentLog | undefined): Promise<readonly Entry[]> 
   return all
 }
 
-test('what is there of a marked segment can be had, and the mark goes when it ends there', async () => {
+test('the remaining entries of a marked segment are readable, and sealing at their end clears the mark', async () => {
   const disk = await withoutEnd()
   const store = await open(disk, { elsewhere: true })
   const log = store.find(KEY)

@@ -1,6 +1,5 @@
-// A log store that is one replica of several, on a disk that dies at any operation. What it told others must hold after the
-// crash: entries that it acknowledged, the answer to a fence, copies, what was staged. And what is missing of a sealed segment
-// is copied, never damage, however often the copying is cut short.
+// Crashes a replica's log store at each disk operation. Acknowledged entries, fence responses,
+// copies and staged data must survive. An interrupted copy must never be treated as damage.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -22,13 +21,13 @@ const TOPIC = topicId('44'.repeat(16))
 const SEGMENTS = 6
 const TOKENS = ['a'.repeat(32), 'b'.repeat(32)] as const
 
-/** What all replicas together have of a segment, and what this one has promised of it. */
+/** A segment's full contents, and how much this replica has acknowledged. */
 interface TrueSegment {
   readonly key: SegmentKey
   readonly entries: readonly Entry[]
-  /** As the metadata says it. */
+  /** The end recorded in the metadata. */
   endEntry: number | undefined
-  /** So many must be here, whatever happens. */
+  /** Number of entries that must survive any crash. */
   promised: number
   /** More cannot be here: never received, or cut off by the seal. */
   most: number
@@ -131,7 +130,7 @@ class Replica {
     if (truth.endEntry === undefined) assert.equal(log.knownHighWatermark, told, at)
     else assert.ok(log.knownHighWatermark <= truth.endEntry, at)
     truth.promised = end
-    // What is here was found by a start, so nothing comes to it but copies.
+    // A recovered segment accepts only copied entries.
     log.advance(Math.min(log.knownHighWatermark, end))
     if (truth.endEntry === undefined) return
     await log.seal(truth.endEntry)
@@ -227,7 +226,7 @@ class Replica {
     truth.promised = Math.max(truth.promised, answer)
   }
 
-  /** As others say: at, below or above what is here, never below what was committed. */
+  /** Seals at, below or above the local end, but never below the committed entries. */
   private async seal(log: SegmentLog, truth: TrueSegment, chance: Prng): Promise<void> {
     await this.settle()
     const told = truth.entries[Math.max(truth.most, log.end) - 1]?.highWatermark ?? 0
@@ -244,7 +243,7 @@ class Replica {
     truth.most = end
   }
 
-  /** A part of what a sealed segment misses; when it has all of it, it proves that. */
+  /** Copies some missing entries of a sealed segment, and verifies it once complete. */
   private async fill(log: SegmentLog, truth: TrueSegment, chance: Prng): Promise<void> {
     const end = truth.endEntry as number
     if (!log.sealed) await log.seal(end)
@@ -317,7 +316,7 @@ async function live(world: Replica, work: number, at: number, chance: Prng): Pro
   return ended === true
 }
 
-test('a crash at every operation of a replica, and of its recovery: what it told others holds', async () => {
+test('acknowledged state survives a crash at every operation of a replica and of its recovery', async () => {
   for (let at = 1; ; at++) {
     const chance = prng(at)
     const world = new Replica(at)

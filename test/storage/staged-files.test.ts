@@ -1,4 +1,4 @@
-// A broker that fails has all ranges rolled in which it had a part, at once: what is staged for them must leave the disk to the log.
+// A broker failure rolls all its ranges at once. Staging them must not starve the WAL of disk IO.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -11,7 +11,7 @@ import { StagedFiles } from '../../src/storage/staged-files.ts'
 import { StagedStates } from '../../src/storage/states.ts'
 
 const RANGES = 100
-/** Of the pool that does what is asked of the disk. */
+/** Size of the disk IO thread pool. */
 const THREADS = 4
 const TOKENS = ['c', 'd'].map((letter) => letter.repeat(32)) as [string, string]
 
@@ -21,7 +21,7 @@ interface Busy {
   most: number
 }
 
-/** Counts what is asked of the directory entries: each staged file asks for these too. */
+/** Counts directory operations, which every staged file also needs. */
 function counting(disk: Disk, busy: Busy): Disk {
   const counted = async <T>(call: () => Promise<T>): Promise<T> => {
     busy.most = Math.max(busy.most, ++busy.now)

@@ -1,5 +1,5 @@
-// The whole log engine on a disk that dies at any operation. Beside it the truth: what was appended, how far the engine said
-// it was durable, what was sealed and what was dropped. Whatever is found after a crash must agree with it.
+// Crashes the log engine at each disk operation and compares the recovered state with a model of
+// what was appended, reported durable, sealed and dropped.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -34,7 +34,7 @@ interface TrueSegment {
 
 class World {
   readonly disk: SimDisk
-  /** Of the process that runs: with a process its timers die. */
+  /** The current process's clock. Its timers end with the process. */
   clock: ManualClock = manualClock()
   readonly topics = new Map<TopicId, string>([
     [KEPT, 'kept'],
@@ -46,7 +46,7 @@ class World {
   boots = 0
   /** What a broker does when its disk has failed: it ends. */
   failed: () => void = () => undefined
-  /** Of the process that runs. */
+  /** Belongs to the current process. */
   private settle: () => Promise<void> = async () => undefined
 
   constructor(seed: number) {
@@ -125,7 +125,7 @@ class World {
     log.append(entry)
   }
 
-  /** Opens the store and compares it with the truth, which then is what was found. */
+  /** Opens the store, compares it with the model, then updates the model to match. */
   async reopen(note: string): Promise<LogStore> {
     const store = await this.open()
     for (const key of store.keys()) {
@@ -243,7 +243,7 @@ test('many lives that end anywhere, each with other work, add up to one history'
   }
 })
 
-/** A life on a disk that fails: it ends by that, as a broker ends, or by a crash, or well. */
+/** Runs a process on a faulty disk until a disk error, a crash or normal completion. */
 function ailing(world: World, work: number, at: number, crash: Crash): Promise<void> {
   const { disk } = world
   return new Promise((resolve, reject) => {
@@ -270,7 +270,7 @@ function ailing(world: World, work: number, at: number, crash: Crash): Promise<v
   })
 }
 
-test('what a sync that failed has left readable is not taken for durable by the process after it', async () => {
+test('data left readable by a failed sync is not assumed durable after a restart', async () => {
   for (let seed = 1; seed <= seedCount(60, 10); seed++) {
     const chance = prng(seed)
     const world = new World(seed)

@@ -1,5 +1,5 @@
-// Documentation that cannot rot: pages made from code equal what the code makes, every link leads somewhere, every
-// invariant is held somewhere. `UPDATE_DOCS=1 npm test` rewrites the made pages; the diff is then reviewed.
+// Checks that generated pages are current, links resolve and every invariant is covered.
+// `UPDATE_DOCS=1 npm test` regenerates the pages; review the diff afterwards.
 
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
@@ -24,7 +24,7 @@ function sameAsMade(path: string, made: string): void {
   assert.equal(readFileSync(path, 'utf8'), made, `${path} is out of date: UPDATE_DOCS=1 npm test`)
 }
 
-test('the configuration page is what the keys say', () => {
+test('the configuration page matches the key definitions', () => {
   sameAsMade('docs/reference/config.md', configReference())
 })
 
@@ -49,7 +49,7 @@ test('every key that can be raised says what that costs, and lowering it too', (
   assert.deepEqual(silent, [])
 })
 
-test('the page of errors is what the catalogue says', () => {
+test('the errors page matches the catalogue', () => {
   const rows = Object.entries(ERRORS as Record<string, ErrorKind>).map(
     ([code, { number, retriable, meaning, hint }]) =>
       `| \`${code}\` | ${number} | ${retriable ? 'yes' : 'no'} | ${meaning} | ${hint} |`,

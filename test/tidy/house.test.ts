@@ -1,5 +1,5 @@
-// House rules that no linter knows: size, words, the map at every door, and a second line of defence for the fence
-// round time, chance and IO.
+// Project rules the linter does not cover: file size, vocabulary, folder READMEs, and a second
+// check that time, randomness and IO go through ports.
 
 import assert from 'node:assert/strict'
 import { existsSync, readdirSync, readFileSync } from 'node:fs'

@@ -1,7 +1,6 @@
 // npm run torture -- --rounds N --seed S [--scenario records|metadata|grow|replicated]
 //
-// `metadata` is told of in metadata/scenario.ts, `grow` in grow/scenario.ts, `replicated` in
-// replicated/scenario.ts. `records`:
+// `metadata`, `grow` and `replicated` are described in their folders' scenario.ts. `records`:
 //
 // A real broker under concurrent producers is killed with SIGKILL at random moments, in recovery too, and started
 // again. After each round every acknowledged record must be there, at its offset, once and in order, and nothing may be

@@ -23,7 +23,7 @@ const ALL = [
   [2, 2],
 ] as const
 
-test('the oracle is content with what was acknowledged', () => {
+test('the oracle accepts acknowledged records', () => {
   assert.deepEqual(judge(acknowledged(), ALL), [])
 })
 
@@ -41,7 +41,7 @@ test('the oracle finds a lost record, a hole, a double, a stranger and a wrong p
   assert.match(oracle.violations.join(), /acknowledged twice/)
 })
 
-test('a record proves itself: other bytes are nobody’s', () => {
+test('a record is self-verifying: altered bytes match no producer', () => {
   const value = makeValue(5, 2, 17)
   assert.deepEqual(readValue(5, value), { producer: 2, number: 17 })
   for (let at = 0; at < value.length; at++) {

@@ -1,7 +1,7 @@
-// What must be true, kept in memory and apart from everything it judges: which records were sent, which of them were
-// acknowledged, and where. A producer writes with one key, so all its records lie in one partition, numbered 0, 1, 2, ...
-// in the order they were sent; with idempotence each is there once. It judges [I1] (what was acknowledged is there), [I4]
-// (offsets are dense), [I5] (nothing is read that was never sent), [I10] (once) and [I11] (in order).
+// An independent in-memory oracle of sent records and acknowledged offsets. Each idempotent
+// producer uses one key, so its records land in one partition, numbered in send order. Checks [I1]
+// (acknowledged records exist), [I4] (offsets are dense), [I5] (only sent records are read), [I10]
+// (no duplicates) and [I11] (order).
 
 export class Oracle {
   /** Per producer: how many records it has handed to its client. */
@@ -86,7 +86,10 @@ export class Oracle {
     this.lastRead[record.producer] = record.number
   }
 
-  /** Acknowledged at or behind the place where reading ended: lost. `until` was taken before the reading began. */
+  /**
+   * A record acknowledged at or past the end of the read is lost. `until` was captured before the
+   * read began.
+   */
   missing(until: ReadonlyMap<number, number>): void {
     for (const [partition, end] of until) {
       const position = this.position(partition)

@@ -1,5 +1,5 @@
-// A record that proves itself: its value names its producer and number, and its filler follows from them, so that any
-// reader can tell whether exactly these bytes were ever sent.
+// Self-verifying records. A value holds its producer, its number and filler derived from both, so
+// any reader can detect altered bytes.
 
 import { prng } from '../../src/base/prng.ts'
 

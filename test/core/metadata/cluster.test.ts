@@ -27,7 +27,7 @@ function machine(): {
   }
 }
 
-test('a cluster is founded once, and told so again; another is refused', () => {
+test('founding a cluster is idempotent, and a different cluster is refused', () => {
   const { state, run } = machine()
   assert.deepEqual(run(FOUND), {})
   assert.deepEqual(run({ ...FOUND, timeMs: 9 }), {})
@@ -35,7 +35,7 @@ test('a cluster is founded once, and told so again; another is refused', () => {
   assert.deepEqual(state.cluster, { clusterId: CLUSTER, shards: 8, foundedAtMs: 5 })
 })
 
-test('a node has one number for ever, and nobody else gets it', () => {
+test('a node number is permanent and never reused', () => {
   const { run } = machine()
   assert.deepEqual(run({ kind: 'AddNode', nodeId: A }), { number: 1 })
   assert.deepEqual(run({ kind: 'AddNode', nodeId: B }), { number: 2 })

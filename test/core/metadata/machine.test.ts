@@ -113,7 +113,7 @@ test('a retried creation with its token gets the first result, whatever the seco
   refused(run(state, createTopic({ creationToken: 'yours' })), 'TOPIC_EXISTS')
 })
 
-test('bad names, policies and placements are refused and leave nothing behind', () => {
+test('invalid names, policies and placements are refused without changing state', () => {
   const state = emptyState()
   refused(run(state, createTopic({ name: 'a b' })), 'INVALID_TOPIC_NAME')
   refused(run(state, createTopic({ policy: policy({ partitions: 0 }) })), 'INVALID_POLICY')
@@ -145,7 +145,7 @@ test('a deleted topic is gone by name and id, and its name can be used again', (
   assert.ok(run(state, createTopic({ topicId: topic(2) })).ok)
 })
 
-test('altering changes what it names and checks the whole; the shape stays', () => {
+test('altering changes only the named settings and validates the result', () => {
   const state = withTopic()
   const alter = { kind: 'AlterTopic', topicId: topic(1) } as const
   assert.ok(run(state, { ...alter, changes: { retentionMs: 5000 } }).ok)

@@ -1,5 +1,5 @@
-// What a sealed segment goes through until all its replicas are known to have all of it, and that logs and snapshots from
-// before there were replicas are still understood.
+// Settlement of a sealed segment (confirming that every replica is complete), and decoding of logs
+// and snapshots that predate replication.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -45,7 +45,7 @@ function settle(digest: string, segment: number = 1) {
   return { kind: 'SettleSegment', topicId: topic(1), range: 0, segment, digest } as const
 }
 
-test('no replica leaves a sealed segment before it is settled: those who stay may lack its last entries', () => {
+test('no replica leaves an unsettled segment, since the others may lack its last entries', () => {
   const state = withTopic()
   roll(state, 3, 1)
   const at = { kind: 'ReassignSegment', topicId: topic(1), range: 0, segment: 1, seen: [] } as const
@@ -56,7 +56,7 @@ test('no replica leaves a sealed segment before it is settled: those who stay ma
   assert.ok(run(state, drop).ok)
 })
 
-test('a roll names who holds the tail of what it seals; settling lets it go and keeps the digest', () => {
+test('a roll records the tail holders; settling releases the tail and keeps the digest', () => {
   const state = withTopic()
   roll(state, 5, 3)
   const tail = { from: 3, holders: [node(1)], token: 'next' }
@@ -69,7 +69,7 @@ test('a roll names who holds the tail of what it seals; settling lets it go and 
   assert.equal(sealedOne(state)?.digest, 'digest')
 })
 
-test('only what is sealed is settled, and by a digest', () => {
+test('settling requires a sealed segment and a digest', () => {
   const state = withTopic()
   refused(run(state, settle('digest')), 'METADATA_CONFLICT')
   roll(state, 1, 1)
@@ -79,7 +79,7 @@ test('only what is sealed is settled, and by a digest', () => {
   assert.ok(run(state, settle('digest')).ok)
 })
 
-test('a tail lies within what is sealed and has the token of the state beside it; an empty one is none', () => {
+test('a tail is within the sealed entries and shares the token of its state; an empty tail is omitted', () => {
   const state = withTopic()
   refused(roll(state, 2, 3), 'INTERNAL')
   refused(roll(state, 2, -1), 'INTERNAL')
@@ -97,7 +97,7 @@ test('a roll from a log of before there were tails left nothing out', () => {
   assert.deepEqual(command.placement, placement('t'))
 })
 
-test('a change of replicas from a log of before they were compared takes effect whatever they are', () => {
+test('a legacy replica change without expected replicas applies unconditionally', () => {
   const state = withTopic()
   roll(state, 3, 1)
   const command = decodeCommand(Buffer.from(REASSIGN_1, 'hex'))
@@ -144,7 +144,7 @@ test('the size of a settled segment is kept by the log and by snapshots', () => 
   assert.equal(sealedOne(decodeSnapshot(encodeSnapshot(state)))?.bytes, 2 ** 33)
 })
 
-test('what was settled before sizes were recorded is read, and has none', () => {
+test('a legacy settlement decodes without a size', () => {
   const command = '1001aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa1000000000000000000000001000164'
   const snapshot = [
     '00030000000000000003000000000000000100000000010000000000000001aaaaaaaaaaaaaaaaaaaaaaaaaaaaaa',

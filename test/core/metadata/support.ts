@@ -1,4 +1,4 @@
-// Makes metadata commands for tests: ones that fit the state, and ones that are late, doubled or wrong.
+// Builds metadata commands for tests: valid, stale, duplicate and invalid ones.
 
 import { type Prng, prng } from '../../../src/base/prng.ts'
 import type {

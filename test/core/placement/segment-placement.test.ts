@@ -33,7 +33,7 @@ test('as many as are asked for, each once, whenever there are so many', () => {
   )
 })
 
-test('who holds the segment before it and is well stays, and only empty seats are filled', () => {
+test('healthy replicas of the previous segment stay, and only vacancies are filled', () => {
   fc.assert(
     fc.property(anyBrokers, fc.uniqueArray(fc.nat(9), { maxLength: 3 }), (brokers, seats) => {
       const keep = seats.map(idOf)
@@ -79,7 +79,7 @@ test('the least loaded are taken, and the one that leads least leads', () => {
   assert.deepEqual(placeSegment(brokers, { count: 2, salt: 'x' }), [idOf(2), idOf(1)])
 })
 
-test('who is asked to lead leads, though it leads most', () => {
+test('the requested leader is chosen even if it already leads the most', () => {
   const brokers = [broker(0, { led: 9 }), broker(1), broker(2)]
   const keep = [idOf(0), idOf(1)]
   const placed = placeSegment(brokers, { count: 3, keep, first: idOf(0), salt: 'x' })

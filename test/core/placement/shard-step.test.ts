@@ -1,5 +1,5 @@
-// A group under a keeper that takes one allowed step after another, while brokers die, come back and are drained: it never
-// loses its quorum by a step, and comes to what is wanted.
+// Stepwise shard reconfiguration while brokers die, return and are drained. No step may lose the
+// quorum, and the group must converge on the target membership.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -76,7 +76,7 @@ function trouble(world: World, chance: Prng): void {
   if (kind < 2) world.alive.add(node)
   else if (kind < 4) {
     const dies = world.alive.delete(node)
-    // More than a minority at once is not a keeper's to mend.
+    // Reconfiguration cannot recover from losing more than a minority at once.
     if (dies && !hasQuorum(world)) world.alive.add(node)
   } else if (kind === 4 && world.gone.size < 2) world.gone.add(node)
   else world.gone.delete(node)
@@ -127,7 +127,7 @@ test('no step leaves less than a quorum alive, and the steps end at the members 
   }
 })
 
-test('one that lives is not removed while a dead one keeps its place and another loss would be too much', () => {
+test('a live voter is not removed while a dead one remains and another failure would lose the quorum', () => {
   const [a, b, c, d, e] = IDS as [NodeId, NodeId, NodeId, NodeId, NodeId]
   const members = { voters: [a, b, c, d, e], learners: [] }
   const facts = { members, self: a, copies: COPIES, gone: () => false }
@@ -143,7 +143,7 @@ test('one that lives is not removed while a dead one keeps its place and another
   })
 })
 
-test('a dead voter stays while nobody can take its place, and goes when somebody has', () => {
+test('a dead voter is removed only once it has been replaced', () => {
   const [a, b, c, d] = IDS as [NodeId, NodeId, NodeId, NodeId]
   const members = { voters: [a, b, c], learners: [] }
   const alive = new Set([a, b])

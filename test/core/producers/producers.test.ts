@@ -7,7 +7,7 @@ import { batchOf, entryOf, type Made } from './support.ts'
 const EXPIRY_MS = 1000
 const MOST = 0x7fffffff
 
-/** A leader of one partition, number 4, that commits when told to. */
+/** A leader of partition 4 that commits on demand. */
 function leader(state: RangeState = new RangeState(4, [0], EXPIRY_MS)) {
   let entry = 0
   return {
@@ -164,7 +164,7 @@ test('a range remembers so many producers, in whichever partitions; then the one
   assert.deepEqual(known, [false, true, true])
 })
 
-test('a state takes no more bytes than is reckoned with', () => {
+test('an encoded state does not exceed its size estimate', () => {
   const one = leader()
   for (let i = 0; i < 6; i++) for (const id of [1, 2]) one.store(id, 0, i)
   assert.equal(one.state.encode().length, one.state.encodedBytesMax)

@@ -48,7 +48,7 @@ class Naive {
     return stored ? 'DUPLICATE_SEQUENCE' : 'OUT_OF_ORDER_SEQUENCE'
   }
 
-  /** Entry `number` is committed: whoever was idle for too long leaves. */
+  /** Commits entry `number` and expires idle producers. */
   commit(entries: readonly (Made & { readonly timeMs: number })[], number: number): void {
     const entry = entries[number] as Made & { readonly timeMs: number }
     const now = Math.max(this.time, entry.timeMs)
@@ -154,7 +154,7 @@ test('a state folds from entries alone: leader, follower and recovery end with e
   )
 })
 
-test('a state goes on from its bytes as if it had never been encoded', () => {
+test('a decoded state behaves like the original', () => {
   fc.assert(
     fc.property(seeds, fc.nat(120), (seed, cut) => {
       const run = drive(seed, 120, false)
@@ -169,7 +169,7 @@ test('a state goes on from its bytes as if it had never been encoded', () => {
   )
 })
 
-test('splitting and joining again changes nothing, and a part judges as the whole did', () => {
+test('split then join is the identity, and each part gives the same verdicts as the whole', () => {
   fc.assert(
     fc.property(seeds, fc.integer({ min: 1, max: PARTITIONS - 1 }), (seed, cut) => {
       const { state } = drive(seed, 120, false)

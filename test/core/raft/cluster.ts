@@ -1,10 +1,9 @@
-// A Raft group in virtual time under one seed: machines with disks, clocks that run up to 5 % apart, and a network that loses,
-// doubles, delays and overtakes messages and is cut in places, either way. Clients propose and read; operators change the
-// members and hand leadership over. First there is trouble (trouble.ts) and nothing may ever be wrong (truth.ts); then it
-// ends, but for one fault that may stay, and the group must work:
+// Seeded simulation of a Raft group, with up to 5% clock drift, partitions, and message loss,
+// duplication, delay and reordering. Clients propose and read; operators change membership and
+// transfer leadership. Safety (truth.ts) is checked throughout. Liveness is checked after fault
+// injection (trouble.ts) stops, when at most one fault remains.
 //
-//   |<------- trouble ------->|<-- settles -->|<------ peace ------>|
-//    safety, always                            one leader, which stays; proposals are answered; all connected members follow
+//   |<-- faults -->|<-- recovery -->|<-- stable leader, connected members catch up -->|
 
 import { AssertionFailed } from '../../../src/base/assert.ts'
 import { utf8 } from '../../../src/base/bytes.ts'
@@ -36,7 +35,7 @@ export interface RaftRun {
   readonly conflicts: number
 }
 
-/** With `tell`, the story has every message. */
+/** With `tell`, the trace includes every message. */
 export function runRaft(seed: number, tell = false): RaftRun {
   return new Group(seed, tell).whole()
 }
@@ -48,13 +47,13 @@ export class Group implements World {
   readonly truth: Truth
   readonly machines: readonly Machine[]
   calm = false
-  /** Nobody proposes to this one for a while; to whoever takes its place, yes. */
+  /** This member temporarily gets no proposals; its successor does. */
   idle: { readonly leader: Machine | undefined; readonly until: number } | undefined
-  /** What is done when somebody next asks for a vote. */
+  /** Runs at the next vote request. */
   onVoteAsked: ((from: Machine, to: Machine) => void) | undefined
-  /** What is done when the next leader is elected, before it has said so. */
+  /** Runs when the next leader is elected, before it sends anything. */
   onElected: ((leader: Machine) => void) | undefined
-  /** No other trouble is made until then. */
+  /** No other faults are injected until this time. */
   scriptUntil = 0
   /** Links that carry nothing: "from>to". */
   readonly cut: Set<string> = new Set()
@@ -141,7 +140,7 @@ export class Group implements World {
     }
   }
 
-  /** What a member promised itself is a promise to the group too. */
+  /** A member's failed assertion counts as a violation. */
   private guarded(run: () => void): void {
     try {
       run()
@@ -182,7 +181,7 @@ export class Group implements World {
   private delay(): number {
     const { chance, profile, calm } = this
     const { netMs, lateMs, lateShare, electionTimeoutMs } = profile
-    // In peace links are streams: nothing overtakes.
+    // After faults stop, links deliver in order.
     if (calm) return Math.min(netMs, electionTimeoutMs / 30)
     return chance.float() < lateShare ? chance.float() * lateMs : netMs * (0.1 + chance.float())
   }
@@ -195,7 +194,7 @@ export class Group implements World {
     return slow ? electionTimeoutMs * chance.float() * 2 : syncMs * chance.float()
   }
 
-  // Who is there.
+  // Membership.
 
   newMember(): NodeId {
     return memberId(this.members++)
@@ -216,7 +215,7 @@ export class Group implements World {
 
   startAfter(machine: Machine, ms: number): void {
     this.clock.after(ms, () => {
-      // Whoever is down when peace comes stays down.
+      // A member that is down when faults stop stays down.
       if (!this.calm) machine.start()
     })
   }
@@ -227,7 +226,7 @@ export class Group implements World {
     this.onElected = undefined
     if (onElected !== undefined) return onElected(machine)
     if (calm || chance.float() >= profile.seizeShare) return
-    // At once: what it has to say as a leader has not left yet.
+    // Act immediately, before the new leader's first messages are sent.
     if (chance.below(2) === 0) seize(this, machine)
     else this.clock.after(chance.float() * profile.netMs * 4, () => seize(this, machine))
   }
@@ -272,7 +271,7 @@ export class Group implements World {
     return `m${this.ids++}`
   }
 
-  // Peace.
+  // The stable phase.
 
   private peace(unheard: ReadonlySet<Machine>): void {
     const { truth, profile } = this
@@ -290,7 +289,7 @@ export class Group implements World {
     }
   }
 
-  /** Whoever the leader can hear and be heard by has after some time all that was committed before. */
+  /** Every member with a two-way link to the leader must catch up on earlier commits. */
   private everybodyFollows(unheard: ReadonlySet<Machine>, ms: number): void {
     const committed = this.truth.answeredUpTo
     this.runFor(ms)

@@ -1,4 +1,4 @@
-// The rules of core/raft, each as a script: what it tells is compared with transcripts/<its name>.txt.
+// One script per Raft rule. Each output is compared with transcripts/<name>.txt.
 
 import { idOf, Script } from './script.ts'
 

@@ -1,5 +1,5 @@
-// What a machine keeps of a group, and the state machine that the group's log drives here: it counts its commands and hashes
-// their ids, so that two of them agree exactly when they have applied the same.
+// A simulated Raft member's durable state and state machine. The state machine counts commands and
+// hashes their ids, so equal states mean the same commands were applied.
 
 import { fromUtf8, utf8 } from '../../../src/base/bytes.ts'
 import type { Effects } from '../../../src/core/raft/types.ts'
@@ -11,7 +11,7 @@ export const NOBODY: Members = { voters: [], learners: [] }
 /** A member is its disk: with another disk it would be another member. */
 export interface Disk {
   readonly member: NodeId
-  /** Of the group when it was founded; nobody on whoever came later. */
+  /** The group's initial membership; empty on members that joined later. */
   readonly founders: Members
   hardState: HardState
   snapshot: Snapshot | undefined

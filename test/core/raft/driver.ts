@@ -1,11 +1,10 @@
-// A machine that runs one member: it takes effects, writes them, sends and applies, as a broker will. Its process can be killed
-// at any moment, stopped while its clock runs on, and its disk can be lost. What a driver owes the group beside
-// `core/raft` stands here, so that it can be broken here:
+// Drives one simulated Raft member: persists, sends and applies its effects as a broker does. The
+// process can be killed or paused, or lose its disk. Mutation tests break these driver rules:
 //
-//   - the next effects are taken when those before are durable
-//   - a proposal is answered by the entry that bears its id, wherever that lies
-//   - a machine that has lost its disk comes back as another member
-//   - of a member whose removal has committed, the log may go; its term, its vote and where its log ended stay
+//   - take the next effects only once the previous ones are durable
+//   - answer a proposal from the entry with its id, at whatever index
+//   - rejoin as a new member after disk loss
+//   - after a committed removal, the log may be deleted, but not the term, vote or log end
 
 import { assert } from '../../../src/base/assert.ts'
 import type { Prng } from '../../../src/base/prng.ts'
@@ -35,7 +34,7 @@ export interface World {
   readonly chance: Prng
   readonly profile: Profile
   readonly truth: Truth
-  /** No trouble is made any more. */
+  /** True once fault injection has stopped. */
   readonly calm: boolean
   say(line: string): void
   send(message: Message): void
@@ -43,7 +42,7 @@ export interface World {
   startAfter(machine: Machine, ms: number): void
   /** A member has begun to lead. */
   elected(machine: Machine): void
-  /** A change of members was applied by somebody. */
+  /** Called when any member has applied a membership change. */
   membersApplied(entry: Entry): void
 }
 
@@ -71,7 +70,7 @@ export class Machine {
   state: State = FIRST_STATE
   private readonly world: World
   private readonly rate: number
-  /** What an earlier life left on its way is meaningless. */
+  /** Process generation. Callbacks from an earlier generation are ignored. */
   private life = 0
   private paused = false
   private held: (() => void)[] = []
@@ -127,7 +126,7 @@ export class Machine {
     this.end()
   }
 
-  /** Of a write that was under way, none, all, or what comes first is there: the term and the vote before the entries. */
+  /** An interrupted write leaves a prefix, with the term and vote before the entries. */
   private cutShort(effects: Effects): Effects {
     const { entries, hardState, snapshot } = effects
     const { chance } = this.world
@@ -139,7 +138,7 @@ export class Machine {
     return { ...NO_EFFECTS, hardState }
   }
 
-  /** What is with it when a process ends is gone. */
+  /** Discards the process's in-memory state. */
   private end(): void {
     this.life++
     this.raft = undefined
@@ -162,7 +161,7 @@ export class Machine {
     })
   }
 
-  /** What came meanwhile is taken in any order, and before its timers run. */
+  /** Handles queued events in random order, before any timers. */
   private resume(): void {
     this.world.say(`${name(this.member)} goes on`)
     this.paused = false
@@ -190,7 +189,7 @@ export class Machine {
     const { voters, learners } = raft.members
     const { membersIndex } = raft.log
     const isMember = voters.includes(this.member) || learners.includes(this.member)
-    // A later change is not the end either before it has committed: who stays may need the entry from here.
+    // A later change must also commit first: remaining members may need the entry from here.
     if (membersIndex > index && (isMember || membersIndex > raft.commit)) return
     this.world.say(`${name(this.member)} was removed by ${index} and forgets the group`)
     const hardState = whatStays(raft)
@@ -204,7 +203,7 @@ export class Machine {
     return { ...profile, id: this.member, chance: () => chance.float() }
   }
 
-  // What comes from outside.
+  // Inputs.
 
   tick(): void {
     const { raft, now } = this
@@ -231,7 +230,7 @@ export class Machine {
   }
 
   change(id: string, change: MembersChange): void {
-    // Once it goes on, the members may be others, and the change one that nobody would ask for.
+    // By the time the process resumes, membership may differ and the change may be obsolete.
     if (this.paused) return
     this.turn((raft) => {
       const { members, commit } = raft
@@ -376,14 +375,14 @@ function answeredBy(
 }
 
 /**
- * Others may count on its vote still, by members of before: it must not vote twice in a term, nor for a log that lacks what
- * its own had.
+ * An older configuration may still count a removed member's vote, so it must not vote twice in a
+ * term or for a log less complete than its own was.
  */
 function whatStays(raft: Raft): HardState {
   return raft.remains
 }
 
-/** Others count on it as soon as it is said. */
+/** Whether other members rely on this message as soon as it is sent. */
 function isPromise(message: Message): boolean {
   if (message.kind === 'vote-answer') return message.granted && !message.pre
   return message.kind === 'append-answer' && message.result.ok && message.result.match !== undefined

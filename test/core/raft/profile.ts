@@ -1,6 +1,6 @@
-// What world a seed makes: how fast its network and its disks are beside an election, how its clocks run, how the members are
-// set up, and which kinds of trouble it has. A seed draws each by itself, and only some kinds of trouble: what needs three
-// things to come together is found by the seeds that have little else.
+// Derives Raft simulation parameters from a seed: network and disk latency, clock drift, member
+// settings and fault types. Each seed enables only some faults, which makes bugs that need a
+// specific combination easier to hit.
 
 import type { Prng } from '../../../src/base/prng.ts'
 
@@ -42,14 +42,14 @@ const KINDS: readonly TroubleKind[] = [
   'rivals',
 ]
 
-/** What the world looks like once the trouble has ended: the group must work in each. */
+/** The fault that remains in the stable phase. The group must work under each. */
 type Peace =
   | 'whole'
   /** Some machines never come back, but a quorum has. */
   | 'dead-minority'
-  /** Two machines never hear one another, or one does not hear the other. */
+  /** The link between two machines stays cut, in one or both directions. */
   | 'cut-pair'
-  /** One machine hears nobody; it is heard. */
+  /** One machine can send but not receive. */
   | 'deaf-one'
 
 export interface Profile {
@@ -61,11 +61,11 @@ export interface Profile {
   readonly netMs: number
   readonly lossShare: number
   readonly doubleShare: number
-  /** Of messages that come much later, when all has changed. */
+  /** Share of messages with a very long delay. */
   readonly lateShare: number
   readonly lateMs: number
   readonly syncMs: number
-  /** Of syncs that take longer than an election. */
+  /** Share of syncs that take longer than an election. */
   readonly slowSyncShare: number
   /** How far from 1 the fastest and the slowest clock run. */
   readonly clockSpread: number
@@ -75,17 +75,19 @@ export interface Profile {
   readonly entriesKept: number
   readonly snapshotPartBytes: number
   readonly uncommittedBytesMax: number
-  /** Of the times that something is applied. */
+  /** Share of applies followed by log compaction. */
   readonly compactShare: number
   readonly clientMs: number
   readonly troubleMs: number
   readonly troubles: readonly TroubleKind[]
-  /** Of elections that somebody uses at once: to change members, to cut the leader off, to kill it. */
+  /** Share of elections followed at once by a membership change, leader isolation or kill. */
   readonly seizeShare: number
-  /** Of votes and acknowledgements after which the machine dies at once. */
+  /** Share of votes and acknowledgements followed at once by a crash. */
   readonly promiseCrashShare: number
   readonly peace: Peace
-  /** Nobody proposes in the first half of the peace: who is not up to date is no danger, and there it may be. */
+  /**
+   * No proposals in the first half of the stable phase, so a disruptive member can be up to date.
+   */
   readonly idlePeace: boolean
 }
 

@@ -1,4 +1,5 @@
-// Whole groups in virtual time: crashes, cut and slow links, lost and doubled messages, members that come and go.
+// Raft simulation with crashes, partitions, slow links, lost and duplicated messages, and
+// membership changes.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -7,7 +8,7 @@ import { runRaft } from './cluster.ts'
 
 const SEEDS = seedCount(500)
 
-test('one leader per term, one history, nothing acknowledged lost, no stale read; and then all is well again', () => {
+test('one leader per term, one history, no acknowledged write lost, no stale read, and recovery after faults', () => {
   let [acknowledged, reads, leaders, conflicts] = [0, 0, 0, 0]
   for (let seed = 1; seed <= SEEDS; seed++) {
     const run = runRaft(seed)

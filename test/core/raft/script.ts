@@ -1,12 +1,12 @@
-// A Raft group that does what a script says, and tells it as a dialogue. Nothing is left to chance: links deliver at once and in
-// order, disks sync at once unless one is slow, and A's patience is the shortest, then B's, then C's.
+// Runs a scripted Raft group and records a transcript. Links deliver immediately and in order,
+// disks sync immediately unless marked slow, and election timeouts increase from A to C.
 //
 //   at 300 ms
 //     A -> B  would you vote for me in term 1? my log ends with 0/0
 //     B -> A  would vote for you in term 1
 //     A writes term 1, vote A
 //
-// A line that begins with # says what the script does.
+// Lines starting with # describe the script's actions.
 
 import { utf8 } from '../../../src/base/bytes.ts'
 import { Raft } from '../../../src/core/raft/raft.ts'
@@ -23,7 +23,7 @@ interface Player {
   readonly disk: Disk
   raft: Raft | undefined
   role: string
-  /** Its disk does not sync until it is told to. */
+  /** Its disk syncs only on demand. */
   slow: boolean
   unsynced: Effects | undefined
 }
@@ -64,13 +64,13 @@ export class Script {
     }
   }
 
-  // What a script says.
+  // Script commands.
 
   note(text: string): void {
     this.lines.push(`# ${text}`)
   }
 
-  /** Time goes on, and whoever has to do something does it. */
+  /** Advances time and runs the members' due work. */
   passes(ms: number): void {
     const end = this.now + ms
     for (;;) {
@@ -83,14 +83,14 @@ export class Script {
     this.now = end
   }
 
-  /** What the others say and do meanwhile is not told. */
+  /** Omits the other members' activity from the transcript. */
   quietly(run: () => void): void {
     this.quiet = true
     run()
     this.quiet = false
   }
 
-  /** Says what it is told only when it is refused. */
+  /** Runs an action and records it, with the reason if it is refused. */
   act(letter: string, what: string, run: (raft: Raft, now: number) => unknown): unknown {
     const result = run(this.raft(letter), this.now)
     this.say(`${letter} ${what}${typeof result === 'string' ? `: refused, ${result}` : ''}`)
@@ -165,7 +165,7 @@ export class Script {
     this.say(`${letter} deletes the group's log`)
   }
 
-  /** A message comes that was long on its way. */
+  /** Delivers a delayed message. */
   comes(message: Message): void {
     this.say(`${describe(message)}   (late)`)
     this.player(name(message.to)).raft?.receive(message, this.now)
@@ -190,7 +190,7 @@ export class Script {
     return raft
   }
 
-  // What comes of it.
+  // Execution.
 
   private player(letter: string): Player {
     const player = this.players.get(idOf(letter))
@@ -229,7 +229,7 @@ export class Script {
     this.lines.push(`  ${line}`)
   }
 
-  /** Until nobody has anything to do. */
+  /** Runs until all members are idle. */
   private pump(): void {
     for (;;) {
       for (const player of this.players.values()) this.drive(player)

@@ -1,4 +1,4 @@
-// Raft's messages as lines of a dialogue.
+// Formats Raft messages as transcript lines.
 
 import type { NodeId } from '../../../src/model/ids.ts'
 import type { Entry, Members, Message } from '../../../src/model/raft.ts'

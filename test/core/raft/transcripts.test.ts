@@ -1,4 +1,4 @@
-// Each rule as a dialogue, byte for byte: see transcripts/README.md.
+// Compares each Raft script's output with its transcript. See transcripts/README.md.
 
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

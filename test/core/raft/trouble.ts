@@ -1,5 +1,5 @@
-// What goes wrong in a group, and what operators do meanwhile. Always so that a quorum of every set of members in sight still
-// has its disks: what is lost with more is lost.
+// Injects faults and operator actions into a Raft group. A quorum of every current or pending
+// configuration always keeps its disks, since Raft cannot survive losing more.
 
 import type { Prng } from '../../../src/base/prng.ts'
 import type { MembersChange } from '../../../src/core/raft/types.ts'
@@ -76,7 +76,7 @@ export function makeTrouble(group: Group): void {
   }
 }
 
-/** Somebody uses an election at once. */
+/** Injects a fault or membership change right after an election. */
 export function seize(group: Group, leader: Machine): void {
   const { chance, profile, calm, clock } = group
   if (calm) return
@@ -112,7 +112,7 @@ function killFor(group: Group, machine: Machine, ms: number): void {
   group.startAfter(machine, ms)
 }
 
-/** Followers die at once, with what they had not synced, and come back at once; the leader is cut off from them. */
+/** Restarts the followers, losing their unsynced writes, and isolates the leader. */
 function losePromises(group: Group, leader: Machine | undefined): void {
   const { chance } = group
   for (const machine of group.machines) {
@@ -122,8 +122,8 @@ function losePromises(group: Group, leader: Machine | undefined): void {
 }
 
 /**
- * The leader's lease against an election: one member does not hear it any more, but has all that it has, for nobody
- * proposes; as it asks another for its vote, that one dies and is back at once, and nobody hears the leader.
+ * Races the leader's lease against an election. An up-to-date member loses contact with the leader
+ * and requests a vote. The voter restarts at that moment and the leader is isolated.
  */
 function ambush(group: Group, leader: Machine, other: Machine): void {
   const { chance, clock, profile } = group
@@ -214,7 +214,7 @@ function handOver(group: Group, leader: Machine): void {
   if (to !== undefined) leader.handOver(to)
 }
 
-/** Several changes one after another, to everybody who believes that it leads. */
+/** Sends a series of changes to every member that considers itself leader. */
 function burst(group: Group): void {
   const { chance } = group
   for (const believer of group.believers()) {
@@ -228,8 +228,8 @@ function burst(group: Group): void {
 }
 
 /**
- * Two changes of the same members: a leader that nobody hears makes one, and its successor, which only half of the others
- * hear from the first, another. With an even number of voters the two sets may have quorums that share nobody.
+ * Two changes from one configuration: one by an isolated leader, and one by a successor that
+ * reaches only half the others. With an even voter count, the new quorums may be disjoint.
  */
 function rivals(group: Group, leader: Machine): void {
   const { clock, profile, calm } = group
@@ -283,9 +283,9 @@ function changeOf(group: Group, { voters, learners }: Members): MembersChange | 
   }
 }
 
-// Peace.
+// The stable phase.
 
-/** Ends the trouble, but for one fault that stays. Machines that nobody is sure to hear from are given back. */
+/** Clears all faults except one. Returns the machines that may be unreachable. */
 export function makePeace(group: Group): ReadonlySet<Machine> {
   const { profile, chance, machines } = group
   group.cut.clear()
@@ -307,7 +307,10 @@ export function makePeace(group: Group): ReadonlySet<Machine> {
   return new Set([one])
 }
 
-/** As many as can be spared never come back, the leader first; a learner that was just promoted does not know of it. */
+/**
+ * Permanently kills as many members as the quorum allows, leader first, before a promoted learner
+ * learns of its promotion.
+ */
 function buryAfterPromotion(group: Group): void {
   const { chance, clock, profile, machines } = group
   const [leader] = group.believers()

@@ -1,15 +1,15 @@
-// What is true of a Raft group, whatever its members believe [I13]. It sees what machines write, apply and answer, and shares
-// nothing with what it judges:
+// Checks Raft safety [I13] from what members write, apply and answer, independently of the
+// implementation:
 //
-//   - a term has one leader; a member's term never goes back, and its vote in a term never changes
-//   - an entry of an index and a term is one entry, and so is the one before it
-//   - what one machine has applied at an index, all apply; states after it are equal
-//   - what is applied lies on the disks of a quorum when the first machine applies it, and nobody who knows
-//     of that machine's term drops it afterwards
-//   - a commit index never goes back in one life; a member goes by the members that its log names last
-//   - a read shows all that was acknowledged, and all that another read showed, before it was asked, in real time
+//   - a term has one leader; a member's term never decreases and its vote in a term never changes
+//   - an index and term identify one entry and its predecessor
+//   - all members apply the same entry at an index and reach the same state
+//   - an applied entry is durable on a quorum, and no member that has seen the term in which it
+//     was first applied drops it
+//   - a process never lowers its commit index, and uses the last configuration in its log
+//   - a read reflects everything acknowledged or read before it started
 //   - a proposal is answered by its own entry
-//   - a learner is promoted only with all that its leader has committed; beside a lone voter, only with a second such learner
+//   - a learner is promoted only when caught up; a single voter needs two such learners
 
 import type { Effects } from '../../../src/core/raft/types.ts'
 import type { NodeId } from '../../../src/model/ids.ts'
@@ -20,7 +20,7 @@ import { describeMembers, name } from './story.ts'
 interface Chosen {
   readonly term: number
   readonly id: string
-  /** Of the first that applied it: a leader of this term or a later one has it. */
+  /** Term of the first member to apply the entry. Leaders from this term on must have it. */
   readonly appliedInTerm: number
 }
 
@@ -31,7 +31,7 @@ interface MembersSince {
 
 export class Truth {
   readonly violations: string[] = []
-  /** Of every member that ever was; of one whose machine lost it, as it was then. */
+  /** Every past and present member's disk. A lost disk keeps its last contents. */
   readonly disks: Map<NodeId, Disk> = new Map()
   readonly leaders: Map<number, NodeId> = new Map()
   /** All that the group ever answered is in the state after this index. */
@@ -71,7 +71,7 @@ export class Truth {
 
   // Disks.
 
-  /** What is about to be written; the disk is as it was before. */
+  /** Called before a write starts, with the disk still unchanged. */
   writes(disk: Disk, effects: Effects): void {
     const { entries, snapshot, installed } = effects
     let before: number | 'covered' | undefined
@@ -100,7 +100,7 @@ export class Truth {
     }
   }
 
-  /** What has become durable; the disk is as it was before. */
+  /** Called when a write becomes durable, with the disk still unchanged. */
   stores(disk: Disk, effects: Effects): void {
     const { hardState, installed, truncatedFrom, snapshot } = effects
     const { term, vote } = disk.hardState
@@ -117,7 +117,7 @@ export class Truth {
       if (entry.index < droppedFrom) continue
       this.conflicts++
       const chosen = this.chosen[entry.index]
-      // Who does not know of that term yet may still follow a leader of an older one, which is counted by nobody.
+      // A member unaware of that term may still follow an older leader, which cannot commit.
       if (chosen?.term === entry.term && disk.hardState.term >= chosen.appliedInTerm) {
         this.violation(`${name(disk.member)} drops entry ${entry.index}, which is committed`)
       }
@@ -135,7 +135,7 @@ export class Truth {
     }
   }
 
-  /** All that the member knows is durable: it goes by the members that its disk names last. */
+  /** Once its state is durable, a member must use the last configuration on its disk. */
   believes({ member, entries, snapshot, founders }: Disk, believed: Members): void {
     let named = snapshot?.members ?? founders
     for (const { payload } of entries) if (payload.kind === 'members') named = payload.members
@@ -147,7 +147,7 @@ export class Truth {
 
   // State machines.
 
-  /** The state after it, which the machine must have come to. */
+  /** Returns the expected state after applying the entry. */
   applies(member: NodeId, memberTerm: number, entry: Entry, after: State): void {
     const { index, term, payload } = entry
     const id = idOf(payload)
@@ -187,7 +187,7 @@ export class Truth {
     }
   }
 
-  /** A leader counts by the members that it has, which may be newer than those at the index. */
+  /** A leader uses its latest configuration, which may be newer than the one at the index. */
   private isOnQuorum(index: number, term: number): boolean {
     const inForce = this.membersChosen.findLast((since) => since.index <= index)?.index ?? 0
     return this.membersWritten.some(({ index: since, members: { voters } }) => {
@@ -201,7 +201,7 @@ export class Truth {
     })
   }
 
-  /** Members that count for somebody now, or may come to. */
+  /** Configurations that are in effect on some member, or may take effect. */
   *membersInSight(): Generator<Members> {
     const since = this.membersChosen.at(-1)?.index ?? 0
     for (const { index, members } of this.membersWritten) if (index >= since) yield members
@@ -217,7 +217,7 @@ export class Truth {
     this.answeredUpTo = Math.max(this.answeredUpTo, entry.index)
   }
 
-  /** Whoever asked from elsewhere has a copy of its own and waits until that is at `index`, no longer. */
+  /** A remote reader waits only until its own copy reaches `index`. */
   answersRead(member: NodeId, id: string, index: number, answeredBefore: number): void {
     if (index < answeredBefore) {
       const what = `with the state after ${index}; ${answeredBefore} had been answered`

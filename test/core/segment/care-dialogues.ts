@@ -1,4 +1,4 @@
-// The coordinator's rules for a range, each as a script: what it tells is compared with care-transcripts/<its name>.txt.
+// One script per range reconciler rule. Each output is compared with care-transcripts/<name>.txt.
 
 import { CareScript } from './care-script.ts'
 

@@ -1,5 +1,5 @@
-// The coordinator's machine of one range, alone, with brokers that say exactly what a script has them say: what is heard and what
-// is done becomes lines of a dialogue. Times are milliseconds since the election of the coordinator.
+// Runs one range reconciler against scripted brokers and records its inputs and actions as a
+// transcript. Times are milliseconds since the coordinator's election.
 
 import { RangeReconciler } from '../../../src/core/segment/range-reconciler.ts'
 import type {
@@ -161,7 +161,7 @@ export class CareScript {
     this.boots.set(idOf(name), 1)
   }
 
-  // ---- what brokers say
+  // ---- broker messages
 
   gives(name: string, end: Partial<LeadersEnd> & { end: number }, failed = ''): void {
     const given: LeadersEnd = {
@@ -201,7 +201,7 @@ export class CareScript {
     this.tick()
   }
 
-  /** The holder of the present staging says that all have it. */
+  /** The holder confirms that all members stored the staged data. */
   stored(): void {
     const { to, token } = this.last('stage')
     this.line(`${nameOf(to)} says that all have ${token}`)
@@ -247,7 +247,7 @@ export class CareScript {
     this.tick()
   }
 
-  // ---- what was wanted
+  // ---- recorded effects
 
   last<K extends ReconcilerEffect['kind']>(kind: K): Of<K> {
     const found = this.all(kind).at(-1)
@@ -271,7 +271,7 @@ export class CareScript {
     for (const effect of this.care.tick(this.nowMs)) {
       this.effects.push(effect)
       const told = tell(effect)
-      // What is only said again is no news.
+      // Omit repeats from the transcript.
       if (told !== this.said && effect.kind !== 'log') this.line(`    ${told}`)
       if (effect.kind !== 'log') this.said = told
       else if (effect.level !== 'info') this.line(`    log, ${effect.level}: ${named(effect.text)}`)

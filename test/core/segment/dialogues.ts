@@ -1,5 +1,5 @@
-// The rules of a segment's leader and followers, each as a script: what it tells is compared with
-// transcripts/replicas/<its name>.txt.
+// One script per segment leader or follower rule. Each output is compared with
+// transcripts/replicas/<name>.txt.
 
 import { Script } from './script.ts'
 

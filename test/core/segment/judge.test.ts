@@ -1,4 +1,4 @@
-// A range's segments in virtual time, under crashes, cut links, stuck and bad disks, and coordinators that come and go.
+// Simulates a range's segments under crashes, partitions, disk faults and coordinator changes.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

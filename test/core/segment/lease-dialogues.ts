@@ -1,4 +1,5 @@
-// A leader's book of leases and its coordinator's desk, in scripts: what they tell is compared with care-transcripts/<its name>.txt.
+// Scripts for leases between a leader and its coordinator. Each output is compared with
+// care-transcripts/<name>.txt.
 
 import { LeaseGrantor } from '../../../src/core/segment/lease-grantor.ts'
 import { LeaseTable } from '../../../src/core/segment/lease-table.ts'

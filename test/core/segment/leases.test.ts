@@ -19,7 +19,7 @@ test('a lease is counted from when it was asked for, not from when the answer ca
   assert.equal(book.hasLease(SHARD + 1, KEY, 10, 200), false)
 })
 
-test('who has applied less than the coordinator had may lead less than it thinks', () => {
+test('a broker whose metadata lags the coordinator may lead less than it assumes', () => {
   const book = new LeaseTable(TTL)
   book.onRequestSent(1, 0)
   book.onAnswer(1, [{ shard: SHARD, index: 10 }], [])
@@ -27,7 +27,7 @@ test('who has applied less than the coordinator had may lead less than it thinks
   assert.equal(book.hasLease(SHARD, KEY, 11, 1), true)
 })
 
-test('the lease before the newest counts while its time lasts, so that a busy shard interrupts nobody', () => {
+test('the previous lease is valid until it expires, so a busy shard causes no interruption', () => {
   const book = new LeaseTable(TTL)
   book.onRequestSent(1, 0)
   book.onAnswer(1, [{ shard: SHARD, index: 10 }], [])
@@ -38,7 +38,7 @@ test('the lease before the newest counts while its time lasts, so that a busy sh
   assert.equal(book.hasLease(SHARD, KEY, 12, TTL), true)
 })
 
-test('of a segment that is fenced nothing is confirmed, whatever was before', () => {
+test('a lease never covers a fenced segment', () => {
   const book = new LeaseTable(TTL)
   book.onRequestSent(1, 0)
   book.onAnswer(1, [{ shard: SHARD, index: 10 }], [])
@@ -62,7 +62,7 @@ test('an answer that withheld a segment does not give it when the next one is of
   assert.equal(book.hasLease(SHARD, OTHER, 10, 150), true)
 })
 
-test('an answer that was overtaken, comes too late, or answers nothing that was asked, changes nothing', () => {
+test('a reordered, late or unsolicited response is ignored', () => {
   const book = new LeaseTable(TTL)
   book.onRequestSent(1, 0)
   book.onRequestSent(2, 100)
@@ -76,7 +76,7 @@ test('an answer that was overtaken, comes too late, or answers nothing that was 
   assert.equal(book.hasLease(SHARD + 1, KEY, 10, 100 + TTL), false)
 })
 
-test('who is steadily some answers behind a busy shard has a lease, but not of what a later answer withheld', () => {
+test('a broker that steadily lags a busy shard keeps its lease, except for what later responses withheld', () => {
   const book = new LeaseTable(TTL)
   for (let seq = 1; seq <= 50; seq++) {
     const nowMs = 100 * seq
@@ -88,7 +88,7 @@ test('who is steadily some answers behind a busy shard has a lease, but not of w
   }
 })
 
-test('an answer that repeats the one before prolongs it, and one that withholds does not', () => {
+test('a repeated grant extends the lease, and a withholding response does not', () => {
   const book = new LeaseTable(TTL)
   for (const [seq, withheld] of [[], [], [KEY], []].entries()) {
     const nowMs = 100 * seq

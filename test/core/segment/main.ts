@@ -1,5 +1,6 @@
-// node build/test/core/segment/main.js --seed S --count N: one world after another; tells the end of the story of the first
-// that violates something, --lines of it, and exits 1.
+// node build/test/core/segment/main.js --seed S --count N
+//
+// Runs segment simulations. On a violation, prints the last --lines of the trace and exits 1.
 
 import { parseArgs } from 'node:util'
 import { runSegment } from './judge/world.ts'

@@ -1,4 +1,4 @@
-// The rules that keep a range's data, one by one, and then under whatever is heard in whatever order.
+// The range reconciler's data safety rules.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -40,7 +40,7 @@ test('an answer before any fence, or from an earlier start, counts for nothing',
   assert.equal(script.last('stage').end, 3)
 })
 
-test('asked again a replica may have more; what was overtaken on the way does not lower it', () => {
+test('a later response may raise the end of a replica, but a reordered one cannot lower it', () => {
   const script = fenced()
   script.answers('A', 4)
   script.answers('B', 6)
@@ -60,7 +60,7 @@ test('an empty segment has an end: zero, which is not the same as unknown', () =
   assert.equal(script.last('roll').end, 0)
 })
 
-test('a replica that is dead is not waited for, and one that is alive is, for a while', () => {
+test('the coordinator waits briefly for a live replica, and not at all for a dead one', () => {
   const script = fenced()
   script.dies('C')
   script.answers('A', 4)
@@ -70,7 +70,7 @@ test('a replica that is dead is not waited for, and one that is alive is, for a 
   assert.equal(script.all('stage').length, 1)
 })
 
-test('a leader whose lease has run out in silence is not waited for, and one that was heard lately is', () => {
+test('the coordinator waits for a recently active leader, but not for a silent one with an expired lease', () => {
   const script = new CareScript()
   script.passes(100)
   script.silent()
@@ -135,7 +135,7 @@ test('nothing is proposed before all have stored, and nothing for a token that w
   assert.equal(script.all('roll').length, 0)
 })
 
-test('only the holder says that all have stored', () => {
+test('only the holder can confirm that staging is complete', () => {
   const script = fenced()
   for (const name of ['A', 'B', 'C']) script.answers(name, 3)
   const { token, to } = script.last('stage')
@@ -191,7 +191,7 @@ test('a leader with a damaged disk may still lead: its lease is waited for', () 
   assert.equal(script.all('roll').length, 0)
 })
 
-test('a new start of the leader ends its lease, once it was heard in the one before', () => {
+test('a leader restart ends its lease if its previous start was seen', () => {
   const script = new CareScript()
   script.passes(500)
   script.dies('A')
@@ -204,7 +204,7 @@ test('a new start of the leader ends its lease, once it was heard in the one bef
   assert.equal(script.all('roll').length, 1)
 })
 
-test('what a leader gave in its earlier start is not relied on', () => {
+test('an end reported by a leader before its restart is not trusted', () => {
   const script = new CareScript()
   script.passes(500)
   script.gives('A', { end: 9, highWatermark: 2 })
@@ -266,7 +266,7 @@ test('no successor opens on fewer brokers than min_insync_replicas', () => {
   assert.match(script.care.trouble ?? '', /^too few brokers/)
 })
 
-test('the leader and the followers that are well stay, and only the empty seat is filled', () => {
+test('a healthy leader and followers stay, and only the vacancy is filled', () => {
   for (const failed of ['B', 'C']) {
     const script = new CareScript({ brokers: 6 })
     script.passes(100)
@@ -275,14 +275,14 @@ test('the leader and the followers that are well stay, and only the empty seat i
   }
 })
 
-test('of those that failed lately some are taken rather than too few', () => {
+test('recently failed brokers are used if there would otherwise be too few', () => {
   const script = new CareScript({ brokers: 3, minInsync: 3 })
   script.passes(100)
   script.gives('A', { end: 3 }, 'B')
   assert.equal(names(script.last('stage').replicas).split('').sort().join(''), 'ABC')
 })
 
-test('who failed longest ago is taken first when too few are left: the one that fails now is not tried again and again', () => {
+test('when too few brokers remain, the one that failed longest ago is chosen first', () => {
   const script = new CareScript({ brokers: 3 })
   script.passes(100)
   script.gives('A', { end: 3 }, 'C')
@@ -292,7 +292,7 @@ test('who failed longest ago is taken first when too few are left: the one that 
   assert.equal(names(script.last('stage').replicas), 'AC')
 })
 
-test('a range that is well is idle, and one under-replicated with nobody to help it as well', () => {
+test('a range is idle when healthy, or when under-replicated with no spare broker', () => {
   const script = new CareScript()
   script.passes(100)
   assert.equal(script.care.idle, true)
@@ -345,7 +345,7 @@ test('a sure answer of a broker that is lost counts for nothing until it is back
   assert.equal(script.last('stage').end, 5)
 })
 
-test('an operator may end a segment of which nobody is sure, and is told what that loses', () => {
+test('an operator can force-seal a segment with an uncertain end, and the loss is reported', () => {
   const script = fenced()
   assert.equal(script.care.forceable, undefined)
   script.answers('A', 9, { unsure: 'damage', highWatermark: 7 })
@@ -371,7 +371,7 @@ test('an operator may end a segment of which nobody is sure, and is told what th
   assert.equal(script.last('roll').why, 'forced')
 })
 
-test('an end is not forced when a sure answer is there, or comes while it is staged', () => {
+test('an end is not forced if a reliable response exists or arrives during staging', () => {
   const script = fenced()
   script.answers('A', 9, { unsure: 'damage', highWatermark: 7 })
   script.dies('B')
@@ -405,7 +405,7 @@ test('an operator may end a segment of which something that was readable is gone
   assert.equal(script.last('roll').why, 'forced')
 })
 
-test('a follower that an earlier coordinator has fenced is well: it may be given the next segment at once', () => {
+test('a follower fenced by an earlier coordinator is immediately eligible for the next segment', () => {
   const script = new CareScript({ brokers: 4 })
   script.passes(200)
   script.unfit('B', 'fenced')
@@ -413,7 +413,7 @@ test('a follower that an earlier coordinator has fenced is well: it may be given
   assert.equal(names(script.last('stage').replicas), 'ABC')
 })
 
-test('who has not answered the fence gets nothing of the successor, nor soon after, though nobody holds it dead yet', () => {
+test('a broker that missed the fence is kept out of the successor for a while, even if not declared dead', () => {
   const script = new CareScript({ brokers: 3 })
   script.passes(100)
   script.silent()
@@ -430,7 +430,7 @@ test('who has not answered the fence gets nothing of the successor, nor soon aft
   assert.equal(script.last('ask-end').why, 'under-replicated')
 })
 
-test('the outcome of an earlier proposal says nothing of the present one', () => {
+test('the outcome of an earlier proposal does not affect the current one', () => {
   const script = fenced()
   for (const name of ['A', 'B', 'C']) script.answers(name, 3)
   script.stored()
@@ -445,7 +445,7 @@ test('the outcome of an earlier proposal says nothing of the present one', () =>
   assert.equal(script.all('stage').length, 1)
 })
 
-test('a leader that takes its end back again and again, since it cannot hand on what it has, is replaced', () => {
+test('a leader that repeatedly cancels its roll because handover fails is replaced', () => {
   const script = new CareScript()
   script.gives('A', { end: 3 }, 'B')
   script.notStored('C')
@@ -461,7 +461,7 @@ test('a leader that takes its end back again and again, since it cannot hand on 
   assert.notEqual(script.all('fence').length, 0)
   for (const name of ['A', 'B', 'C']) script.answers(name, 3)
   script.passes(1000)
-  // It said that B had failed, and C. The successor goes without it, and not without them.
+  // The leader reported B and C as failed. The successor excludes the leader instead of them.
   const { to, replicas } = script.last('stage')
   assert.notEqual(to, idOf('A'))
   assert.deepEqual(
@@ -473,7 +473,7 @@ test('a leader that takes its end back again and again, since it cannot hand on 
   )
 })
 
-test('of two coordinators the roll that commits first holds: the other takes it for its own, and begins with the successor', () => {
+test('with two coordinators the first committed roll wins, and the other adopts its successor', () => {
   const [first, second] = [fenced(), fenced()]
   for (const script of [first, second]) for (const name of ['A', 'B', 'C']) script.answers(name, 3)
   first.stored()

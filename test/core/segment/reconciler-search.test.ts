@@ -1,5 +1,5 @@
-// Whatever is heard, in whatever order: what the coordinator proposes follows from what was said. The rules are written down here a
-// second time, from the dialogue alone.
+// Feeds the reconciler random events and checks its proposals against an independent model of the
+// rules, which reads only the transcript.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -51,7 +51,7 @@ const step = fc.record({
   hw: fc.integer({ min: 0, max: 5 }),
 })
 
-/** What was said of the open segment, and what follows from it. */
+/** Tracks reports about the open segment and the proposals they justify. */
 class Judge {
   readonly script = new CareScript({ brokers: BROKERS.length })
   private seen = 0
@@ -184,7 +184,7 @@ class Judge {
     this.forget()
   }
 
-  /** A new segment, or a new coordinator: nothing was said yet. */
+  /** Resets the state for a new segment or coordinator. */
   private forget(): void {
     this.sure = new Set()
     this.given = new Map()
@@ -235,7 +235,7 @@ class Judge {
   }
 }
 
-test('whatever is heard: every roll that is proposed follows from what was said', () => {
+test('every proposed roll is justified by the events received, in any order', () => {
   let rolls = 0
   fc.assert(
     fc.property(fc.array(step, { minLength: 20, maxLength: 80 }), (steps) => {

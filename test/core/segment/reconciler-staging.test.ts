@@ -1,4 +1,4 @@
-// How long the coordinator waits for what is being staged.
+// The coordinator's staging timeouts.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -29,7 +29,7 @@ test('a holder that needs long gets longer each time, when there is no other', (
   assert.deepEqual(lasted.slice(0, 4), [1, 2, 4, 8])
 })
 
-test('a staging that moves is waited for, however long it takes; others begin beside it', () => {
+test('staging that makes progress does not time out, and other attempts start alongside it', () => {
   const script = fenced()
   for (const name of ['A', 'B', 'C']) script.answers(name, 5)
   const { to, token } = script.last('stage')
@@ -41,7 +41,7 @@ test('a staging that moves is waited for, however long it takes; others begin be
     assert.equal(script.last('stage').token, token)
     assert.equal(script.care.isStaging, parts === 1)
   }
-  // The same again is no more than before.
+  // Repeating the same report does not count as progress.
   for (let i = 0; i < 9; i++) {
     script.passes(500)
     moves(30 * 256)
@@ -51,7 +51,7 @@ test('a staging that moves is waited for, however long it takes; others begin be
   assert.notEqual(script.last('stage').token, token)
 })
 
-test('what has moved is waited for as long as a disk may need for it', () => {
+test('the staging timeout allows for writing the transferred bytes to disk', () => {
   const script = fenced()
   for (const name of ['A', 'B', 'C']) script.answers(name, 5)
   const { to, token } = script.last('stage')

@@ -1,4 +1,4 @@
-// The coordinator's rules as dialogues, byte for byte. REWRITE_TRANSCRIPTS=1 writes them anew.
+// Compares coordinator scripts with their transcripts. REWRITE_TRANSCRIPTS=1 regenerates them.
 
 import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'

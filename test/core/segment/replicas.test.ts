@@ -1,4 +1,4 @@
-// What a caller must not do, and what no dialogue shows.
+// Segment leader and follower: API misuse, and cases the transcripts do not cover.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -21,7 +21,7 @@ test('a leader appends nothing while an end of its own may commit', () => {
   assert.throws(() => segment.onAppended(0), AssertionFailed)
 })
 
-test('a leader takes no end back while what comes behind it is being handed on', () => {
+test('a leader does not cancel a segment end during the handover to its successor', () => {
   const segment = leader()
   const { frozenTimeoutMs } = SEGMENT_TIMING
   segment.roll('full')
@@ -35,7 +35,7 @@ test('a leader takes no end back while what comes behind it is being handed on',
   assert.equal(segment.wantsCancel, true)
 })
 
-test('a leader goes on under the attempt that it learned of, and gives its next end under it', () => {
+test('a leader resumes under the new attempt number and uses it for its next end', () => {
   const segment = leader()
   segment.onMetadataChanged({ state: 'open', attempt: 3 })
   segment.roll('full')
@@ -59,7 +59,7 @@ test('a follower that acknowledges steadily has not failed, however far behind i
   }
 })
 
-test('a follower that was long idle has its whole time for what comes next', () => {
+test('a long-idle follower gets the full timeout for the next entry', () => {
   const segment = leader()
   segment.tick(60_000)
   segment.onAppended(60_000)
@@ -90,7 +90,7 @@ test('time in which the leader stood still counts against no follower', () => {
   )
 })
 
-test('a leader asks that its end be taken back only when it could go on', () => {
+test('a leader asks to cancel its end only if it can resume', () => {
   const cancels = (fails: boolean): boolean => {
     const segment = leader()
     segment.onAppended(0)
@@ -105,13 +105,13 @@ test('a leader asks that its end be taken back only when it could go on', () => 
   assert.equal(cancels(true), false)
 })
 
-test('a leader cannot be sealed above what it appended, nor acknowledge for a stranger', () => {
+test('a leader rejects a seal past its log end and an acknowledgement from a non-replica', () => {
   const segment = leader()
   assert.throws(() => segment.onMetadataChanged({ state: 'sealed', endEntry: 1 }), AssertionFailed)
   assert.throws(() => segment.onAck(A, 1, 0), AssertionFailed)
 })
 
-test('a follower takes nothing behind its fence, and tells of no fence that is not durable', () => {
+test('a follower accepts nothing after its fence and reports only durable fences', () => {
   const segment = new SegmentFollower({ leader: A, next: 0, fencedByRestart: false })
   segment.onAppended()
   segment.fence()
@@ -123,14 +123,14 @@ test('a follower takes nothing behind its fence, and tells of no fence that is n
   assert.deepEqual(segment.answer, { end: 1, highWatermark: 0 })
 })
 
-test('a high watermark that is above what a restarted follower has is told, and not served', () => {
+test('a restarted follower reports a high watermark past its log end but does not serve up to it', () => {
   const options = { leader: A, next: 1, fencedByRestart: true, highWatermark: 2 }
   const segment = new SegmentFollower(options)
   assert.equal(segment.highWatermark, 1)
   assert.deepEqual(segment.answer, { end: 1, highWatermark: 2 })
 })
 
-test('a sync that ends after the seal does not count what the seal has cut off', () => {
+test('a sync that completes after the seal does not count truncated entries', () => {
   const segment = new SegmentFollower({ leader: A, next: 0, fencedByRestart: false })
   for (let i = 0; i < 3; i++) segment.onAppended()
   segment.fence()

@@ -1,12 +1,13 @@
-// A segment's leader A and its followers, which do what a script says, and tell it as a dialogue. Links deliver at once and in
-// order, disks sync at once unless one is slow; the coordinator is the script itself.
+// Runs a scripted segment leader A and its followers and records a transcript. Links deliver
+// immediately and in order, and disks sync immediately unless marked slow. The script acts as the
+// coordinator.
 //
 //   at 0 ms
 //     A appends entry 0
 //     A -> B  entry 0, high watermark 0
 //     B -> A  durable up to 1
 //
-// A line that begins with # says what the script does.
+// Lines starting with # describe the script's actions.
 
 import { SegmentFollower } from '../../../src/core/segment/follower.ts'
 import { type CommittedSegmentState, SegmentLeader } from '../../../src/core/segment/leader.ts'
@@ -20,9 +21,9 @@ interface Player {
   readonly id: NodeId
   leader: SegmentLeader | undefined
   follower: SegmentFollower | undefined
-  /** Its disk does not sync until it is told to. */
+  /** Its disk syncs only on demand. */
   slow: boolean
-  /** Of entries and fences that wait for the sync, in order. */
+  /** Entries and fences awaiting a sync, in order. */
   unsynced: { entries: number; fence: boolean }
 }
 
@@ -57,7 +58,7 @@ export class Script {
     })
   }
 
-  // What a script says.
+  // Script commands.
 
   note(text: string): void {
     this.lines.push(`# ${text}`)
@@ -120,7 +121,7 @@ export class Script {
     }
   }
 
-  /** What the shard's log says, as all come to know it. */
+  /** Delivers committed shard state to all replicas. */
   commits(news: CommittedSegmentState): void {
     const what =
       news.state === 'sealed'
@@ -149,7 +150,7 @@ export class Script {
     this.settle()
   }
 
-  /** An entry comes that the leader did not just send, or not the leader. */
+  /** Delivers a stale entry, or one from a broker other than the leader. */
   comes(from: string, to: string, entry: number): void {
     this.say(`${from} -> ${to}  entry ${entry}   (out of turn)`)
     const check = this.player(to).follower?.check(idOf(from), entry)
@@ -181,7 +182,7 @@ export class Script {
     }
   }
 
-  // What comes of it.
+  // Execution.
 
   private leading(): { player: Player; leader: SegmentLeader } {
     const [player] = this.players
@@ -234,7 +235,7 @@ export class Script {
     }
   }
 
-  /** What has changed with the leader is told, and what its followers hear of it. */
+  /** Records the leader's state changes and the messages its followers receive. */
   private settle(): void {
     const [head] = this.players
     const leader = head?.leader

@@ -1,4 +1,5 @@
-// The coordinator's rules for a sealed segment, each as a script: what it tells is compared with care-transcripts/<its name>.txt.
+// One script per sealed segment reconciler rule. Each output is compared with
+// care-transcripts/<name>.txt.
 
 import type { InspectAnswer } from '../../../src/core/segment/types.ts'
 import { idOf } from './care-script.ts'

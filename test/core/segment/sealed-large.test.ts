@@ -51,7 +51,7 @@ test('nothing is dropped or settled on an old proof', () => {
   }
 })
 
-test('a copy that waits for its turn is not replaced while those ahead of it move', () => {
+test('a queued copy is not replaced while earlier copies make progress', () => {
   const world = moving((ahead) => ({ kind: 'part', end: 0, ahead }))
   world.passes(61_000, 500)
   assert.deepEqual(world.told, ['add D', 'add E'])

@@ -49,7 +49,7 @@ test('a replica that is lost is replaced, and dropped only when the new one has 
   assert.equal(world.care.idle, true)
 })
 
-test('an unsettled segment whose replica is lost is settled by those that are left before another takes its place', () => {
+test('an unsettled segment is settled by the surviving replicas before a lost one is replaced', () => {
   const world = new World('ABCD', 'ABC')
   world.dead.add(idOf('C'))
   world.passes(repairDelayMs + 5000)
@@ -67,7 +67,7 @@ test('digests that differ are not put to a vote', () => {
   assert.match(world.care.trouble ?? '', /differ/)
 })
 
-test('what is wrong is told as long as it is so, and no longer', () => {
+test('a problem is reported only while it lasts', () => {
   const world = new World('ABC', 'ABC', 'd')
   for (const name of 'ABC') world.dead.add(idOf(name))
   world.passes(1000)
@@ -94,7 +94,7 @@ test('a replica that is damaged is waited for, and named', () => {
   assert.deepEqual(world.told, ['settle d'])
 })
 
-test('a drained broker is replaced at once; with nobody to take its place it goes when the others have all', () => {
+test('a drained broker is replaced at once or, with no replacement, removed once the other copies are complete', () => {
   const world = new World('ABCD', 'ABC', 'd')
   world.leaving.add(idOf('C'))
   world.passes(1000)
@@ -124,7 +124,7 @@ test('a drained broker keeps its copy while others are away, however long', () =
   assert.deepEqual(world.told, ['add D'])
 })
 
-test('a drained broker keeps its copy while who shall take it has no room, however long', () => {
+test('a drained broker keeps its copy for as long as its replacement has no space', () => {
   const world = new World('ABCDE', 'ABC', 'd')
   world.leaving.add(idOf('C'))
   world.full.add(idOf('E'))
@@ -139,7 +139,7 @@ test('a drained broker keeps its copy while who shall take it has no room, howev
   assert.deepEqual(world.told, ['add D', 'drop C'])
 })
 
-test('a segment that opened on too few brokers gets more when they come', () => {
+test('an under-replicated segment gains replicas when brokers join', () => {
   const world = new World('AB', 'AB', 'd')
   world.passes(5000)
   assert.equal(world.care.idle, true)
@@ -148,7 +148,7 @@ test('a segment that opened on too few brokers gets more when they come', () => 
   assert.deepEqual(world.told, ['add C'])
 })
 
-test('who comes back after it was replaced is one too many: one is dropped, and three proven stay', () => {
+test('when a replaced broker returns, one replica is dropped and three verified ones remain', () => {
   const world = new World('ABCD', 'ABC', 'd')
   world.dead.add(idOf('C'))
   world.passes(repairDelayMs + 1000)
@@ -181,7 +181,7 @@ test('a drop that is proposed while another may still commit cannot follow it', 
   assert.equal(world.view.segment.replicas.length, 3)
 })
 
-test('what a replica said before its restart proves nothing', () => {
+test('a report from before a replica restarted is not trusted', () => {
   const world = new World('ABCD', 'ABC', 'd')
   world.leaving.add(idOf('C'))
   world.holds.set(idOf('D'), WHOLE)
@@ -193,7 +193,7 @@ test('what a replica said before its restart proves nothing', () => {
   assert.deepEqual(world.told, ['add D'])
 })
 
-test('whatever comes and goes: nothing is dropped that leaves too few whole copies, and in the end all is well', () => {
+test('under churn, no drop leaves too few complete copies, and the segment recovers', () => {
   const event = fc.record({
     kind: fc.constantFrom(
       'die',

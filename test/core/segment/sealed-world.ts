@@ -1,4 +1,4 @@
-// The coordinator's machine of one sealed segment, alone. What is said becomes lines of a dialogue.
+// Runs one sealed segment reconciler in isolation and records a transcript.
 
 import type { Candidates } from '../../../src/core/segment/reconciler-types.ts'
 import {
@@ -15,7 +15,7 @@ export const PART: InspectAnswer = { kind: 'part', end: 3 }
 
 type Change = Exclude<SealedEffect, { kind: 'inspect' | 'log' }>
 
-/** Brokers that hold what the test says, and a log that applies every proposal in the next tick, unless it stands still. */
+/** Scripted brokers, and a log that applies each proposal on the next tick unless stalled. */
 export class World {
   nowMs = 0
   view: SealedView
@@ -27,13 +27,13 @@ export class World {
   readonly boots: Map<NodeId, number> = new Map()
   readonly told: string[] = []
   readonly alarms: string[] = []
-  /** Who was inspected, each as often as it was. */
+  /** The inspected brokers, with one entry per inspection. */
   readonly asked: string[] = []
   readonly silent: Set<NodeId> = new Set()
   readonly lines: string[] = []
   private readonly said = new Map<NodeId, string>()
   names: string
-  /** What is proposed while the log stands still. */
+  /** Proposals queued while the log is stalled. */
   waiting: Change[] | undefined
   onChange: (change: Change) => void = () => undefined
 
@@ -132,7 +132,7 @@ export class World {
     if (this.silent.has(node) || this.dead.has(node)) return
     const answer = this.holds.get(node) ?? PART
     const text = `${nameOf(node)}, inspected: ${tell(answer)}`
-    // What is only said again is no news, unless the segment was read for it.
+    // Omit a repeated response unless it required reading the segment.
     if (answer.kind === 'whole' || text !== this.said.get(node)) this.line(text)
     this.said.set(node, text)
     this.care.onInspectAnswer(node, answer, this.nowMs, this.boots.get(node) ?? 0)

@@ -1,4 +1,4 @@
-// One member, what it is told and what it does, and a clock that is moved by hand.
+// Test harness for one SWIM member, with a manual clock.
 
 import type { Address } from '../../../src/base/address.ts'
 import { Swim } from '../../../src/core/swim/swim.ts'
@@ -124,7 +124,7 @@ export class Bench {
     this.take()
   }
 
-  /** What a sync with member n brings. */
+  /** Delivers the result of a sync with member n. */
   synced(n: number, updates: readonly Update[]): void {
     const answer: SyncAnswer = {
       kind: 'sync-answer',

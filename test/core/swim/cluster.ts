@@ -1,7 +1,7 @@
-// A cluster in virtual time under one seed: machines whose clocks run up to 5 % apart, a network that loses, doubles, delays
-// and overtakes packets and is cut in places, either way; processes that are killed, stopped, started again, with wiped disks
-// or with disks put back; members that join through seeds (themselves among these) and leave. Then the trouble ends, and
-// within a bound everybody must know who is there. A last one dies, and a last one leaves, which all must see in time, too.
+// Seeded simulation of a SWIM cluster, with up to 5% clock drift, partitions, and packet loss,
+// duplication, delay and reordering. Members join, leave, crash, pause, and restart with wiped or
+// restored disks. After faults stop, membership must converge within a bound. Finally one member
+// dies and one leaves, and all others must detect both in time.
 
 import type { Address } from '../../../src/base/address.ts'
 import { type Prng, prng } from '../../../src/base/prng.ts'
@@ -34,7 +34,7 @@ export class Cluster {
   readonly machines: Machine[]
   readonly story: string[] = []
   readonly leaders: Map<number, { term: number; leader: string }> = new Map()
-  /** Everything goes through its bytes: slower. */
+  /** Whether to encode and decode every message, which is slower. */
   private readonly inBytes: boolean
   /** Nothing happens but that processes are stopped for a while. */
   onlySleep = false
@@ -102,7 +102,7 @@ export class Cluster {
     const some = this.machines[this.chance.below(this.machines.length)] as Machine
     const name = this.chance.below(4)
     const itself = name === 0 ? { host: `alias-${machine.index}`, port: 2922 } : undefined
-    // Whoever knows nobody must be told of somebody who lives.
+    // A member with no known peers needs a live seed.
     const all = machine.disk.cluster === undefined ? this.machines : [some]
     const seeds = [0, machine.index, ...all.map(({ index }) => index)].map(addressOf)
     if (machine.index === 0) seeds.push(addressOf(1 % this.machines.length))
@@ -146,7 +146,7 @@ export class Cluster {
 
   // One member.
 
-  /** Runs when the process does: now, or when it goes on. */
+  /** Runs now, or when the paused process resumes. */
   private deliver(machine: Machine, life: number, run: (swim: Swim) => void): void {
     const { swim } = machine
     if (swim === undefined || machine.life !== life) return
@@ -225,7 +225,7 @@ export class Cluster {
     }
   }
 
-  /** Whoever has just slept knows nothing bad of one that has been awake for long. */
+  /** A member that has just resumed has no evidence against one that has long been running. */
   private checkFairness(machine: Machine, { node, state, profile }: Member): void {
     const { truth, now, machines } = this
     if (state === 'alive' || state === 'left' || now - machine.awakeSince > 1000) return
@@ -237,7 +237,7 @@ export class Cluster {
     }
   }
 
-  // What is sent.
+  // Sending.
 
   private machineAt({ host }: Address): Machine | undefined {
     return this.machines[Number(host.replace(/^(h|alias-)/, ''))]
@@ -269,7 +269,7 @@ export class Cluster {
     const carried = (): boolean =>
       target !== undefined && this.network.carries(from.index, target.index)
     this.after(this.network.delay(), () => {
-      // Nothing says that packets vanish on the way: the time-out does.
+      // Packet loss is silent. The sender only sees a timeout.
       if (target === undefined || !carried()) return
       if (!target.runs) return failed()
       const asked = this.inBytes ? readSyncRequest(writeSyncRequest(request)) : request

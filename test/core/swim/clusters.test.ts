@@ -1,4 +1,4 @@
-// Clusters that meet, and one that starts anew.
+// Contact between different SWIM clusters, and cluster restart.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -14,7 +14,7 @@ function byHost(a: Address, b: Address): number {
   return a.host < b.host ? -1 : 1
 }
 
-test('packets of another cluster are counted, told of once, and not listened to', () => {
+test('packets from another cluster are counted, reported once and ignored', () => {
   const bench = new Bench()
   for (let i = 0; i < 3; i++) {
     bench.receive({
@@ -40,7 +40,7 @@ test('a cluster of one yields to one with others in it, and of two such the youn
   const own = 5000
   const yields = (foundedMs: number, lone: boolean, known: readonly MemberState[]): unknown => {
     const bench = new Bench()
-    // Nobody is learned of as dead or left.
+    // Unknown members are not added in the dead or left state.
     for (const [i, state] of known.entries()) {
       bench.hear(1, [news(memberOf(i + 2, 'alive'))])
       bench.hear(1, [news(memberOf(i + 2, state))])
@@ -65,7 +65,7 @@ test('a cluster of one yields to one with others in it, and of two such the youn
   )
 })
 
-test('who has met others in an earlier start is not alone, and asks them first', () => {
+test('a member with peers from an earlier start is not alone, and contacts them first', () => {
   const bench = new Bench({}, [at(3), at(4), at(0)])
   assert.deepEqual(bench.asked.toSorted(byHost), [at(3), at(4)])
   bench.receive({ ...packetOf(1), cluster: { ...OTHER_CLUSTER, lone: false } })

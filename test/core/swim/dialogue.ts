@@ -1,9 +1,8 @@
-// A protocol run that reads as a dialogue: a few members with a script, a network in which every packet takes a millisecond
-// unless its link is cut, and everything that is said, written down.
+// Runs scripted SWIM members and records a transcript. A packet takes 1 ms unless its link is cut.
 //
-//   12.300  A -> B  ping                   [B suspect 1.0 by C]         what goes along in brackets: boot.incarnation
-//   12.301  B -> A  ack                    [B alive 1.1]
-//   12.301       A  B 1.1: suspect -> alive                             what A makes of it
+//   12.300  A -> B  ping   [B suspect 1.0 by C]    piggybacked gossip, with boot.incarnation
+//   12.301  B -> A  ack    [B alive 1.1]
+//   12.301       A  B 1.1: suspect -> alive        state change at A
 
 import type { Address } from '../../../src/base/address.ts'
 import { prng } from '../../../src/base/prng.ts'
@@ -25,7 +24,7 @@ const DELAY_MS = 1
 const CLUSTER: ClusterIdentity = { id: clusterId('c'.repeat(32)), foundedMs: 5000, shards: 64 }
 
 export interface StartOptions {
-  /** Whom it asks to join; none: it founds, or waits. */
+  /** Seeds to join through. With none, the member founds a cluster or waits. */
   readonly seeds?: readonly string[]
   readonly boot?: number
   /** Where it lives, if not at its own address. */
@@ -62,7 +61,7 @@ export class Dialogue {
 
   // The script.
 
-  /** What stands there is read by people. */
+  /** Adds an explanatory line to the transcript. */
   note(text: string): void {
     this.lines.push('', `## ${text}`)
   }
@@ -103,7 +102,7 @@ export class Dialogue {
     this.change(name, (swim) => swim.found(CLUSTER, this.now))
   }
 
-  /** Members A, B, ... that know one another and have nothing new to say. */
+  /** Creates members A, B, ... with converged membership and no pending gossip. */
   settled(...names: readonly string[]): void {
     const [first = '', ...others] = names
     this.silent = true
@@ -170,7 +169,7 @@ export class Dialogue {
     while (!over) this.clock.step()
   }
 
-  // What happens.
+  // Execution.
 
   private get now(): number {
     return this.clock.monotonic()
@@ -238,7 +237,7 @@ export class Dialogue {
     })
   }
 
-  /** Who lives there now. */
+  /** The member currently running there. */
   private nameAt(host: string): string {
     return this.members.get(host)?.table.self.profile.name ?? host
   }

@@ -1,4 +1,5 @@
-// UPDATE_TRANSCRIPTS=1 node --test build/test/core/swim/dialogues.test.js writes transcripts/ anew: review the difference.
+// Compares SWIM scripts with transcripts/. To regenerate them, run this and review the diff:
+// UPDATE_TRANSCRIPTS=1 node --test build/test/core/swim/dialogues.test.js
 
 import assert from 'node:assert/strict'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -10,7 +11,7 @@ const FOLDER = 'test/core/swim/transcripts'
 const update = process.env['UPDATE_TRANSCRIPTS'] === '1'
 
 for (const [name, script] of Object.entries(SCRIPTS)) {
-  test(`what is said in ${name} is what its transcript says`, () => {
+  test(`${name} matches its transcript`, () => {
     const path = join(FOLDER, `${name}.txt`)
     const { text } = script()
     if (update) writeFileSync(path, text)

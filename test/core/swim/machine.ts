@@ -1,5 +1,5 @@
-// One machine of a judged cluster: an address, a disk with an identity, a clock that runs at its own rate, and while the
-// process runs, a member. A stopped process (SIGSTOP) hears nothing and finds everything that arrived when it goes on.
+// A simulated SWIM host: an address, a stored identity, a drifting clock and a member process. A
+// paused process (SIGSTOP) receives its queued packets when it resumes.
 
 import type { Address } from '../../../src/base/address.ts'
 import { fromHex, toHex } from '../../../src/base/bytes.ts'
@@ -14,7 +14,7 @@ import { Observed, type Truth } from './truth.ts'
 
 export const SIZES: PacketSizes = { room: packetCapacity, update: updateBytes, hint: HINT_BYTES }
 
-/** The defaults, but for what would only make the trouble longer. */
+/** The defaults, except settings that would only lengthen the run. */
 export const SETTINGS: SwimSettings = {
   ...SWIM_SETTINGS,
   deadProbeMaxMs: 10_000,
@@ -35,17 +35,17 @@ export class Machine {
   readonly index: number
   disk: Disk
   swim: Swim | undefined
-  /** Of this life; what was meant for an earlier one is meaningless. */
+  /** Process generation. Events for an earlier generation are ignored. */
   life = 0
   stopped = false
-  /** It is to be stopped for so long when it next asks somebody and waits for the answer. */
+  /** How long to pause the process the next time it awaits a response. */
   stopAtPingMs = 0
   /** When the process was started, or went on, in true time. */
   awakeSince = 0
   /** Things that arrived while the process was stopped. */
   readonly backlog: (() => void)[] = []
   observed: Observed
-  /** Of the clock's next event for this member, in true time. */
+  /** Time of this member's next timer, without clock drift. */
   wakeAt: number = Number.POSITIVE_INFINITY
   packetsSent = 0
   /** In this second of true time, and in the busiest. */

@@ -1,5 +1,6 @@
-// node build/test/core/swim/main.js --seed S --count N: one cluster after another; tells the story of the first that
-// violates something and exits 1.
+// node build/test/core/swim/main.js --seed S --count N
+//
+// Runs SWIM simulations. On a violation, prints the trace and exits 1.
 
 import { parseArgs } from 'node:util'
 import { runSwim, type SwimRun } from './run.ts'
@@ -34,7 +35,7 @@ console.log(
 )
 console.log(`at most ${most.toFixed(1)} packets per second and member, ${peak} in the busiest`)
 
-/** What throws is as wrong. */
+/** An exception counts as a violation. */
 function runOrTell(seed: number): SwimRun {
   try {
     return runSwim(seed)

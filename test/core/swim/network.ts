@@ -1,12 +1,12 @@
-// Packets and syncs between the members of a judged cluster: lost, doubled, delayed, overtaken, and cut off in each direction.
+// The simulated SWIM network: loss, duplication, delay, reordering and one-way partitions.
 
 import type { Prng } from '../../../src/base/prng.ts'
 
 export class Network {
   lossShare = 0
-  /** It hears less than the others. */
+  /** A machine with extra inbound packet loss. */
   deaf: { readonly machine: number; readonly lossShare: number } | undefined
-  /** Of packets, so many take long. */
+  /** Share of packets with a long delay. */
   slowShare = 0.02
   private readonly cuts = new Set<string>()
   private readonly chance: Prng

@@ -1,4 +1,4 @@
-// Rules that a whole cluster hardly shows: one member, or two, and a clock that is moved by hand.
+// SWIM rules that the cluster simulation rarely reaches, tested on one or two members.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -7,7 +7,7 @@ import { SWIM_SETTINGS } from '../../../src/core/swim/types.ts'
 import type { Packet, SyncRequest } from '../../../src/model/swim.ts'
 import { at, Bench, idOf, memberOf, NAMED, news, OTHER_CLUSTER, profileOf } from './bench.ts'
 
-test('the view moves while somebody who counts is suspect, and has a new version when somebody is gone', () => {
+test('the view is unstable while a relevant member is suspect, and its version changes when one is gone', () => {
   const bench = new Bench()
   bench.hear(1, [
     news(memberOf(1, 'alive')),
@@ -46,7 +46,7 @@ test('another address is another view; another load is not', () => {
   assert.equal(bench.swim.view().version, version + 1)
 })
 
-test('a member that comes and goes is held back, and its suspicions move no view', () => {
+test('a flapping member is damped, and suspecting it does not change the view', () => {
   const bench = new Bench()
   bench.hear(1, [
     news(memberOf(1, 'alive')),
@@ -67,7 +67,7 @@ test('a member that comes and goes is held back, and its suspicions move no view
   )
 })
 
-test('who comes and goes for long is left out, with a word, and yet gets its chance', () => {
+test('a flapping member is excluded and reported, but can return', () => {
   const bench = new Bench({ flapForgivenMs: 3_600_000 })
   bench.hear(1, [news(memberOf(1, 'alive')), news(memberOf(3, 'alive'))])
   let boot = 1
@@ -79,7 +79,7 @@ test('who comes and goes for long is left out, with a word, and yet gets its cha
   assert.ok(bench.swim.view().members.every(({ held }) => !held))
 })
 
-test('when many seem to come and go, it is the network, and few are held back', () => {
+test('when many members flap, a network fault is assumed and few are damped', () => {
   const bench = new Bench()
   const others = [1, 2, 3, 4]
   for (let boot = 1; boot < 6; boot++) {
@@ -127,7 +127,7 @@ test('the dead are probed again with pauses that grow up to a bound', () => {
   assert.ok((pauses.at(-1) ?? 0) >= 0.75 * SWIM_SETTINGS.deadProbeMaxMs - 100)
 })
 
-test('what a sync says of the dead is suspected first, and so is what somebody says who thinks this member dead; what others say is believed', () => {
+test('deaths reported by a sync or by a peer that considers this member dead start as suspicions; others are accepted', () => {
   const bench = new Bench()
   bench.hear(9, [
     news(memberOf(1, 'alive')),
@@ -151,7 +151,7 @@ test('a ping for another node is not answered: that node is not here', () => {
   assert.ok(bench.sent.some(({ packet }) => packet.body.kind === 'ack'))
 })
 
-test('a refusal of an earlier life, late on its way, stops nobody', () => {
+test('a delayed refusal of an earlier start does not stop the member', () => {
   const bench = new Bench()
   bench.hear(1, [], { kind: 'refused', refused: { boot: 0, nonce: 5 }, boot: 1 })
   assert.ok(bench.events.every(({ kind }) => kind !== 'refused'))
@@ -160,7 +160,7 @@ test('a refusal of an earlier life, late on its way, stops nobody', () => {
   assert.equal(bench.swim.nextTick, Number.POSITIVE_INFINITY)
 })
 
-test('a member that is refused while it leaves has departed: nobody would answer it', () => {
+test('a member that is refused while leaving counts as departed', () => {
   const bench = new Bench()
   bench.hear(1, [news(memberOf(1, 'alive'))])
   bench.swim.leave(bench.now)
@@ -170,7 +170,7 @@ test('a member that is refused while it leaves has departed: nobody would answer
   assert.deepEqual(bench.events.at(-1), { kind: 'departed' })
 })
 
-test('its own packets, come back from an address that a dead member had, mean nothing', () => {
+test('a member ignores its own packets returned from the address of a dead member', () => {
   const bench = new Bench()
   bench.receive({
     cluster: NAMED,
@@ -184,7 +184,7 @@ test('its own packets, come back from an address that a dead member had, mean no
   assert.equal(bench.sent.length, 0)
 })
 
-test('loads are told now and then; an address at once', () => {
+test('load is gossiped periodically, and an address immediately', () => {
   const bench = new Bench()
   const { swim } = bench
   const incarnations = (): number => swim.table.self.incarnation
@@ -202,7 +202,7 @@ test('loads are told now and then; an address at once', () => {
   assert.equal(incarnations(), 3)
 })
 
-test('a packet takes a bounded number of hints, and all of them are told in time', () => {
+test('a packet carries a bounded number of hints, and all are eventually sent', () => {
   const bench = new Bench()
   bench.hear(1, [news(memberOf(1, 'alive'))])
   for (let shard = 0; shard < 100; shard++) {
@@ -242,7 +242,7 @@ test('pings for others are bounded', () => {
   assert.equal(bench.swim.counters.dropped, 44)
 })
 
-test('when one that was thought dead is back, the deaths of others are not told on: they may be as wrong', () => {
+test('when a member presumed dead returns, other deaths are no longer gossiped', () => {
   const bench = new Bench()
   bench.hear(9, [news(memberOf(1, 'alive')), news(memberOf(2, 'alive'))])
   bench.hear(9, [news(memberOf(1, 'dead')), news(memberOf(2, 'dead'))])
@@ -254,7 +254,7 @@ test('when one that was thought dead is back, the deaths of others are not told 
   assert.ok(told.every(({ member }) => member.state !== 'dead'))
 })
 
-test('a probe that an earlier life did not answer is not held against the later one', () => {
+test('a probe missed before a restart does not count against the restarted member', () => {
   const bench = new Bench()
   bench.hear(9, [news(memberOf(1, 'alive')), news(memberOf(2, 'alive'))])
   const asks = (n: number): boolean =>

@@ -1,4 +1,4 @@
-// The course of one seed: who there is, what befalls them, and what must be true in the end.
+// Runs one SWIM seed: creates the members, injects faults and checks convergence.
 
 import { nodeId } from '../../../src/model/ids.ts'
 import { Cluster } from './cluster.ts'
@@ -6,17 +6,17 @@ import { type Machine, SETTINGS } from './machine.ts'
 
 const JOINING_MS = 10_000
 const TROUBLE_MS = 40_000
-/** After the trouble, until everybody knows who is there. */
+/** Time for membership to converge after faults stop. */
 const CONVERGE_MS = 45_000
-/** What was found so shortly before the end of the trouble is news, and spreads. */
+/** Failures detected this close to the end of the fault phase may still be gossiped. */
 const FRESH_MS = 5000
 /** At the end of that, nothing is new, unless loads change. */
 const QUIET_MS = 10_000
 /** Then a member pings, answers, and now and then tries one of the dead. */
 const QUIET_PACKETS_PER_SECOND = 4
-/** From a death in good health until everybody knows. */
+/** Time for all members of a healthy cluster to detect a death. */
 const DETECT_MS = 15_000
-/** From a farewell until everybody knows. */
+/** Time for all members to learn of a graceful leave. */
 const FAREWELL_MS = 5000
 /** Packets that one member sends per second of its life, on the average of the run. */
 const PACKETS_PER_SECOND = 20
@@ -31,13 +31,13 @@ export interface SwimRun {
   readonly members: number
   readonly suspicions: number
   readonly deaths: number
-  /** From the last death until all knew; undefined when nobody was left to know. */
+  /** Time until all members detected the last death; undefined if none remained. */
   readonly detectedMs: number | undefined
   readonly packetsPerSecond: number
   readonly packetsInOneSecond: number
 }
 
-/** What befalls the cluster. */
+/** The fault scenario. */
 type Course = 'everything' | 'split' | 'restart' | 'loss' | 'deaf' | 'one-link' | 'sleep'
 const COURSES: readonly Course[] = [
   'everything',
@@ -51,7 +51,7 @@ const COURSES: readonly Course[] = [
 ]
 
 const SIZES: readonly number[] = [1, 3, 5, 2, 20, 3, 8]
-/** Of whom some can vouch for others. */
+/** Minimum cluster size for each scenario, so that members can vouch for each other. */
 const LEAST: Readonly<Record<Course, number>> = {
   everything: 1,
   split: 2,
@@ -136,7 +136,7 @@ class Run {
       cluster.after(cluster.chance.float() * 4000, () => cluster.start(machine))
     }
     cluster.after(200, () => this.leadShards())
-    // Changed loads raise incarnations, and would help whoever has to contradict something.
+    // Load changes raise incarnations, which would mask a missing refutation.
     if (this.course !== 'split') cluster.after(300, () => this.changeLoads())
   }
 
@@ -151,7 +151,7 @@ class Run {
     const term = (cluster.leaders.get(shard)?.term ?? 0) + 1
     const { node } = machine.disk
     machine.swim.lead({ shard, term, leader: nodeId(node) }, machine.clock(cluster.now))
-    // What only a member knew that is gone now is lost, as it may be.
+    // A hint known only to a departed member may be lost.
     cluster.leaders.set(shard, { term, leader: node })
     cluster.drive(machine)
   }
@@ -166,7 +166,7 @@ class Run {
     cluster.drive(machine)
   }
 
-  // The trouble.
+  // Fault injection.
 
   private beginTrouble(): void {
     const { cluster } = this
@@ -204,7 +204,7 @@ class Run {
     }
   }
 
-  /** All at once, and again, as somebody does who changes the configuration. */
+  /** All members at once, repeatedly, as when an operator changes the configuration. */
   private restartAll(): void {
     const { cluster } = this
     cluster.say('all are restarted')
@@ -311,14 +311,14 @@ class Run {
       if (machine.runs || cluster.chance.below(4) === 0) continue
       cluster.start(machine)
     }
-    // Somebody must be there that knows the cluster.
+    // At least one member that knows the cluster must remain.
     const knows = cluster.machines.find(({ disk }) => disk.cluster !== undefined)
     if (knows !== undefined) cluster.start(knows)
   }
 
-  // What must be true.
+  // Checks.
 
-  /** Of courses in which all the while everyone could be reached in some way. */
+  /** Applies to scenarios in which every member stayed reachable by some path. */
   private checkNobodyWronged(): void {
     const { cluster, course, size } = this
     const members = (size * TROUBLE_MS) / 1000

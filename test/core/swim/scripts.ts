@@ -1,4 +1,4 @@
-// The main rules, each as a short play. transcripts/ has what is said in them.
+// One script per main SWIM rule. The expected output is in transcripts/.
 
 import { clusterId } from '../../../src/model/ids.ts'
 import { Dialogue } from './dialogue.ts'

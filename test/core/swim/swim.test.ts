@@ -7,7 +7,7 @@ import { runSwim } from './run.ts'
 
 const SEEDS = seedCount(72)
 
-test('no ghost, nobody wronged, nobody missed; and when the trouble ends all know who is there', () => {
+test('no phantom members, false deaths or missed failures, and membership converges after faults', () => {
   const detected: number[] = []
   let [suspicions, deaths] = [0, 0]
   for (let seed = 1; seed <= SEEDS; seed++) {

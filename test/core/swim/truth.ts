@@ -1,9 +1,9 @@
-// What the judge of a cluster knows beside it, and holds every member to. It shares nothing with what it judges but the words.
+// Checks each SWIM member against the cluster's actual state, independently of the implementation.
 
 import type { SwimEvent } from '../../../src/core/swim/types.ts'
 import type { Update } from '../../../src/model/swim.ts'
 
-/** Of one node's life. */
+/** Identifies one start of a node. */
 function lifeOf({ node, boot, nonce }: { node: string; boot: number; nonce: number }): string {
   return `${node}/${boot}/${nonce}`
 }
@@ -11,7 +11,7 @@ function lifeOf({ node, boot, nonce }: { node: string; boot: number; nonce: numb
 export class Truth {
   readonly violations: string[] = []
   private readonly say: (line: string) => void
-  /** The greatest incarnation that each life has given itself. */
+  /** The highest incarnation announced by each start of a node. */
   private readonly raised = new Map<string, number>()
 
   constructor(say: (line: string) => void) {
@@ -28,7 +28,7 @@ export class Truth {
     this.raised.set(lifeOf(member), member.incarnation)
   }
 
-  /** Somebody sends this. */
+  /** Called for what a member sends. */
   sent(by: string, { member }: Update): void {
     const raised = this.raised.get(lifeOf(member))
     if (raised === undefined) return this.violation(`${by} speaks of a life that never was`)
@@ -40,7 +40,7 @@ export class Truth {
   }
 }
 
-/** What one observer in one life has seen of the others. */
+/** One process's observations of the other members. */
 export class Observed {
   private readonly truth: Truth
   private readonly name: string

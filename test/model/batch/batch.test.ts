@@ -95,7 +95,7 @@ function same(read: readonly StoredRecord[], given: readonly Given[], offset: nu
 }
 
 describe('a batch of records', () => {
-  it('is what a broker takes, and is read as it was written, wherever it is placed', () => {
+  it('is accepted by a broker and round-trips at any position', () => {
     fc.assert(
       fc.property(records, fc.maxSafeNat(), fc.nat(0x7fff_ffff), (given, offset, segment) => {
         const batch = build(given, { producerId: 9, producerEpoch: 3, baseSequence: 77 })
@@ -120,7 +120,7 @@ describe('a batch of records', () => {
     assert.deepEqual([producerId(batch), producerEpoch(batch), baseSequence(batch)], [-1, -1, -1])
   })
 
-  it('has the size that its builder told at every moment', () => {
+  it('has the size that its builder reported at every step', () => {
     fc.assert(
       fc.property(records, (given) => {
         for (let count = 1; count <= given.length; count++) {
@@ -269,7 +269,7 @@ describe('damaged bytes', () => {
     assert.throws(() => readRecords(batch), { code: 'DECODE_FAILED' })
   })
 
-  it('change the checksum, wherever they are behind it', () => {
+  it('change the checksum at any position after the checksum field', () => {
     fc.assert(
       fc.property(records, fc.nat(), fc.integer({ min: 1, max: 255 }), (given, at, change) => {
         const batch = build(given)

@@ -28,7 +28,7 @@ function boastful(): Uint8Array {
   return b
 }
 
-describe('what a broker refuses of a batch', () => {
+describe('batches that a broker refuses', () => {
   it('nothing, when it is good', () => {
     assert.equal(batchFault(batch(), LIMIT), undefined)
     assert.equal(batchFault(batch(), batch().length), undefined)

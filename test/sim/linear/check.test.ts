@@ -63,7 +63,7 @@ function accepted(history: History): void {
   assert.ok(verdict.ok, verdict.ok ? '' : verdict.explanation)
 }
 
-test('whatever order there was, the overlapping history is accepted', () => {
+test('a history made by overlapping any valid order is accepted', () => {
   fc.assert(
     fc.property(fc.array(anyIntent(30, 10), { maxLength: 50 }), (intents) => {
       accepted(historyOf(intents))
@@ -72,7 +72,7 @@ test('whatever order there was, the overlapping history is accepted', () => {
   )
 })
 
-test('short histories are judged as trying every order judges them', () => {
+test('verdicts on short histories match a brute-force search', () => {
   let ordered = 0
   let total = 0
   const intents = fc.array(anyIntent(25, 20), { minLength: 2, maxLength: 7 })
@@ -122,7 +122,7 @@ function mutated(
   return withProcesses(attempts)
 }
 
-/** Histories in which all was answered, long before what a test puts behind them. */
+/** Histories that complete long before any operations a test appends. */
 const anyHistory = fc.array(anyIntent(15, 0), { maxLength: 30 }).map(play)
 
 /** The topic is made if it is not there, so that there is one to be wrong about. */
@@ -226,7 +226,7 @@ test('a process does one thing after another, even within a millisecond', () => 
   accepted([create, { ...look, process: 'b' }])
 })
 
-test('what ended in the millisecond in which another began may have overlapped it', () => {
+test('operations that end and start in the same millisecond may overlap', () => {
   const create = { name: NAME, process: 'a', callMs: 0, returnMs: 5, operation: CREATE }
   const look = { name: NAME, process: 'b', callMs: 5, returnMs: 9, operation: DESCRIBE }
   accepted([
@@ -235,7 +235,7 @@ test('what ended in the millisecond in which another began may have overlapped i
   ])
 })
 
-test('an id that was left behind never comes back, whoever may have made the topic anew', () => {
+test('an old topic id never reappears, whichever client recreates the topic', () => {
   const deleted = inTurn(
     [],
     [CREATE, { kind: 'created', topicId: 't' }],
@@ -272,7 +272,7 @@ test('topics of different names do not explain one another', () => {
   refused([...absent, ...other])
 })
 
-test('an attempt that was refused says nothing', () => {
+test('a refused attempt adds no constraint', () => {
   accepted(
     inTurn([], [DELETE, { kind: 'refused' }], [CREATE, { kind: 'refused' }], [DESCRIBE, ABSENT]),
   )
@@ -284,7 +284,7 @@ test('ten processes and two hundred operations, some of them unanswered, are jud
   for (const tangled of fc.sample(intents, { numRuns: 20, seed: 1 })) accepted(historyOf(tangled))
 })
 
-test('a search that takes too long says that it does not know, and that is no success', () => {
+test('a search that exceeds its limit is inconclusive, not a pass', () => {
   const intents = fc.sample(anyIntent(45, 20), { numRuns: 200, seed: 1 })
   const verdict = checkLinearizable(historyOf(intents), 50)
   assert.ok(!verdict.ok && verdict.undecided)

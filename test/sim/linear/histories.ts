@@ -1,5 +1,5 @@
-// Histories for tests: made by the model one operation after another, then spread over time so that they overlap; and
-// an exhaustive search for an order, the checker's own judge.
+// Generates concurrent histories by overlapping the operations of a sequential model run. Also
+// provides a brute-force search that validates the linearizability checker.
 
 import fc from 'fast-check'
 import { answered, INITIAL_STATE, type State, unanswered } from '../../../src/sim/linear/model.ts'
@@ -50,7 +50,7 @@ const anyOperation: fc.Arbitrary<Operation> = fc.oneof(
   { weight: 4, arbitrary: fc.constant({ kind: 'describe' as const }) },
 )
 
-/** What a workload does whose every change can be told from every other. */
+/** A workload in which every change is distinguishable. */
 export const distinctOperation: fc.Arbitrary<Operation> = fc
   .tuple(anyOperation, fc.integer({ min: 1000, max: 1_000_000_000 }))
   .map(([operation, unique]) => {
@@ -108,7 +108,7 @@ function answersOf(state: State, operation: Operation, freshId: string): Outcome
 
 export interface Played {
   readonly history: History
-  /** What it leads to. */
+  /** The resulting state. */
   readonly state: State
 }
 

@@ -12,7 +12,7 @@ import { anyIntent, NAME } from './histories.ts'
 
 // The model and the metadata machine were written apart. Here they are asked the same.
 
-test('what the metadata machine answers, one command after another, is what the model allows', () => {
+test('sequential results of the metadata state machine conform to the model', () => {
   const seen = new Set<string>()
   fc.assert(
     fc.property(fc.array(anyIntent(0, 0), { maxLength: 30 }), (intents) => {

@@ -10,7 +10,7 @@ function entry(entryNumber: number): Parameters<TailCache['push']>[0] {
   return { ...spot, highWatermark: 0, leastKeyHash: 0, greatestKeyHash: 1, batch }
 }
 
-test('segments that come and go below the limit leave nothing behind in the budget', () => {
+test('segments added and removed below the limit do not leak budget', () => {
   const budget = new CacheBudget(1024 * 1024)
   const stays = new TailCache(budget, 0)
   stays.push(entry(0))

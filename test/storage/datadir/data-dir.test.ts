@@ -159,7 +159,7 @@ test('a node.json restored from an earlier start is refused', async () => {
   await refuses(open(disk), 'DATA_DIR_MISMATCH', /node.json restored/)
 })
 
-test('a newer format and a damaged node.json are told apart', async () => {
+test('a newer format is distinguished from a damaged node.json', async () => {
   const disk = simDisk().mount()
   await (await start(disk)).close()
   const text = fromUtf8(await readWhole(disk, 'node.json'))
@@ -183,7 +183,7 @@ test('a newer format and a damaged node.json are told apart', async () => {
   await (await start(disk)).close()
 })
 
-test('a disk that cannot be written is named as what is unusable', async () => {
+test('an unwritable disk is reported as the cause', async () => {
   const disk = simDisk().mount()
   for (const fault of ['read-only', 'denied'] as const) {
     const broken: Disk = Object.assign(Object.create(disk) as Disk, {
@@ -274,7 +274,7 @@ test('the newest start of each node that was met is remembered over restarts', a
   await second.close()
 })
 
-test('only news is written, and what came while a write was under way goes with the next', async () => {
+test('only changes are written, and changes during a write go into the next one', async () => {
   const sim = simDisk({ trace: true })
   const dir = await start(sim.mount())
   const writes = (): number => sim.trace.filter(({ kind }) => kind === 'rename').length
@@ -304,7 +304,7 @@ test('writes of node.json that are asked for at once do not overtake one another
   }
 })
 
-test('those that were met longest ago are forgotten when there are too many', async () => {
+test('the least recently seen peers are evicted at the limit', async () => {
   const disk = simDisk().mount()
   const dir = await start(disk)
   const all = Array.from({ length: 4097 }, (_, i) => peer(i))
@@ -351,7 +351,7 @@ test('a directory that was refused as an older copy does not start again, and sa
   assert.equal(fromUtf8(await readWhole(disk, 'node.json')), before)
 })
 
-test('a crash at each operation of a start and of what it remembers loses nothing that was kept, and bricks nothing', async () => {
+test('a crash at any operation while starting or saving peers loses no durable state and allows a restart', async () => {
   for (let operation = 1; ; operation++) {
     const sim = simDisk({ seed: operation })
     const first = await start(sim.mount())
@@ -378,7 +378,7 @@ test('a crash at each operation of a start and of what it remembers loses nothin
         const met = dir.met(node)
         assert.ok(met !== undefined && met.bootCount >= one.bootCount, `operation ${operation}`)
       }
-      // What a peer can have met is in the past.
+      // Every start that a peer may have seen must be in the history.
       for (const one of [...before, ...(told ?? [])]) assert.ok(isInBootHistory(one, dir.starts))
       continue
     }
@@ -392,7 +392,7 @@ test('a crash at each operation of a start and of what it remembers loses nothin
   }
 })
 
-test('a crash at each operation of being refused leaves a directory that starts, or one that says that it was', async () => {
+test('a crash while recording a refusal leaves a directory that starts or reports the refusal', async () => {
   for (let operation = 1; ; operation++) {
     const sim = simDisk({ seed: operation })
     await (await start(sim.mount())).close()

@@ -79,7 +79,7 @@ test('where the others are is kept, the last of it, and written only when it has
   assert.deepEqual((await reopened(again, sim.mount())).peers, [])
 })
 
-test('where the others are is written when it is said again, if the disk was full the first time', async () => {
+test('peer addresses that could not be saved on a full disk are saved when next reported', async () => {
   const sim = simDisk()
   const first = await open(sim.mount())
   const peers = [{ host: 'b', port: 2932 }]

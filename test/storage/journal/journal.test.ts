@@ -29,7 +29,7 @@ function open(disk: Disk, boot: number, mayHoldNothing: boolean = false): Promis
   })
 }
 
-/** What a shard has come to: the numbers of its records, whether by snapshot or one by one. */
+/** A shard's record numbers, recovered from its snapshot and log. */
 function contents(journal: Journal, shard: number): number[] {
   const found = journal.recovered.get(shard)
   const snapshot = found?.snapshot === undefined ? [] : numbers(fromUtf8(found.snapshot))
@@ -81,7 +81,7 @@ function stateOf(truth: Truth, shard: number): Uint8Array {
   return utf8(mine.join(','))
 }
 
-/** Compares what a journal recovered with the truth, and makes it the truth. */
+/** Compares the recovered journal with the model, then updates the model to match. */
 function compare(journal: Journal, truth: Truth): void {
   const found = new Map<number, number>()
   for (let shard = 0; shard < SHARDS; shard++) {
@@ -100,7 +100,7 @@ function compare(journal: Journal, truth: Truth): void {
   truth.acked = found.size
 }
 
-test('records and snapshots come back, each shard its own, over many starts', async () => {
+test('each shard recovers its own records and snapshots across many restarts', async () => {
   const sim = simDisk({ seed: 1 })
   const truth: Truth = { shards: [], acked: 0 }
   const chance = prng(1)
@@ -133,7 +133,7 @@ test('snapshots free the log: it takes a bounded number of files', async () => {
 })
 
 for (const keepUnsynced of [true, false, 'some'] as const) {
-  test(`whatever operation it crashes at (unsynced kept: ${keepUnsynced}), what was synced comes back and nothing else`, async () => {
+  test(`a crash at any operation (unsynced kept: ${keepUnsynced}) keeps synced records and invents none`, async () => {
     for (let operation = 1; ; operation += 1 + (operation % 3)) {
       const sim = simDisk({ seed: operation })
       const truth: Truth = { shards: [], acked: 0 }
@@ -150,7 +150,7 @@ for (const keepUnsynced of [true, false, 'some'] as const) {
   })
 }
 
-test('a recovery that crashes is repeated and finds the same, and what it makes is not lost later', async () => {
+test('a crashed recovery can be repeated with the same result, and its output is durable', async () => {
   for (let seed = 1; seed <= seedCount(150); seed++) {
     const sim = simDisk({ seed })
     const truth: Truth = { shards: [], acked: 0 }
@@ -202,7 +202,7 @@ test('damage is reported, never skipped: in a snapshot, in what was carried, in 
   await assert.rejects(open(disk, 4), isDamage)
 })
 
-/** Flips a bit of the first record behind the header in the file that has any. */
+/** Flips a bit in the first record after the header, in the file that has records. */
 async function spoil(disk: Disk, names: readonly string[]): Promise<void> {
   for (const name of names) {
     const path = `journal/${name}`

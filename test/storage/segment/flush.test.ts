@@ -35,7 +35,7 @@ test('an empty segment has no file; the first flush makes it and syncs its direc
   await r.engine.close()
 })
 
-test('what is above the high watermark is not written, and holds the WAL', async () => {
+test('entries above the high watermark are not flushed, and pin the WAL', async () => {
   const r = rig(simDisk().mount())
   const segment = r.engine.create(KEY, LISTENER)
   const model = new Model()
@@ -50,7 +50,7 @@ test('what is above the high watermark is not written, and holds the WAL', async
   await r.engine.close()
 })
 
-test('what nothing becomes of for long is written all the same, so that it does not hold the WAL, and is not served', async () => {
+test('long-uncommitted entries are flushed to release the WAL, but are not served', async () => {
   const r = rig(simDisk().mount())
   const segment = r.engine.create(KEY, LISTENER)
   const model = new Model()
@@ -69,7 +69,7 @@ test('what nothing becomes of for long is written all the same, so that it does 
   await pass(2000)
   await until(() => r.wal.released === r.wal.nextLsn)
   assert.deepEqual(plain(await segment.read(0, 0, 1 << 20)), plain(model.read(0, 0, 1 << 20, 4)))
-  // Its outcome is that it goes on: again only what is committed is written.
+  // Once the segment resumes, only committed entries are flushed again.
   segment.advance(10)
   segment.append(model.make(0, 2000))
   r.wal.sync()
@@ -225,7 +225,7 @@ test('a file that hangs does not keep the others from being written', async () =
   await r.engine.close()
 })
 
-test('a segment that is dropped lets go of memory and WAL, in the middle of a write too', async () => {
+test('dropping a segment releases its memory and WAL, even during a write', async () => {
   const disk = simDisk({ trace: true })
   const r = rig(disk.mount())
   const segment = r.engine.create(KEY, LISTENER)
@@ -242,7 +242,7 @@ test('a segment that is dropped lets go of memory and WAL, in the middle of a wr
   await r.engine.close()
 })
 
-test('a seal drops what is above it, writes the rest and lets the WAL go', async () => {
+test('a seal drops later entries, flushes the rest and releases the WAL', async () => {
   const disk = simDisk({ trace: true })
   const r = rig(disk.mount())
   const segment = r.engine.create(KEY, LISTENER)
@@ -257,7 +257,7 @@ test('a seal drops what is above it, writes the rest and lets the WAL go', async
   await r.engine.close()
 })
 
-test('the budget is kept by dropping what was written first, and only what was written', () => {
+test('the cache stays within budget by evicting only flushed entries, oldest first', () => {
   const budget = new CacheBudget(1000)
   const order: string[] = []
   const tail = (name: string, entries: number): Evictable => {

@@ -60,7 +60,7 @@ function blocksOf(
   return { blocks, pieces: all }
 }
 
-test('what the index finds by offset, time and entry number is what a linear search finds', () => {
+test('index lookups by offset, time and entry number match a linear search', () => {
   fc.assert(
     fc.property(
       fc.array(fc.array(pieceOf, { minLength: 1, maxLength: 8 }), { minLength: 1, maxLength: 20 }),

@@ -89,7 +89,7 @@ const LOOKED_UP_WHILE_WRITTEN: Step[] = [
   { do: 'time', partition: 3, timestamp: 0 },
 ]
 
-test('whatever is appended, committed, flushed and evicted: reads give what the model gives', async () => {
+test('reads match the model after any appends, commits, flushes and evictions', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 80 }), async (steps) => {
       // A cache that holds hardly more than what is unflushed: most reads come from the file.

@@ -118,7 +118,7 @@ test('the last block, not yet synced, may end at any byte: the WAL fills it up a
   }
 })
 
-test('a recovery whose sync fails is over, be it of the index: it may tell of blocks that others have replaced', async () => {
+test('any failed sync aborts recovery, even of the index, which may refer to replaced blocks', async () => {
   for (const extension of ['log', 'index']) {
     const sim = simDisk()
     const model = await written(sim.mount(), 2)
@@ -128,7 +128,7 @@ test('a recovery whose sync fails is over, be it of the index: it may tell of bl
   }
 })
 
-test('a synced block that is cut short is damage, and is said to be', async () => {
+test('a truncated synced block is reported as damage', async () => {
   const sim = simDisk()
   const disk = sim.mount()
   const model = await written(disk, 2)
@@ -172,7 +172,7 @@ test('a bit flipped anywhere: the right entries or an error, never wrong ones', 
     }
     const seen = await inspectSegment(disk, LOG, { digest: false })
     assert.ok(seen.fault !== undefined, `nothing noticed at byte ${byte}`)
-    // What the header page says the blocks say as well.
+    // The blocks duplicate the information in the header page.
     assert.ok(refused || segment.end === model.entries.length, `byte ${byte}`)
     await r.engine.close()
     sim.flipBit(LOG, byte, bit)

@@ -54,7 +54,7 @@ test('the tail of a fenced segment goes into its file, so that it does not hold 
   await r.engine.close()
 })
 
-test('it goes there in its own time, what was durable before the fence and what is after', async () => {
+test('the tail is eventually flushed, whether it became durable before or after the fence', async () => {
   for (const durableBefore of [true, false]) {
     const r = rig(simDisk().mount())
     const segment = r.engine.create(KEY, LISTENER)
@@ -237,7 +237,7 @@ test('a cut that meets a full disk leaves the segment as it was, and is done whe
         await assert.rejects(segment.seal(5), { code: 'STORAGE_FULL' }, note)
         assert.deepEqual([segment.sealed, segment.endEntry], [false, undefined], note)
         assert.deepEqual([segment.end, segment.highWatermark], [25, 3], note)
-        // Where nothing of the file has changed it is read; where it has, nobody takes it for damaged.
+        // Unchanged parts of the file are readable, and changed parts are not reported as damage.
         if (path === LOG) await assert.rejects(scanAll(segment), { code: 'STORAGE_FULL' }, note)
         else assert.deepEqual(plain(await scanAll(segment)), plain(model.entries), note)
         await assert.rejects(segment.digest(), { code: 'NOT_READY' }, note)
@@ -276,7 +276,7 @@ test('a cut that a full disk has interrupted is done by the next start', async (
   }
 })
 
-test('a seal that is tried again takes no more of the room that the log keeps for other records', async () => {
+test('a retried seal uses no more of the reserved log space', async () => {
   const disk = simDisk()
   const written: number[] = []
   const r = rig(disk.mount(), {}, async (kind) => void written.push(kind))
@@ -291,7 +291,7 @@ test('a seal that is tried again takes no more of the room that the log keeps fo
   await r.engine.close()
 })
 
-test('what a cut cannot read stops nobody, and the seal may be tried again', async () => {
+test('a read error during truncation is not fatal, and the seal can be retried', async () => {
   const { disk, r, segment, model } = await uncut(7)
   disk.fail({ operation: 'read', path: LOG, fault: 'io' })
   await assert.rejects(segment.seal(5), { code: 'DAMAGED' })
@@ -302,7 +302,7 @@ test('what a cut cannot read stops nobody, and the seal may be tried again', asy
   await r.engine.close()
 })
 
-test('a segment that is sealed above what is here is incomplete, serves what there is, and takes copies up to its end', async () => {
+test('a segment sealed past its local end is incomplete, serves its entries and accepts the missing ones', async () => {
   const r = rig(simDisk().mount())
   const segment = r.engine.create(KEY, LISTENER)
   const model = filled(12)
@@ -322,7 +322,7 @@ test('a segment that is sealed above what is here is incomplete, serves what the
   await r.engine.close()
 })
 
-test('copies that do not go on where the segment ends are refused, all of them', async () => {
+test('copied entries that do not start at the segment end are all refused', async () => {
   const r = rig(simDisk().mount())
   const segment = r.engine.create(KEY, LISTENER)
   const model = filled(12)
@@ -352,7 +352,7 @@ test('an open segment that is not fenced takes no copies', async () => {
   await r.engine.close()
 })
 
-test('entries in entry order come from memory as many as fit, whether durable or not, and not from where it does not reach', async () => {
+test('reads by entry number return as many cached entries as fit, durable or not, and no uncached ones', async () => {
   const r = rig(simDisk().mount(), { cacheBytes: 8 * 1024, unflushedBytesMax: 6 * 1024 })
   const segment = r.engine.create(KEY, LISTENER)
   const model = filled(40)
@@ -444,7 +444,7 @@ test('a digest reads the file though memory has it all: a bit flipped anywhere i
   }
 })
 
-test('who waits for a flush of entries that a seal then drops is let go', async () => {
+test('flush waiters are released when a seal drops their entries', async () => {
   const disk = simDisk()
   const r = rig(disk.mount())
   const segment = r.engine.create(KEY, LISTENER)

@@ -1,5 +1,5 @@
-// A segment engine over a simulated disk and a WAL that only numbers: what a test says is synced, is. Beside it the
-// model: every entry that was appended, in order, and the plainest way to answer a read from it.
+// Test harness: a segment engine on a simulated disk, a fake WAL whose syncs the test controls, and
+// a reference model that answers reads from a list of all appended entries.
 
 import { putI64, putU32 } from '../../../src/base/bytes.ts'
 import { maxTimestamp, placeBatch, setBatchCrc } from '../../../src/model/batch/header.ts'

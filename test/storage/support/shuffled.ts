@@ -14,7 +14,7 @@ export function shuffled(seed: number): (run: () => void) => void {
     if (waiting.length > 0) soon()
     else started = false
   }
-  /** Late enough for what the last ones led to to be waiting, too. */
+  /** Wait long enough for follow-up operations to be queued too. */
   const soon = (): void => {
     started = true
     queueMicrotask(() => queueMicrotask(someOf))

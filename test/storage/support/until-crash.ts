@@ -8,8 +8,8 @@ export const KILL: Crash = { keepUnsynced: true }
 export const CUT: Crash = { keepUnsynced: 'some' }
 
 /**
- * What `run` resolves to, or undefined when the disk crashed at `operation`. The disk has crashed either way when this
- * resolves: a run that ended earlier is crashed behind its end.
+ * Returns the result of `run`, or undefined if the disk crashed at `operation`. If `run` finishes
+ * first, the disk is crashed afterwards.
  */
 export async function untilCrash<T>(
   sim: SimDisk,

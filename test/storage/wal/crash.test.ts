@@ -15,7 +15,7 @@ import {
 } from '../support/logs.ts'
 import { CUT, KILL, untilCrash } from '../support/until-crash.ts'
 
-// What the world outside the log knows, and what the log must agree with after every crash.
+// The model that the log must match after every crash.
 interface Truth {
   /** Records below it were acknowledged. */
   acknowledged: number
@@ -81,7 +81,7 @@ async function lifeAndDeath(seed: number): Promise<void> {
   await reopen(w, truth, `seed ${seed} end`)
 }
 
-test('any part of the last group may survive: all that was acknowledged is there, nothing else comes back, and it is no damage', async () => {
+test('a torn last group is not damage: acknowledged records survive and no spurious ones appear', async () => {
   for (let seed = 1; seed <= seedCount(400); seed++) await lifeAndDeath(seed)
 })
 

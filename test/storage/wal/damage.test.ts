@@ -17,7 +17,7 @@ import {
 } from '../support/logs.ts'
 import { settle } from '../support/ports.ts'
 
-/** A log of three files, closed, so that a mark stands behind its last group. */
+/** A closed log of three files, with a mark after its last group. */
 async function written(): Promise<{ w: World; end: number }> {
   const w = world()
   const log = await openLog(w)
@@ -104,7 +104,7 @@ test('wherever bits flip, a record comes back as it was or is reported lost', as
     for (const [lsn, payload] of records) assert.deepEqual(payload, payloadOf(lsn))
     for (let lsn = 1; lsn < end; lsn++) {
       const lost = found.lost.some((s) => lsn >= s.fromLsn && lsn < (s.endLsn ?? end))
-      // Behind S* the last group cannot be told from one that was torn.
+      // After S*, a damaged last group is indistinguishable from a torn write.
       assert.ok(records.has(lsn) || lost || lsn >= found.endLsn, `round ${round}, record ${lsn}`)
       assert.ok(lsn >= end - 6 || records.has(lsn) || lost, `round ${round}, record ${lsn}`)
     }
@@ -145,7 +145,7 @@ test('a file that is missing or without a header is damage, whichever it is', as
   }
 })
 
-test('a file that was cut off anywhere is damage, and what is missing is told', async () => {
+test('a file truncated at any point counts as damage, and the missing part is reported', async () => {
   const { w, end } = await written()
   const whole = w.disk.snapshot()
   for (const path of w.disk.paths()) {

@@ -30,7 +30,7 @@ async function open(w: World): Promise<DataWal> {
   return beginDataWal(await recover(w), beginOptions(w))
 }
 
-test('each segment of a group is told once how far it is durable, in order of its first LSN', async () => {
+test('each segment in a group gets one durability notification, ordered by its first LSN', async () => {
   const w = world()
   const wal = await open(w)
   const seen: string[] = []
@@ -48,7 +48,7 @@ test('each segment of a group is told once how far it is durable, in order of it
   await wal.close()
 })
 
-test('nobody hears of an entry whose write failed', async () => {
+test('an entry whose write failed is never acknowledged', async () => {
   const w = world()
   const wal = await open(w)
   await settle()
@@ -110,7 +110,7 @@ test('a seal has room when entries have none', async () => {
   assert.deepEqual(ends, [{ key, end: next }])
 })
 
-test('who was refused room hears of it when the queue has left, not only when a file comes free', async () => {
+test('a writer refused space is notified when the queue drains, not only when a file is freed', async () => {
   const w = world()
   let told = 0
   const wal = await beginDataWal(await recover(w), {
@@ -126,7 +126,7 @@ test('who was refused room hears of it when the queue has left, not only when a 
   assert.ok(told > 0)
 })
 
-test('how long a write and sync has been under way is told, from its beginning to its end', async () => {
+test('the elapsed time of a write and sync is reported throughout', async () => {
   const w = world()
   const wal = await open(w)
   await settle()
@@ -140,7 +140,7 @@ test('how long a write and sync has been under way is told, from its beginning t
   const first = wal.sync()
   await settle()
   w.clock.advance(300)
-  // What comes meanwhile waits for the same disk, and begins no new count.
+  // An append during the write does not restart the elapsed time.
   wal.append(to, entry(1))
   const second = wal.sync()
   w.clock.advance(400)

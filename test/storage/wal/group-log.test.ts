@@ -54,7 +54,7 @@ test('no byte of a group is written before the sync of the one before it returne
   assert.deepEqual(w.failures, [])
 })
 
-test('what was synced is found again, with its numbers', async () => {
+test('synced records are recovered with their numbers', async () => {
   const w = world()
   const log = await openLog(w)
   for (let i = 1; i <= 400; i++) assert.equal(log.append(KIND, payloadOf(i)), i)
@@ -107,7 +107,7 @@ test('no mark is written while groups follow one another', async () => {
   await log.close()
 })
 
-test('behind a mark damage to the last group is known, after a power cut too', async () => {
+test('a mark makes damage to the last group detectable, even after a power cut', async () => {
   const w = world()
   const log = await openLog(w)
   await settle()
@@ -154,7 +154,7 @@ test('a mark that could not be written is final too', async () => {
   assert.equal(w.failures.length, 1)
 })
 
-test('a group waits for the mark that is being written, in whose place it goes', async () => {
+test('a group waits for the in-flight write of the mark that it replaces', async () => {
   const w = world()
   const log = await openLog(w)
   log.append(KIND, payloadOf(1))

@@ -59,7 +59,7 @@ test('space for the next file is taken a little at a time, each synced before th
   await log.close()
 })
 
-test('an idle log tells its floor with a mark before it lets files go', async () => {
+test('an idle log records its floor in a mark before releasing files', async () => {
   const w = world()
   const log = await openLog(w)
   await fill(log, 3)
@@ -96,7 +96,7 @@ test('the next group does not overwrite the mark that records the floor', async 
   assert.equal(group.position, (mark.position ?? 0) + GROUP_BYTES)
 })
 
-test('what an earlier use left in a file never comes back', async () => {
+test('stale records in a recycled file are never recovered', async () => {
   const w = world()
   const log = await openLog(w)
   await fill(log, 3)
@@ -139,7 +139,7 @@ test('with no space for another file records keep their numbers and wait, and go
   for (let lsn = before; lsn < before + 100; lsn++) assert.ok(records.has(lsn))
 })
 
-test('with no space, nobody waits for a log whose owner stops, and all that was synced is there', async () => {
+test('stopping a log on a full disk leaves no waiters and keeps all synced data', async () => {
   const w = world()
   const log = await openLog(w)
   await settle()

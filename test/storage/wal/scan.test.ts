@@ -40,7 +40,7 @@ test('no payload makes the search for the next group long', () => {
   assert.ok(user < 5_000_000, `${user} µs`)
 })
 
-test('what was not written yet of a file is passed over: nothing can be in zeros', () => {
+test('the scan skips the unwritten, zeroed part of a file', () => {
   const bytes = new Uint8Array(64 * MIB)
   const group = { group: 1, syncedLsn: 0, floorLsn: 1, records: 0 }
   putGroup(bytes, RECORDS_AT, 1, group, HEADER.salt)

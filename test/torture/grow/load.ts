@@ -1,6 +1,5 @@
-// Clients that make, look at and delete topics without a pause, each with names of its own, and now and then a name that two
-// of them want at once. None of it may fail: there is always a majority of the brokers, and so each call has an answer
-// within its deadline.
+// Clients that continuously create, describe and delete topics, sometimes competing for a name. A
+// majority of brokers is always up, so every call must be answered within its deadline.
 
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { EastGuard } from '../../../src/index.ts'
@@ -11,7 +10,7 @@ const THINK_MS = 20
 /** Every so many rounds a name is wanted by two. */
 const RACE_EVERY = 5
 
-/** What a phase of the run has seen. */
+/** Statistics for one phase of the run. */
 export interface Tally {
   calls: number
   readonly latenciesMs: number[]
@@ -19,7 +18,7 @@ export interface Tally {
 
 export class Load {
   readonly violations: string[] = []
-  /** Those that must be there. */
+  /** Topics that must exist. */
   readonly kept: Set<string> = new Set()
   tally: Tally = { calls: 0, latenciesMs: [] }
   private readonly working: Promise<void>[] = []

@@ -1,5 +1,5 @@
-// Three brokers become five and three again, while clients ask for metadata without a pause. No call may fail, and after each
-// change what is held and led must be even, within a fifth, before a minute has passed.
+// Grows a cluster from three brokers to five and back under metadata load. No call may fail, and
+// replicas and leaders must be balanced to within 20% inside a minute of each change.
 //
 //   brokers   3 ──── add two ──── 5 ──── drain and remove both ──── 3
 //   load      ├────────────────────────────────────────────────────┤ then every topic is looked for, at every broker
@@ -13,7 +13,7 @@ import { Load } from './load.ts'
 const WORKERS = 4
 const EVEN_WITHIN = 0.2
 const EVEN_MS = 60_000
-/** Of a longer wait, so that how much too long it took is told as well. */
+/** Wait longer than the bound, so that the overrun can be reported. */
 const PATIENCE_MS = 180_000
 const BASE = 3
 const ADDED = 2
@@ -60,7 +60,7 @@ class Run {
   async round(): Promise<void> {
     const { cluster, load } = this
     for (let i = 0; i < ADDED; i++) await cluster.add()
-    // First to those that will go.
+    // Connect first to the brokers that will be removed.
     load.add(cluster.seeds.toReversed())
     await this.even('five brokers', BASE + ADDED)
     await this.shrink()
@@ -85,7 +85,7 @@ class Run {
     await Promise.all(leaving.map((broker) => broker.ended()))
   }
 
-  /** Until it is even as each of the brokers sees it, which is told with what the clients have met meanwhile. */
+  /** Waits until every broker sees a balanced cluster, and reports it with the client results. */
   async even(what: string, members: number): Promise<void> {
     const { cluster, load } = this
     const began = performance.now()

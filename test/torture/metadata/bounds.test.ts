@@ -8,7 +8,7 @@ function creation(beganMs: number, endedMs: number, code?: string): Creation {
   return { name: `t-${beganMs}`, beganMs, endedMs, code }
 }
 
-/** What is said against these creations when something happened at 1000. */
+/** The violations reported for these creations, given a fault at time 1000. */
 function judged(kind: Kind, creations: Creation[], starvedMs: number = 0): string {
   const keeper = new Keeper('t', 'nowhere')
   keeper.creations = creations
@@ -31,7 +31,7 @@ test('a creation that fails ends no gap, but the last one shows how long it was'
   assert.match(judged('kill', [...failing, creation(4000, 5500, 'TIMEOUT')]), /for 3500 ms/)
 })
 
-test('while another stops in peace no creation fails or takes longer than a second', () => {
+test('during a graceful stop of another broker, no creation fails or takes over a second', () => {
   assert.equal(judged('stop', [creation(1000, 1900)]), '')
   assert.match(judged('stop', [creation(1000, 2100)]), /t-1000 took 1100 ms/)
   assert.match(judged('stop', [creation(1000, 1100, 'METADATA_UNAVAILABLE')]), /METADATA_UNAVAIL/)

@@ -1,8 +1,8 @@
-// How long creations may be held up at brokers that live, and how long they were. Bounds are widened by what the machine took
-// from the brokers meanwhile (waits.ts); both are told.
+// Measures and bounds topic creation delays on live brokers. Bounds are extended by CPU starvation
+// time (waits.ts), which is also reported.
 //
-//   kill, pause   between two creations that succeed: GAP_MS
-//   stop          whoever stops hands over first: no creation fails, none takes longer than CREATE_MS
+//   kill, pause   at most GAP_MS between successful creations
+//   stop          leadership is transferred first: no creation fails or exceeds CREATE_MS
 
 import type { Kind } from './faults.ts'
 import type { Keeper } from './keeper.ts'
@@ -13,7 +13,7 @@ const CREATE_MS = 1000
 
 interface Found {
   readonly ms: number
-  /** Of it, for a processor. */
+  /** The part of that time spent waiting for a CPU. */
   readonly starvedMs: number
 }
 
@@ -26,7 +26,7 @@ export class Bounds {
     this.waits = waits
   }
 
-  /** Those at brokers that lived through it; what was found, as the end of a line. */
+  /** Checks creations on the surviving brokers and returns a summary. */
   judge(kind: Kind, keepers: readonly Keeper[], sinceMs: number): string {
     if (keepers.length === 0) return ''
     const gaps = keepers.map((keeper) => {

@@ -1,5 +1,5 @@
-// What happens to a cluster in a round. Each kind takes a cluster that is well and leaves it with all brokers ready; what
-// must go on meanwhile, and what must not, is proved in between.
+// Faults for the metadata scenario. Each starts from a healthy cluster, checks which operations
+// work during the fault, and ends with all brokers ready.
 
 import type { Prng } from '../../../src/base/prng.ts'
 import { EastGuard, EastGuardError } from '../../../src/index.ts'
@@ -37,7 +37,7 @@ const BRIEF_ALONE_MS = 800
 /** A little of the service's own deadline, so that it is the caller's that runs out; and more than it. */
 const DEADLINES_MS = [2500, 11_000] as const
 const BRIEF_DEADLINE_MS = 1500
-/** This machine may be busy: what the deadline says is not exact. */
+/** Slack on deadlines, for a busy machine. */
 const LATE_MS = 1500
 /** Between the starts of two brokers, at most. */
 const APART_MS = 2000
@@ -154,7 +154,7 @@ async function again(cluster: LocalCluster, broker: LocalBroker): Promise<void> 
 
 type Some = readonly [LocalBroker, LocalBroker, LocalBroker]
 
-/** In any order, all different; `first` by number, if it is said. */
+/** Picks distinct brokers at random, starting with number `first` if given. */
 function pick(brokers: readonly LocalBroker[], random: Prng, first?: number): Some {
   const at = first ?? random.below(brokers.length)
   const turn = random.below(2) === 0 ? 1 : brokers.length - 1

@@ -1,6 +1,5 @@
-// Topics that are made and never deleted, one after another at one broker: each whose creation was answered must be there
-// ever after, at every broker, under the id that was told. When each was asked for and answered tells how long metadata stood
-// still.
+// Creates permanent topics sequentially through one broker. Every acknowledged topic must remain on
+// every broker with the same id. Request timings measure metadata unavailability.
 
 import { EastGuard, EastGuardError } from '../../../src/index.ts'
 import { pause } from '../../support/time.ts'
@@ -11,7 +10,7 @@ const LOOK_MS = 20_000
 /** How many are asked for at a time. */
 const LOOK_TOPICS = 200
 
-/** What a creation under a new name never comes to: a retry knows what the first attempt did, and what is made stays. */
+/** Errors that creating a new name must never return: retries are idempotent and topics persist. */
 const IMPOSSIBLE: ReadonlySet<string> = new Set(['TOPIC_EXISTS', 'UNKNOWN_TOPIC'])
 
 /** A creation, by performance.now(). */
@@ -40,7 +39,7 @@ export class Keeper {
   private working: Promise<void> = Promise.resolve()
   private stopped = true
 
-  /** `name`: of its topics, with numbers behind. */
+  /** `name` is the prefix of the numbered topic names. */
   constructor(name: string, seed: string) {
     this.name = name
     this.seed = seed
@@ -94,7 +93,7 @@ export class Keeper {
       return undefined
     } catch (error) {
       if (!(error instanceof EastGuardError)) throw error
-      // Otherwise it may be there or not: nobody was told.
+      // An unacknowledged topic may or may not exist.
       if (IMPOSSIBLE.has(error.code)) {
         this.violations.push(`${name} was to be made, once: ${error.message}`)
       }
@@ -102,7 +101,7 @@ export class Keeper {
     }
   }
 
-  /** All of them, or those of which so many were made before, at one broker. */
+  /** Verifies the topics on one broker, skipping the first `after`. */
   async verify(seed: string, after: number = 0): Promise<void> {
     await using client = new EastGuard({ seeds: [seed] })
     const asked = [...this.topics].slice(after)

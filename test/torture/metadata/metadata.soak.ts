@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 const PROGRAM = fileURLToPath(new URL('../main.js', import.meta.url))
 const WORDS = ['--scenario', 'metadata', '--rounds', '5', '--seed', '1', '--brief']
 
-test('what three real brokers say of topics has an order and outlives kills, pauses and restarts', async () => {
+test('topic operations on three real brokers are linearizable and survive kills, pauses and restarts', async () => {
   const child = spawn(process.execPath, [PROGRAM, ...WORDS])
   let text = ''
   child.stdout.on('data', (chunk) => (text += String(chunk)))

@@ -1,12 +1,11 @@
-// Three real brokers that find one another and become one cluster, and clients that make, change, delete and look at topics at
-// any of them, under few names, while brokers are killed, stopped, paused, and all ended. What the clients were told must have
-// an order; every topic whose creation was answered must be there; and whenever a majority runs, everything that can be asked
-// for works, and creations at those who live are never held up for long (bounds.ts).
+// Clients create, alter, delete and describe a few topics on three real brokers that are killed,
+// stopped and paused. The history must be linearizable and acknowledged topics must exist. While a
+// majority is up, all operations must work and creation delays are bounded (bounds.ts).
 //
-//   clients ├──────────────────────────────────────────────────┤ histories judged, topics looked for, gaps measured
-//   cluster      well ── a fault ── what must work does ── well
+//   clients ├────────────────────────────────────────────────┤ check histories, topics and gaps
+//   cluster   healthy ── fault ── availability check ── healthy
 //
-// Each round has names of its own, so that its history is judged by itself.
+// Each round uses new topic names, so its history is checked independently.
 
 import { type Prng, prng } from '../../../src/base/prng.ts'
 import { systemClock } from '../../../src/io/clock/system-clock.ts'
@@ -125,7 +124,7 @@ class Run {
     options.print(`round ${n}: ${told}, ${operations}, ${kept} topics kept${gaps}`)
   }
 
-  /** At every broker, what has been made since there were so many; everything when nothing is said. */
+  /** Verifies on every broker the topics created since the `before` counts (default: all). */
   private async verify(before: readonly number[] = []): Promise<void> {
     for (const seed of this.cluster.seeds) {
       for (const [i, keeper] of this.keepers.entries()) await keeper.verify(seed, before[i])
@@ -192,7 +191,7 @@ const PORTS = {
   clock: systemClock({ keepAlive: true }),
   random: systemRandom(),
   compute: nodeCompute,
-  // Lost connections are what is wanted here.
+  // Lost connections are expected here.
   log: pinoLog({ level: 'error', text: true, write: () => {} }),
 }
 

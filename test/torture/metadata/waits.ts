@@ -1,15 +1,15 @@
-// How long processes were ready to run and had no processor, over time. A bound that holds on a quiet machine is widened by
-// what a busy one took: otherwise the bound would judge the machine.
+// Measures CPU starvation: time that processes were runnable but not scheduled. Latency bounds are
+// extended by this time so that a busy machine does not fail the test.
 //
-//   starved   brokers 1..n and this process, summed: a request visits several of them, one after another
-//   time    ──┼───────┼───────┼───────┼──>  looked at every SAMPLE_MS
+// Sampled every SAMPLE_MS and summed over the brokers and this process, because a request passes
+// through several of them.
 //
-// The kernel of Linux counts it; elsewhere nothing is known and nothing is widened.
+// Only Linux reports this time. On other systems the bounds are not extended.
 
 import { readFileSync } from 'node:fs'
 
 const SAMPLE_MS = 100
-/** A round with its pauses; older samples are of no use to anybody. */
+/** Covers one round and its pauses. Older samples are not needed. */
 const SAMPLES_MAX = 3000
 
 interface Sample {
@@ -35,7 +35,7 @@ export class Waits {
     clearInterval(this.timer)
   }
 
-  /** By performance.now(); what began or ended between two looks counts whole. */
+  /** Times are from performance.now(). A partly covered sample interval counts in full. */
   between(fromMs: number, toMs: number): number {
     this.look()
     const before = this.samples.findLast(({ atMs }) => atMs <= fromMs) ?? this.samples[0]
@@ -47,7 +47,7 @@ export class Waits {
     for (const pid of [...this.pids(), process.pid]) {
       if (pid === undefined) continue
       const now = starvedMs(pid)
-      // Of a process that is new, what it has waited for already is no part of this.
+      // Ignore the wait time that a process accumulated before its first sample.
       if (now !== undefined) this.sumMs += now - (this.last.get(pid) ?? now)
       if (now !== undefined) this.last.set(pid, now)
     }

@@ -1,15 +1,15 @@
-// How hosts come apart. `leader` leads the segment that is watched; `coordinator` leads the metadata of its topic, and is another
-// broker. Each fault lasts until all cuts are mended.
+// Network partitions. `leader` leads the observed segment; `coordinator` is another broker, which
+// leads the topic's metadata shard. Each fault lasts until all links are restored.
 //
-//   leader-alone         others ═╪═ leader                            its lease runs out, others go on
-//   follower-alone       others ═╪═ a follower                        it is taken out, others go on
-//   coordinator-alone    others ═╪═ coordinator                       its shard elects another, others go on
-//   from-coordinator     leader ═╪═ coordinator, all else is whole     the lease runs out, the third broker hears both
-//   leader-mute          leader ──╪─> others, which it still hears
-//   leader-deaf          leader <─╪── others, which still hear it
-//   no-records           leader ═╪═ others, data ports only           it has its lease and no followers: another leads
-//   all-apart            nobody hears anybody                          nothing may be acknowledged
-//   flapping             links come and go, each way by itself
+//   leader-alone        others ═╪═ leader           its lease expires; the others continue
+//   follower-alone      others ═╪═ a follower       it is removed; the others continue
+//   coordinator-alone   others ═╪═ coordinator      its shard elects a new leader
+//   from-coordinator    leader ═╪═ coordinator      the lease expires; a third broker reaches both
+//   leader-mute         leader ──╪─> others         only outgoing traffic is dropped
+//   leader-deaf         leader <─╪── others         only incoming traffic is dropped
+//   no-records          leader ═╪═ others (data)    it has a lease but no followers; it is replaced
+//   all-apart           every broker is isolated    nothing may be acknowledged
+//   flapping            links fail and recover, independently in each direction
 
 import type { Prng } from '../../../src/base/prng.ts'
 import { pause } from '../../support/time.ts'
@@ -28,7 +28,7 @@ export const FAULTS = [
 ] as const
 export type Fault = (typeof FAULTS)[number]
 
-/** Of all brokers: each has a host of its own. */
+/** The same for all brokers, since each has its own host. */
 export const DATA_PORT = 2923
 
 export interface Roles {
@@ -39,7 +39,7 @@ export interface Roles {
 export interface Cut {
   /** It can neither keep its lease nor reach a majority. */
   readonly minority: Host | undefined
-  /** What those who reach a majority may be held up for; undefined: there is none. */
+  /** Maximum stall for clients that reach a majority; undefined if no majority exists. */
   readonly gapMs: number | undefined
 }
 

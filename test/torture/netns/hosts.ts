@@ -4,9 +4,8 @@
 //   host 2  10.77.0.2 ──┼── switch  10.77.0.254: this process, with its clients
 //   host 3  10.77.0.3 ──┘
 //
-// A cut goes one way. Where host A is cut from host B, A takes B's hardware address to be one that nobody has: packets leave A and
-// arrive nowhere, as when a cable is bad or a switch has lost its mind, and nobody is told. What B sends to A arrives.
-// A port can be blocked by itself, as by a firewall that somebody has set up in haste.
+// Cuts are one-way. To cut A from B, A is given an unused MAC address for B, so its packets are
+// silently dropped while B's still arrive. A single port can also be blocked, as by a firewall.
 
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { readlinkSync } from 'node:fs'

@@ -1,5 +1,5 @@
-// A client on one of the hosts, a process of its own there: it is cut off with its host. It writes when it is told to, to the second
-// partition of a topic, and says what came of it.
+// A client process that runs on a broker's host and is partitioned with it. On request, it writes
+// to a topic's second partition and reports the result.
 //
 //   parent ── { topic, value, way } ──>   <── { value, ms, offset | code, message } ──
 
@@ -13,9 +13,9 @@ import type { Host } from './hosts.ts'
 
 const PARTITION = 1
 
-/** When who is cut off must have been told so: a lease, the patience of who leads without one, and what timers may be late. */
+/** Deadline for an isolated client's error: a lease, the leader's grace period, and timer slack. */
 export const TOLD_MS = 5000
-/** For when it should work: longer than all that a cluster does by itself. */
+/** Timeout for writes that should succeed; longer than any automatic recovery. */
 const PATIENT_MS = 60_000
 
 /** One request to one broker, without the SDK and with all the time it wants: when it is answered, and how, is up to the broker. */
@@ -69,7 +69,7 @@ export class Islander {
   }
 }
 
-/** Producers are kept: each has an id, which nobody who is cut off can be given. */
+/** Producers are reused, because an isolated client cannot obtain a new producer id. */
 class Writer {
   private readonly impatient: Producer
   private readonly patient: Producer

@@ -1,5 +1,5 @@
-// Producers that write to the first partition of each topic, and never give up. They are on the switch, and
-// reach every host. What they were told is judged by an oracle for each topic, and how long it took them by their longest gap.
+// Producers that write to each topic's first partition and retry forever. They run on the switch
+// and reach every host. An oracle per topic checks acknowledgements; the longest gap is measured.
 
 import type { EastGuard } from '../../../src/index.ts'
 import { pause } from '../../support/time.ts'

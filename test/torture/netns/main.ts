@@ -1,8 +1,8 @@
 // npm run torture:apart -- [--fault <name> ...] [--rounds N] [--seed S] [--brief]
 //
-// Cuts the hosts of a cluster apart (faults.ts) and judges what clients were told (scenario.ts). It starts itself again inside a
-// sandbox (sandbox.ts), and leaves nothing behind on this machine. Ends with 1 at a violation, and with 2 where no network
-// namespaces can be made.
+// Partitions a cluster (faults.ts) and checks client results (scenario.ts). Re-executes itself in a
+// sandbox (sandbox.ts), leaving the host unchanged. Exits 1 on a violation, or 2 if network
+// namespaces are unavailable.
 
 import { rmSync } from 'node:fs'
 import { mkdtemp, rmdir } from 'node:fs/promises'
@@ -31,7 +31,7 @@ function print(text: string): void {
 
 async function inside(args: readonly string[]): Promise<number> {
   const dir = await mkdtemp(join(tmpdir(), 'eastguard-apart-'))
-  // Whoever started this is gone; so are all brokers, with this process.
+  // The parent process has exited. Exiting here also ends all brokers.
   process.stdin.once('close', () => {
     rmSync(dir, { recursive: true, force: true, maxRetries: 3 })
     process.exit(1)
@@ -47,7 +47,7 @@ async function inside(args: readonly string[]): Promise<number> {
     .opts<Options>()
   const line = (text: string): void => print(`${text}\n`)
   const code = await tortureApart({ ...options, faults, parent: dir, print: line })
-  // What a violation has left stays.
+  // Data kept after a violation is not removed.
   await rmdir(dir).catch(() => {})
   process.exit(code)
 }

@@ -1,11 +1,10 @@
-// A program in a network of its own: it may make links, addresses and further network namespaces, and nothing of that can be
-// seen from outside, or outlive it. Its processes are in a PID namespace of their own, whose first one it is: when it ends,
-// however it ends, the kernel ends all others, and with the last process of a namespace its links are gone.
+// Runs a program in private network and PID namespaces. The program is PID 1, so when it exits the
+// kernel ends its other processes and removes its links.
 //
 //   this machine ──(unshare)── network namespace "switch", PID namespace: the program
 //                                  └── (unshare) one network namespace for each host, see hosts.ts
 //
-// That needs root, or a kernel that lets users have namespaces of their own. Where there is neither, that is said.
+// Requires root or unprivileged user namespaces, and reports when neither is available.
 
 import { spawn, spawnSync } from 'node:child_process'
 import { platform } from 'node:os'

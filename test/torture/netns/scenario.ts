@@ -1,10 +1,10 @@
-// Three brokers, each on a host of its own, whose hosts are cut apart and joined again while clients write. Run inside a sandbox.
+// Partitions and reconnects three broker hosts while clients write. Runs inside a sandbox.
 //
-//   links    whole ── cut ─────────────── mended ── whole
-//   writers  ├─ those that reach a majority go on ──────────┤ everything acknowledged is read, from each replica
-//   islander     ├─ cut off with its host: it is told so ─┤├─ it can write again
+//   links    up ── cut ──────────────── restored ── up
+//   writers  ├─ continue through a majority ──────────┤ read acknowledged records at each replica
+//   islander       ├─ isolated: gets errors ─┤├─ can write again
 //
-// No broker is started anew: what was cut apart comes together by itself.
+// The cluster must recover without restarting any broker.
 
 import { type Prng, prng } from '../../../src/base/prng.ts'
 import type { BrokerInfo, ClusterInfo } from '../../../src/client/api.ts'
@@ -19,19 +19,19 @@ import { Islander, TOLD_MS, type Told, type Way } from './islander.ts'
 import { THINK_MS, TopicLoad } from './load.ts'
 
 const BROKERS = 3
-/** Of a round. Their leaders are spread. */
+/** Topics per round, with leaders spread over the brokers. */
 const TOPICS = 4
 const PARTITIONS = 2
-/** One, so that it is known who leads it: the broker that leads any. */
+/** A single shard makes its leader easy to find: the only broker that leads any. */
 const FLAGS = [
   '--metadata-shards=1',
   '--default-segment-bytes=1MiB',
   `--data-port=${DATA_PORT}`,
   '--log-level=info',
 ]
-/** Of a lease, and of what a timer may be late. */
+/** Lease duration plus timer slack. */
 const LAPSED_MS = 2500
-/** Of a brief run: so long after links have changed there is still the full load. */
+/** In a brief run, how long full load continues after links change. */
 const RUSH_MS = 500
 const WHOLE_MS = 60_000
 const LED_MS = 10_000
@@ -43,7 +43,7 @@ const SDKS_REASON = {
   follower: /got no answer from|the broker does not answer|CONNECTION_|METADATA_UNAVAILABLE/,
 }
 
-/** Who is who in a round. */
+/** The brokers' roles in a round. */
 interface Cast {
   readonly topic: string
   readonly topicId: TopicId
@@ -54,10 +54,10 @@ export interface Apart {
   readonly faults: readonly Fault[]
   readonly rounds: number
   readonly seed: number
-  /** The full load only while links are cut or mended; between, when time-outs run, a light one. */
+  /** Full load while links are being cut or restored; light load while waiting for timeouts. */
   readonly brief: boolean
   readonly logChars: number
-  /** Data lies below this. */
+  /** Parent directory for broker data. */
   readonly parent: string
   readonly print: (line: string) => void
 }
@@ -97,10 +97,10 @@ class Run {
   private readonly random: Prng
   private readonly client: EastGuard
   private readonly waits: Waits
-  /** Of this round. */
+  /** The current round's workloads. */
   private loads: readonly TopicLoad[] = []
   private readonly islanders = new Map<Host, Islander>()
-  /** What islanders have been told, by topic. */
+  /** Results received by isolated clients, by topic. */
   private readonly told = new Map<string, Told[]>()
   private made = 0
   private values = 0
@@ -168,7 +168,7 @@ class Run {
     await pause(2 * THINK_MS)
   }
 
-  /** Topics of this round, and those who write to them. */
+  /** This round's topics and their producers. */
   private async begins(): Promise<readonly TopicLoad[]> {
     const { client, options } = this
     const loads: TopicLoad[] = []
@@ -194,7 +194,7 @@ class Run {
     const admin = this.client.admin()
     const names = this.loads.map(({ topic }) => topic)
     let info: ClusterInfo | undefined
-    // While the shard is handed over nobody leads it for a moment.
+    // The shard is briefly leaderless during the transfer.
     await within(LED_MS, 'a coordinator', async () => {
       info = await admin.describeCluster()
       return info.brokers.some(({ leads }) => leads > 0)
@@ -248,7 +248,7 @@ class Run {
     return told.ms
   }
 
-  /** It tries for as long as it is allowed to, so only its words are judged. */
+  /** The SDK retries until its deadline, so only the error is checked, not its timing. */
   private async sdkFails(host: Host, { topic, roles }: Cast): Promise<void> {
     const reason = SDKS_REASON[host === roles.leader ? 'leader' : 'follower']
     this.judgeRefusal(host, await this.write(host, topic, 'impatient'), reason)

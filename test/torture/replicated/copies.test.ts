@@ -1,4 +1,4 @@
-// What finds differences between replicas is shown some: the data directory of a broker and a copy of it play two brokers.
+// Tests that replica comparison detects differences, using a data directory and a copy of it.
 
 import assert from 'node:assert/strict'
 import { cp, mkdtemp, open, rm, truncate } from 'node:fs/promises'
@@ -54,7 +54,7 @@ before(async () => {
   path = found.replace(ONE, OTHER)
 })
 
-/** Of the broker that wrote. */
+/** The first segment file of the original broker. */
 async function firstFile({ name, topicId }: TopicView): Promise<string> {
   const inDir = rangeDir(name, { topicId, range: 0, segment: 1 })
   const found = await logFile(join(dir, ONE, inDir), 1)
@@ -64,7 +64,7 @@ async function firstFile({ name, topicId }: TopicView): Promise<string> {
 
 after(() => rm(dir, { recursive: true, force: true }))
 
-/** What is said when the other broker's file is changed so. */
+/** The violations reported after applying this change to the other broker's file. */
 async function judged(
   change: () => Promise<void>,
   more: Partial<SegmentView> = {},
@@ -95,7 +95,7 @@ test('two copies that are the same are', async () => {
   assert.equal(await judged(async () => {}), '')
 })
 
-test('a flipped bit, a file cut off, one that is missing and another digest are found', async () => {
+test('a flipped bit, a truncated file, a missing file and a wrong digest are detected', async () => {
   assert.match(await judged(flipLastByte), /does not match its checksum/)
   assert.match(await judged(() => truncate(path, 5000)), /has 0 entries of/)
   assert.match(await judged(() => rm(path)), /it has no file/)
@@ -103,7 +103,7 @@ test('a flipped bit, a file cut off, one that is missing and another digest are 
   assert.match(await judged(async () => {}, wrong), /the metadata says 0000/)
 })
 
-test('what was read before is read again when it has changed', async () => {
+test('a changed file is reread', async () => {
   const known: Known = new Map()
   const look = async (map: Known): Promise<string> =>
     (await compareCopies([topic], (node) => join(dir, node), map)).violations.join('\n')
@@ -114,7 +114,7 @@ test('what was read before is read again when it has changed', async () => {
   assert.equal(await look(known), await look(new Map()))
 })
 
-test('entries that are whole and others than those of the other replica are found, in an open segment too', async () => {
+test('valid entries that differ between replicas are detected, even in an open segment', async () => {
   const others = (): Promise<void> => cp(stranger, path)
   for (const state of ['sealed', 'open'] as const) {
     assert.match(await judged(others, { state }), /entry 0 of 2+ is another than that of 1+/)

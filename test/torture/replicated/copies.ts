@@ -1,8 +1,8 @@
-// Compares what the brokers have on their disks, entry by entry: the replicas of a segment hold the same entries [I2], byte for
-// byte, but for the high watermark that each envelope happens to carry. Of a sealed segment every replica has all of them, and their
-// digest is the one that the metadata says. Of the open one a file may be behind: what it has must agree.
+// Checks that replicas on disk hold byte-identical entries [I2], ignoring each envelope's high
+// watermark. A sealed segment's replicas must be complete and match the digest in the metadata. An
+// open segment's replicas may lag.
 //
-// A file is read again when it has changed, so that a comparison costs what is new, and can be made after every fault.
+// Only changed files are reread, so the comparison is cheap enough to run after every fault.
 
 import { createHash } from 'node:crypto'
 import { readdir, stat } from 'node:fs/promises'
@@ -31,7 +31,7 @@ interface Content {
   /** A fingerprint for each entry. */
   readonly entries: readonly string[]
   readonly fault: string | undefined
-  /** As the file itself says, once somebody has asked. */
+  /** The value from the file itself, loaded on first use. */
   digest?: string
 }
 
@@ -42,7 +42,7 @@ interface Copy {
   readonly content: Content
 }
 
-/** What was read, by path, with what tells whether the file has changed. */
+/** Cached file contents by path, with a stamp that detects changes. */
 export type Known = Map<string, { readonly stamp: string; readonly content: Content }>
 
 export interface Compared {
@@ -115,7 +115,7 @@ export async function logFile(dir: string, segment: number): Promise<string | un
 
 /** Undefined: a broker that runs has taken it away. */
 async function contentOf(path: string, known: Known): Promise<Content | undefined> {
-  // Before it is read: what changes meanwhile is read again.
+  // Stat before reading, so that a concurrent change causes a reread.
   const found = await stat(path, { bigint: true }).catch(() => undefined)
   if (found === undefined) return undefined
   const stamp = `${found.ino} ${found.size} ${found.mtimeNs} ${found.ctimeNs}`
@@ -180,7 +180,7 @@ async function judgeDigests(
 ): Promise<readonly string[]> {
   const found: string[] = []
   for (const { node, path, content } of copies) {
-    // What lacks entries has been told of.
+    // Copies with missing entries were already reported.
     if (content.entries.length !== endEntry || path === '') continue
     content.digest ??= await digestOf(path)
     const own = content.digest

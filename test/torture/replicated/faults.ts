@@ -1,5 +1,5 @@
-// What happens to a broker that holds replicas, or to several. Each takes a cluster that is well and under load, and leaves
-// it with all its brokers running; that they come to be well again is for the caller to see.
+// Faults for the replicated scenario. Each starts from a healthy cluster under load and ends with
+// all brokers running. The caller checks recovery.
 
 import { cp, rm, stat } from 'node:fs/promises'
 import { EXIT_DATA_DIR } from '../../../src/app/broker/exit-codes.ts'
@@ -36,13 +36,13 @@ export interface Scene {
   /** No round takes longer than it must. */
   readonly brief: boolean
   violation(what: string): void
-  /** Resolves when all is well with what there is. */
+  /** Resolves when the cluster is healthy. */
   well(): Promise<void>
   /** Resolves when the topic has acknowledged, at acks=all and in less than `ms`, a record that is sent from now on. */
   acknowledges(ms: number): Promise<void>
   /** Everything, from each replica. */
   readAll(): Promise<void>
-  /** Has the brokers forget what they keep in memory of records: it is read from their disks then. */
+  /** Clears the brokers' cached records, so that reads go to disk. */
   forgetful(): Promise<void>
 }
 
@@ -53,9 +53,9 @@ const PAST_LEASE_MS = 2600
 /** Past replica_ack_timeout_ms. */
 const SLOW_SYNC_MS = 1500
 const DISK_MS = 5000
-/** Until others lead what a broker without space led. */
+/** Time allowed for leadership to move off a broker with a full disk. */
 const GIVEN_UP_MS = 10_000
-/** Of a broker that must not start. */
+/** Time allowed for a broker to refuse to start. */
 const REFUSES_MS = 30_000
 const REPLACED_MS = 90_000
 const MENDED_MS = 60_000
@@ -143,7 +143,7 @@ async function pauseLeader(leader: LocalBroker, ms: number): Promise<string> {
   return `${leader.name}, which leads, stopped for ${ms} ms`
 }
 
-/** Nobody finds it before somebody reads; then it is mended, and whoever reads sees nothing of it. */
+/** A read detects the corruption and triggers repair, without the reader seeing an error. */
 async function flip(scene: Scene, follower: LocalBroker, running: boolean): Promise<string> {
   const { cluster, topics, random } = scene
   const path = await settledFile(cluster, topics, follower, random)
@@ -153,7 +153,7 @@ async function flip(scene: Scene, follower: LocalBroker, running: boolean): Prom
   else await cluster.start(follower)
   await follower.ready()
   const told = `${what} changed in ${path.slice(follower.dataDir.length + 1)} of ${follower.name}`
-  // Who has just started sends its readers elsewhere for a while.
+  // A broker that has just started redirects readers for a while.
   const untilMs = performance.now() + MENDED_MS
   while (!(await isWhole(path))) {
     if (performance.now() > untilMs) {
@@ -166,7 +166,7 @@ async function flip(scene: Scene, follower: LocalBroker, running: boolean): Prom
   return `${told} while it was ${running ? 'running' : 'down'}`
 }
 
-/** What it had is gone, and so is who it was: somebody new comes in its place. */
+/** The broker loses its data and identity, and a new broker replaces it. */
 async function wipe(scene: Scene, follower: LocalBroker): Promise<string> {
   const old = await nodeOf(scene, follower)
   await follower.end('SIGKILL')

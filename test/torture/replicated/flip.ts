@@ -1,4 +1,4 @@
-// One bit of a sealed segment's file turns over on one replica, as disks do it: nobody is told.
+// Simulates silent disk corruption by flipping one bit in one replica of a sealed segment.
 
 import { open } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -26,7 +26,10 @@ export async function settledFile(
   return files[random.below(files.length)] as string
 }
 
-/** In its last entries: the headers of page and blocks are read at a start only, from an index. Which byte it was is told. */
+/**
+ * Flips a bit in the last entries and reports which byte. Page and block headers are read only at
+ * startup, from an index.
+ */
 export async function flipBit(path: string, random: Prng): Promise<string> {
   const file = await open(path, 'r+')
   try {

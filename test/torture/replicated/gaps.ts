@@ -1,4 +1,4 @@
-// The longest time in which a topic acknowledged nothing, since it was asked last.
+// Tracks a topic's longest gap between acknowledgements since the last query.
 
 interface Gap {
   readonly fromMs: number

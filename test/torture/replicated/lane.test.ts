@@ -9,14 +9,14 @@ function lane(firm: boolean = true): Lane {
   return made
 }
 
-/** What is said when somebody reads these numbers from offset 0 on. */
+/** The result of checking a read of these record numbers from offset 0. */
 function judged(made: Lane, numbers: readonly (number | undefined)[]): string {
   for (const [offset, number] of numbers.entries()) made.read('r', offset, number, offset)
   made.ended('r', numbers.length, made.certain)
   return made.violations.join('\n')
 }
 
-test('what was acknowledged is read by several readers, and nothing is said', () => {
+test('several readers read the acknowledged records without a violation', () => {
   const made = lane()
   assert.equal(judged(made, [0, 1, 2]), '')
   assert.equal(judged(made, [0, 1, 2]), '')
@@ -40,7 +40,7 @@ test('a record acknowledged at another offset than its own, or refused, is found
   assert.match(made.violations.join(), /record 7 was refused/)
 })
 
-test('of a loose lane acknowledged records may be lost and doubled, but never change once they were read', () => {
+test('an acks=1 lane may lose or duplicate records, but never changes one that was read', () => {
   assert.equal(judged(lane(false), [0, 1]), '')
   assert.equal(judged(lane(false), [0, 0, 1]), '')
   const changed = lane(false)

@@ -1,10 +1,10 @@
-// What must be true of a partition that one producer writes, kept apart from everything it judges. Its records are numbered
-// 0, 1, 2, ... in the order they were sent.
+// An independent oracle for a partition with one producer. Records are numbered in send order.
 //
-//   firm    acks=all, idempotent   record n is at offset n, for ever: [I1] nothing acknowledged is lost, [I10] once, [I11] in order
-//   loose   acks=1                 a leader that is lost takes some with it, and a retry may store a record twice
-//   both                           [I4] offsets are dense, [I5] only what was sent is read, and whoever reads an offset, from
-//                                  whichever replica and whenever, reads the same record there
+//   firm    acks=all, idempotent   record n stays at offset n: [I1] no acknowledged record is lost,
+//                                  [I10] no duplicates, [I11] in order
+//   loose   acks=1                 a leader failure may lose records; a retry may duplicate one
+//   both                           [I4] offsets are dense, [I5] only sent records are read, and
+//                                  every read of an offset returns the same record on any replica
 
 export class Lane {
   readonly topic: string
@@ -19,7 +19,7 @@ export class Lane {
   /** One more than the greatest acknowledged offset. */
   private end = 0
   private readonly acknowledged = new Map<number, number>()
-  /** By offset, what somebody has read there. */
+  /** The record read at each offset. */
   private readonly seen: number[] = []
 
   constructor(topic: string, partition: number, producer: number, firm: boolean) {

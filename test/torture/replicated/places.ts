@@ -1,5 +1,5 @@
-// Where records are, as the cluster says: who leads, who follows, and whether each segment has all the replicas that it should,
-// which is what every fault must end in.
+// Queries segment leaders and followers, and checks that segments are fully replicated, as they
+// must be after every fault.
 
 import type { ClusterInfo } from '../../../src/client/api.ts'
 import { EastGuard } from '../../../src/index.ts'

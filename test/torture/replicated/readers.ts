@@ -1,7 +1,7 @@
-// Who reads, and from where. A reader that names a broker's host label as its own is served by the replica there.
+// Consumers for the replicated scenario. Each selects a replica by using its broker's host label.
 //
-//   tailing   one for each topic, at another broker each, from the first record on and through all faults
-//   passes    all partitions up to their end, once from each replica, after each round
+//   tailing   one per topic, each on a different broker, reading from the start through all faults
+//   passes    after each round, a full read of every partition from each replica
 
 import { EastGuard } from '../../../src/index.ts'
 import type { LocalBroker } from '../../support/local-cluster.ts'

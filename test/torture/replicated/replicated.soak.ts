@@ -8,7 +8,7 @@ const PROGRAM = fileURLToPath(new URL('../main.js', import.meta.url))
 const SELDOM = ['--compare-every', '100', '--restart-every', '100']
 const WORDS = ['--scenario', 'replicated', '--rounds', '1', '--brief', ...SELDOM]
 
-test('three real brokers lose no record, and become whole again, whatever happens to one or two or all of them', async () => {
+test('three real brokers lose no record and recover from faults on one, two or all of them', async () => {
   const child = spawn(process.execPath, [PROGRAM, ...WORDS])
   let text = ''
   child.stdout.on('data', (chunk) => (text += String(chunk)))

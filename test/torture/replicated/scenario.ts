@@ -1,10 +1,10 @@
-// Three real brokers that hold every record three times, producers and consumers of several topics, and one fault after another.
+// Injects a series of faults into three real brokers with replication factor 3, while clients
+// produce to and consume from several topics.
 //
-//   writers   ├──────────────────────────────────┤ rest                                 ├── ...
-//   cluster      well ── a fault ── it works again ── well ── read at each replica ── their files compared; now and then
-//   tailing   ├────────────────────────────────────────────── ...                     all are ended before
+// Each round injects a fault, waits for recovery, pauses the writers, reads from each replica and
+// compares the replicas' files, sometimes after stopping all brokers.
 //
-// What must be true of the records is in lane.ts, of their copies in copies.ts, of the cluster after a fault in places.ts.
+// lane.ts checks the records, copies.ts the replica files, and places.ts the cluster's recovery.
 
 import { type Prng, prng } from '../../../src/base/prng.ts'
 import { EastGuard } from '../../../src/index.ts'
@@ -197,7 +197,7 @@ class Run {
       return cluster.brokers.find(({ name }) => name === named)?.dataDir
     }
     const look = (): Promise<Compared> => compareCopies(topics, dirOf, this.known)
-    // Who has just been given a segment has still to copy it, and what it has copied goes to the file a little later.
+    // A newly assigned replica still has to copy the segment and flush it to its file.
     const untilMs = performance.now() + COPIED_MS
     let found = await look()
     while (found.violations.length > 0 && performance.now() < untilMs) {
@@ -216,7 +216,7 @@ class Run {
     )
   }
 
-  /** What those have who were ended, when they have started. */
+  /** Starts the stopped brokers and rereads their data. */
   private async readAgain(): Promise<number> {
     const { cluster } = this
     for (const broker of cluster.brokers) await cluster.start(broker)

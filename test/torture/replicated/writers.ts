@@ -1,5 +1,5 @@
-// One producer for each lane, which keeps a few records in flight and sends the next when one is settled. They rest when
-// told, and go on with the same producers: what an idempotent producer has numbered goes on over all rounds.
+// One producer per lane, each with a few records in flight. Producers are paused rather than
+// recreated, so idempotent sequence numbers continue across rounds.
 
 import { EastGuard, type Producer } from '../../../src/index.ts'
 import { pause } from '../../support/time.ts'

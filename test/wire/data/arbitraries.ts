@@ -1,4 +1,4 @@
-// Arbitrary messages on the data port, as a broker might send them, with batches that are whole.
+// Generators for valid data port messages with complete batches.
 
 import fc from 'fast-check'
 import { setBatchCrc } from '../../../src/model/batch/header.ts'
@@ -31,7 +31,7 @@ export const key: fc.Arbitrary<SegmentKey> = fc.record({
   segment: u53,
 })
 
-/** A whole batch of about so many bytes: a header, and behind it anything. */
+/** A complete batch of roughly the given size: a header followed by arbitrary bytes. */
 export function batchOf(bytes: number, fill: number = 0): Uint8Array {
   const header = holeBatch(1)
   const batch = new Uint8Array(header.length + bytes).fill(fill)

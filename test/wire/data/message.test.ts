@@ -20,7 +20,7 @@ function flipped(bytes: Uint8Array, bit: number): Uint8Array {
 }
 
 describe('a message on the data port', () => {
-  it('comes back as it was written, behind its length', () => {
+  it('round-trips with a length prefix', () => {
     const holds = fc.property(dataMessage, (message) => {
       const frame = written(message)
       assert.equal(Buffer.from(frame).readUInt32BE(0), frame.length - LENGTH_BYTES)
@@ -59,7 +59,7 @@ describe('a message on the data port', () => {
     fc.assert(holds, { numRuns: 2000 })
   })
 
-  it('is refused when something is behind it', () => {
+  it('is refused when it has trailing bytes', () => {
     const holds = fc.property(dataMessage, fc.uint8Array({ minLength: 1 }), (message, more) => {
       const frame = Buffer.concat([written(message).subarray(LENGTH_BYTES), more])
       assert.throws(() => readDataMessage(frame), Truncated)
@@ -97,7 +97,7 @@ describe('entries in a frame', () => {
   const at = placeOfKey({ topicId: 'a'.repeat(32) as never, range: 1, segment: 2 })
   const append = { channel: 1, highWatermark: 4 }
 
-  it('are as many bytes as they say, large batches as they are and small ones copied', () => {
+  it('match their declared size, with large batches shared and small ones copied', () => {
     const holds = fc.property(load, ({ entries, place }) => {
       const encoded = encodeEntries(place ?? at, entries)
       assert.equal(encoded.count, entries.length)
@@ -120,7 +120,7 @@ describe('entries in a frame', () => {
     assert.throws(() => readDataMessage(bytes), /batch of entry 3 does not match/)
   })
 
-  it('are refused when a batch says another length than its envelope', () => {
+  it('are refused when the batch and envelope lengths differ', () => {
     const batch = batchOf(50)
     const longer = Buffer.concat([batch, new Uint8Array(3)])
     for (const wrong of [longer, batch.subarray(0, 40)]) {
@@ -145,7 +145,7 @@ describe('entries in a frame', () => {
     fc.assert(holds, { numRuns: 20 })
   })
 
-  it('that are fewer than the frame says are missed, and so are some behind a word', () => {
+  it('are refused as truncated when the frame declares the wrong count', () => {
     const one = encodeEntries(at, [entryOf(3, 9)])
     for (const count of [0, 2, 0xffff_ffff]) {
       const bytes = Buffer.concat(appendFrame(append, { ...one, count })).subarray(LENGTH_BYTES)
@@ -156,7 +156,7 @@ describe('entries in a frame', () => {
   })
 })
 
-it('a token is part of the name of a file, so one that no broker makes is refused', () => {
+it('a malformed token is refused, because tokens are used in file names', () => {
   const of = { topicId: topicId('0'.repeat(32)), range: 0, segment: 1 }
   for (const token of ['a'.repeat(300), '../../x', 'a\0b']) {
     const open = { kind: 'open', channel: 1, key: of, token, end: 0, highWatermark: 0 } as const

@@ -1,4 +1,5 @@
-// What a request may list. A list that is too long is refused by its count: here what it holds is nothing that could be read.
+// Limits on list lengths in requests. The test lists hold undecodable items, which shows that an
+// oversized list is rejected on its count alone.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -33,7 +34,7 @@ const LISTS: readonly (readonly [Message<unknown, unknown>, readonly number[], s
   [createTopic, zeros(2 + 16 + 1), 'policy keys'],
 ]
 
-test('a request that lists too much is refused by its count, and told how much is taken', () => {
+test('an oversized list is refused on its count, and the error states the limit', () => {
   for (const [message, before, what] of LISTS) {
     const refusal = (count: number): string => {
       try {
@@ -48,7 +49,7 @@ test('a request that lists too much is refused by its count, and told how much i
   }
 })
 
-test('a produce with too many batches is refused, and told how many are taken', () => {
+test('a produce with too many batches is refused, and the error states the limit', () => {
   const head = Uint8Array.from([...HEADER, 255, 0, 0, 0, 9, 0x03, 0xe9])
   assert.throws(() => produceCount(head), {
     code: 'MALFORMED_REQUEST',

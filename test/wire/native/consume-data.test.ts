@@ -69,7 +69,7 @@ it('a push that ends within its head is refused', () => {
   )
 })
 
-it('the push that ends a stream says where to go instead, and is refused when that is cut off', () => {
+it('the final push of a stream carries a redirect, and is refused if that is truncated', () => {
   const end = redirecting(
     fc.record({ error: fc.constantFrom(...(Object.keys(ERRORS) as ErrorCode[])) }),
   )

@@ -77,7 +77,7 @@ describe('a description', () => {
     )
   })
 
-  it('never outgrows a frame: what has no room is given briefly, and says so', () => {
+  it('never exceeds a frame: topics that do not fit are abbreviated and flagged', () => {
     const topic = longLived(1500)
     const { bytes, topics } = answer({ topics: [{ topic }, { topic }, { topic }] })
     assert.ok(bytes < DESCRIBE_BYTES_MAX + 3 * 4096, `${bytes} bytes`)
@@ -87,7 +87,7 @@ describe('a description', () => {
     )
   })
 
-  it('takes no more bytes than was foretold', () => {
+  it('does not exceed its size estimate', () => {
     fc.assert(
       fc.property(topicArbitrary, (topic) => {
         const w = new ByteWriter()

@@ -70,7 +70,7 @@ describe('a frame reader', () => {
     }
   })
 
-  it('keeps no view of a chunk, and gives every frame bytes that nobody else has', () => {
+  it('keeps no view of a chunk, and gives each frame its own bytes', () => {
     const size = fc.oneof(
       fc.integer({ min: 6, max: 300 }),
       fc.integer({ min: 15_000, max: 70_000 }),
@@ -107,7 +107,7 @@ describe('a frame reader', () => {
     fc.assert(run, { numRuns: 40 })
   })
 
-  it('makes a buffer of its own for a large frame, so that one that is kept keeps no neighbours', () => {
+  it('gives a large frame its own buffer, so retaining it does not retain other frames', () => {
     const stream = framed([
       Buffer.alloc(64_000, 1),
       Buffer.alloc(64_000, 2),
@@ -182,7 +182,7 @@ describe('a frame reader', () => {
     assert.equal(frames, 0)
   })
 
-  it('stops for good when it is told to', () => {
+  it('stops permanently on request', () => {
     const reader = new FrameReader(LIMIT)
     let frames = 0
     const stop = (): boolean => {
@@ -194,7 +194,7 @@ describe('a frame reader', () => {
     assert.equal(frames, 1)
   })
 
-  it('takes no memory for what is only announced', () => {
+  it('allocates nothing for bytes that are declared but not received', () => {
     const before = process.memoryUsage().arrayBuffers
     const readers = Array.from({ length: 50 }, () => new FrameReader(72 * LIMIT))
     for (const reader of readers) {

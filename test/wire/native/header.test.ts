@@ -51,7 +51,7 @@ describe('an error frame', () => {
     )
   })
 
-  it('is thrown by whoever reads the response, whatever the message', () => {
+  it('is thrown when the response is read, for every message type', () => {
     const payload = payloadOf(errorFrame(14, 1, new EastGuardError('NOT_READY', 'still starting')))
     assert.throws(() => readResponse(allocateProducerId, payload), {
       code: 'NOT_READY',

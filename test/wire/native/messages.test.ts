@@ -57,7 +57,7 @@ for (const { name, message, request, response } of MESSAGES) {
   }
 
   describe(name, () => {
-    it('reads the request that was written, whatever it says', () => {
+    it('round-trips any request', () => {
       fc.assert(
         fc.property(request, (value) => {
           const payload = payloadOf(requestFrame(message, 1, REQUEST_ID, value))
@@ -77,7 +77,7 @@ for (const { name, message, request, response } of MESSAGES) {
         }, TypeError)
       })
     } else {
-      it('reads the response that was written, whatever it says', () => {
+      it('round-trips any response', () => {
         fc.assert(
           fc.property(response, (value) => {
             const payload = payloadOf(responseFrame(message, REQUEST_ID, value))
@@ -92,7 +92,7 @@ for (const { name, message, request, response } of MESSAGES) {
     }
 
     for (const [what, frame, read, code] of frames) {
-      it(`refuses a ${what} that is cut off anywhere, or goes on`, () => {
+      it(`refuses a ${what} that is truncated or has trailing bytes`, () => {
         fc.assert(
           fc.property(frame, (whole) => {
             const payload = payloadOf(whole)
@@ -139,7 +139,7 @@ it('every operation with a pair of codecs is tested here', () => {
   assert.deepEqual(new Set([...tested, ...elsewhere]), new Set(Object.keys(OPERATION)))
 })
 
-it('a hello may grow: what follows the fields that are known is passed over', () => {
+it('unknown trailing fields in a hello are ignored', () => {
   const hello = MESSAGES.find(({ name }) => name === 'HELLO')
   assert.ok(hello !== undefined)
   fc.assert(

@@ -94,7 +94,7 @@ describe('PRODUCE', () => {
     assert.ok(parts.includes(batch))
   })
 
-  it('is refused as a whole when it is cut off anywhere, goes on, or has no batch', () => {
+  it('is refused entirely if it is truncated, has trailing bytes or has no batch', () => {
     fc.assert(
       fc.property(fc.array(slot, { minLength: 1, maxLength: 3 }), (slots) => {
         const frame = payload(produceFrame(1, 1, 1, 0, slots))

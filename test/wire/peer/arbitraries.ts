@@ -1,4 +1,4 @@
-// Arbitrary messages between brokers, as a broker might send them.
+// Generators for valid messages between brokers.
 
 import fc from 'fast-check'
 import { ERRORS, type ErrorCode } from '../../../src/base/errors.ts'

@@ -65,7 +65,7 @@ describe('a frame of messages', () => {
     fc.assert(holds, { numRuns: 300 })
   })
 
-  it('is none when there is nothing to say', () => {
+  it('is omitted when there are no messages', () => {
     assert.deepEqual(messageFrames([]), { frames: [], tooLarge: 0 })
   })
 
@@ -79,7 +79,7 @@ describe('a frame of messages', () => {
     fc.assert(fc.property(bit, (frame) => assert.throws(() => openFrame(frame), /checksum/)))
   })
 
-  it('is several when there is much to say, none larger than a broker takes', () => {
+  it('is split to stay within the size limit', () => {
     const sizes = [500_000, 600_000, 10, PEER_MESSAGE_BYTES_MAX - 100, 20, 2_000_000]
     const messages = sizes.map((bytes, i) => proposal(`${i}`, bytes))
     const { frames, tooLarge } = messageFrames(messages)
@@ -92,7 +92,7 @@ describe('a frame of messages', () => {
     assert.deepEqual(ids, ['0', '1', '2', '3', '4', '5'])
   })
 
-  it('leaves out a message that is too large for any, and says so', () => {
+  it('omits and reports an oversized message', () => {
     const messages = [proposal('a', 1), proposal('b', PEER_MESSAGE_BYTES_MAX + 1), proposal('c', 1)]
     const { frames, tooLarge } = messageFrames(messages)
     assert.equal(tooLarge, 1)
@@ -113,7 +113,7 @@ const start = fc.record({
   bootCount: fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }),
   id: fc.stringMatching(/^[0-9a-f]{16}$/),
 })
-/** As many as are told at most, too. */
+/** Also covers the maximum count. */
 const starts = fc
   .uniqueArray(start, {
     selector: ({ bootCount }) => bootCount,
@@ -165,7 +165,7 @@ describe('a hello and its answers', () => {
     same(refusal, FRAME.REFUSAL, refusalFrame, readRefusal)
   })
 
-  it('fit into what is taken before a link is up', () => {
+  it('fit within the handshake size limit', () => {
     const holds = fc.property(hello, (value) => {
       const { length } = payloadOf(helloFrame(value))
       assert.ok(length <= PEER_HELLO_BYTES_MAX, `${length} bytes`)
@@ -197,7 +197,7 @@ describe('a hello and its answers', () => {
     assert.throws(() => readHello(openFrame(payloadOf(fake)).body), /magic/)
   })
 
-  it('are understood when a later version has put fields behind them', () => {
+  it('are decoded when a later version has appended fields', () => {
     const append = (frame: Uint8Array, kind: number): ByteReader => {
       const { body } = openFrame(payloadOf(frame))
       const longer = (w: ByteWriter): void => {

@@ -78,7 +78,7 @@ for (const [name, { values, write, read }] of Object.entries(CODECS)) {
       fc.assert(holds, { numRuns: 500 })
     })
 
-    it('is read or refused as malformed, whatever the bytes, and has one spelling', () => {
+    it('decodes or is refused as malformed for any bytes, and has a canonical encoding', () => {
       const damaged = fc
         .tuple(values, fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 3 }))
         .map(([value, flips]) => {
@@ -171,7 +171,7 @@ describe('what is read', () => {
   })
 })
 
-describe('the layouts that lie on disks', () => {
+describe('on-disk layouts', () => {
   const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
   const group: Members = { voters: [FROM, TO], learners: [] }
 

@@ -1,4 +1,4 @@
-// Any news, any packet and any state that may be written.
+// Generators for encodable SWIM gossip, packets and state.
 
 import fc from 'fast-check'
 import type { Address } from '../../../src/base/address.ts'

@@ -70,7 +70,7 @@ it('a packet is read as it was written, and is never larger than a datagram may 
   )
 })
 
-it('the sizes that packets are packed by are those that are written', () => {
+it('the size estimates used for packing match the encoded sizes', () => {
   fc.assert(
     fc.property(packet, (p) => {
       const counted = p.updates.reduce((sum, one) => sum + updateBytes(one), 0)

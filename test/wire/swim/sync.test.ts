@@ -77,7 +77,7 @@ it('bytes that were not written so are read or refused, and nothing else', () =>
   )
 })
 
-it('what announces more than its bytes can hold takes no memory', () => {
+it('a count larger than the payload allows causes no allocation', () => {
   const bytes = new Uint8Array(1 + 1 + 16 + 8 + 4)
   bytes[0] = 3
   bytes.fill(0xff, bytes.length - 4)

@@ -1,4 +1,4 @@
-// A broker's machine: its disk and its clock stay, processes come and go.
+// A simulated broker host. Its disk and clock survive process restarts.
 
 import type { FenceAnswer, InspectAnswer } from '../../../../src/core/segment/types.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
@@ -46,7 +46,7 @@ export class Broker {
     return this.pausedMs > 0
   }
 
-  /** How long it still stands still. */
+  /** Remaining pause time. */
   get pausedMs(): number {
     return Math.max(0, this.pausedUntil - this.world.clock.monotonic())
   }
@@ -57,7 +57,7 @@ export class Broker {
     const boot = ++this.boot
     this.starting = true
     disk.reads()
-    // It says nothing before what recovery read is durable.
+    // The broker sends nothing until the recovered data is durable.
     const ms = boot === 1 ? 0 : 1 + world.syncMs(disk)
     const isCurrent = (): boolean => this.starting && boot === this.boot
     world.later(ms, () => {
@@ -86,7 +86,7 @@ export class Broker {
 
   kill(): void {
     const { world } = this
-    // A start that is still recovering comes to nothing: a later one does that again.
+    // Abandon a recovery in progress. The next start repeats it.
     if (this.starting) this.boot++
     this.starting = false
     this.disk.crash()
@@ -97,7 +97,7 @@ export class Broker {
     world.net.linksOf(this.id)
   }
 
-  // ---- what a coordinator asks
+  // ---- coordinator requests
 
   fence(process: Process, number: number, answer: (answer: FenceAnswer) => void): void {
     const leading = process.leading.get(number)

@@ -1,5 +1,5 @@
-// A coordinator in its term, on a broker: it runs the care that is judged over the shard's log. Deposed, it does not know it at
-// once: it goes on asking, fencing and ordering, and what it proposes comes to nothing.
+// A simulated coordinator that runs the reconciler under test for one term. Once deposed, it keeps
+// sending requests and fences for a while, but its proposals do not commit.
 
 import type { Command } from '../../../../src/core/metadata/commands.ts'
 import type { Segment } from '../../../../src/core/metadata/types.ts'
@@ -68,7 +68,7 @@ export class Coordinator {
     this.takesCare()
   }
 
-  /** It may be forgotten whenever it is idle: what it must not forget the desk knows. */
+  /** An idle reconciler can be discarded, because the lease grantor holds the lasting state. */
   private takesCare(): void {
     const view = this.view()
     if (view === undefined) return
@@ -111,7 +111,7 @@ export class Coordinator {
     return { topicId: TOPIC, range: RANGE, segment, policy: this.policy }
   }
 
-  // ---- what is heard
+  // ---- inputs
 
   leaseAsked(from: NodeId, { seq, boot, oldestSyncMs, unfit }: LeaseAsked): void {
     const { care, host, world } = this
@@ -136,7 +136,7 @@ export class Coordinator {
     this.care?.onLeaderEnd(from, boot, given, this.host.now)
   }
 
-  // ---- what it does
+  // ---- actions
 
   tick(candidates: Candidates): void {
     const { care, host } = this

@@ -1,4 +1,4 @@
-// Sealed segments are made whole from what other brokers have: their replicas, and the tails that the successor's replicas keep.
+// Repairs sealed segments from other replicas and from the tails held by the successor's replicas.
 
 import type { Item } from './disk.ts'
 import type { Process } from './process.ts'
@@ -53,7 +53,7 @@ export class Copying {
     })
   }
 
-  /** What it may hand on: all of it, or a tail that it keeps. */
+  /** The entries this broker can supply: the whole segment or a retained tail. */
   part(number: number, endEntry: number): Part | undefined {
     const { process } = this
     const kept = process.broker.disk.segments.get(number)

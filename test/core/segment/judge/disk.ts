@@ -1,8 +1,8 @@
-// A broker's disk: one WAL for all its segments, written in groups, one group after the other is synced.
+// A simulated broker disk: one WAL for all segments, with group commit.
 //
 //   queue ──group──> being written ──sync──> durable, callbacks in LSN order
 //                        │ crash
-//                        └──> any beginning of it stays readable; recovery makes that durable, or another crash takes some of it
+//                        └──> a prefix survives; another crash can shorten it until recovery syncs
 
 import type { World } from './world.ts'
 
@@ -18,7 +18,7 @@ export interface SegmentOnDisk {
   /** All durable. */
   readonly items: Item[]
   sealedAt: number | undefined
-  /** Damage can touch it, until it has been copied anew. */
+  /** Set while the copy may be damaged, until it is replaced. */
   unsure: string | undefined
 }
 
@@ -57,10 +57,10 @@ export class Disk {
   private groupSince = 0
   /** Readable after a crash, and not durable. */
   private unsynced: LogRecord[] = []
-  /** What of it a start has found. */
+  /** Records read back by recovery. */
   private readBack: LogRecord[] = []
   private generation = 0
-  /** How long whoever waits for a sync still stands still. */
+  /** Remaining stall time for a caller waiting on a sync. */
   private readonly pausedMs: () => number
 
   constructor(world: World, pausedMs: () => number) {
@@ -94,7 +94,7 @@ export class Disk {
     return found
   }
 
-  /** The process is gone; a part of what was being written may be there, or of what recovery has not made durable again. */
+  /** Keeps part of the in-flight write, or of the recovered data not yet synced. */
   crash(): void {
     const written = this.group?.map(({ record }) => record) ?? []
     const all = [...this.unsynced, ...written]
@@ -106,7 +106,7 @@ export class Disk {
     this.generation++
   }
 
-  /** What a start finds; it is not durable yet. */
+  /** Reads the log at startup. The result is not yet durable. */
   reads(): void {
     this.readBack = this.unsynced.filter((record) => this.store(record))
   }
@@ -152,7 +152,7 @@ export class Disk {
     this.writeGroup()
   }
 
-  /** False: nobody needs it any more. */
+  /** False if it is no longer needed. */
   private store(record: LogRecord): boolean {
     if (record.kind === 'staged') this.staged.set(record.staged.token, record.staged)
     // Fences need no place here: a start fences whatever was open.

@@ -15,7 +15,7 @@ interface Sent {
   readonly from: number
   readonly items: readonly Item[]
   readonly highWatermark: number
-  /** False: it was left over on a link that broke, and whoever sent it hears nothing of it. */
+  /** False for a leftover from a broken link, whose sender gets no response. */
   readonly answered: boolean
 }
 
@@ -80,7 +80,7 @@ export class Following {
     })
   }
 
-  /** Whoever reads here sees this much. */
+  /** The limit visible to readers of this replica. */
   serves(): void {
     const { machine, process, number } = this
     process.world.truth.reads(number, machine.highWatermark, process.broker.name)

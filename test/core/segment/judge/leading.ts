@@ -1,5 +1,5 @@
-// A segment that this broker leads: it numbers what is produced, sends it to its followers over one stream each, and answers
-// producers when it has become visible.
+// A simulated segment leader. It numbers entries, replicates them over one stream per follower, and
+// acknowledges producers once the entries are visible.
 //
 //   open ──> opened, from entry n ──> entries from n on, pipelined ──> acknowledgements, as they are synced
 //     ^            │ not yet: again                                          │ refused, or another start of it: it has failed

@@ -1,7 +1,7 @@
-// The network: messages are calls that come later, or not at all.
+// The simulated network. A message is a callback that is delayed or dropped.
 //
-//   tell     the cluster port: each by itself, late, lost, overtaken
-//   stream   the data port: in order, until the link breaks; what was on its way then is gone, or comes out of turn
+//   tell     cluster port: each message can be delayed, lost or reordered
+//   stream   data port: ordered; when the link breaks, in-flight messages are lost or arrive late
 
 import type { NodeId } from '../../../../src/model/ids.ts'
 import type { Broker } from './broker.ts'
@@ -11,7 +11,7 @@ import type { World } from './world.ts'
 interface Link {
   /** Grows when it breaks. */
   epoch: number
-  /** Nothing comes before what was sent before. */
+  /** Latest delivery time, used to keep messages in order. */
   lastMs: number
 }
 
@@ -30,7 +30,7 @@ export class Net {
     if (broker !== undefined) this.arrives(broker, run)
   }
 
-  /** Whoever is stopped takes it when it goes on. */
+  /** A paused process receives the message when it resumes. */
   private arrives(broker: Broker, run: (process: Process) => void): void {
     const { world } = this
     if (broker.paused) world.later(broker.pausedMs, () => this.arrives(broker, run))
@@ -52,7 +52,7 @@ export class Net {
     world.later(ms, () => this.arrives(broker, run))
   }
 
-  /** False: there is no link. `run` hears whether it came over the link that it was sent over. */
+  /** Returns false if there is no link. `run` receives whether the original link is still up. */
   stream(
     from: Process,
     to: NodeId,

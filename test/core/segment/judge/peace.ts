@@ -1,4 +1,4 @@
-// What is still missing once nothing goes wrong any more (I14).
+// Liveness check: reports what has not yet recovered after faults stop (I14).
 
 import type { World } from './world.ts'
 

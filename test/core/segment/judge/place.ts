@@ -1,4 +1,4 @@
-// The one range there is, and how fast those who keep it go.
+// The simulated range and its timing settings.
 
 import { SEGMENT_TIMING, type SegmentTiming } from '../../../../src/core/segment/types.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'

@@ -1,6 +1,5 @@
-// One start of a broker: what it holds in memory, and how it goes by the shard's log as far as it has applied it. It leads and
-// follows with the machines that are judged, asks for leases, and keeps what it has agreed to keep. What it does beyond is the
-// other side of their bargain, and is honest.
+// One simulated broker process. It applies the shard log, runs the leader and follower state
+// machines under test, requests leases, and meets their storage requirements.
 
 import type { Segment } from '../../../../src/core/metadata/types.ts'
 import { SegmentFollower } from '../../../../src/core/segment/follower.ts'
@@ -129,7 +128,7 @@ export class Process {
     return this.broker.disk.staged.get(token)
   }
 
-  /** As its metadata says, or as it has staged it: it may hear of its leader first. */
+  /** Uses metadata or staged data, since the leader's message may precede the metadata. */
   follow({ segment: number, replicas, token }: Segment): Following {
     const staged = this.stagedUnder(token)
     const mine = token === '' ? this.boot === 1 : staged?.boot === this.boot
@@ -138,7 +137,7 @@ export class Process {
     return following
   }
 
-  /** What it holds of a segment that was begun before this start, led or followed. */
+  /** Restores a segment that this broker led or followed before it restarted. */
   private fromBefore(number: number): void {
     const segment = this.segmentOf(number)
     if (this.following.has(number) || segment?.state === 'sealed') return
@@ -155,7 +154,7 @@ export class Process {
     return following
   }
 
-  // ---- what it does by itself
+  // ---- periodic work
 
   tick(): void {
     for (const leading of this.leading.values()) leading.tick()
@@ -205,7 +204,7 @@ export class Process {
     return this.leases.hasLease(SHARD, keyOf(number), this.applied, this.now)
   }
 
-  // ---- what others see of it
+  // ---- interface for other brokers
 
   /** The other end of a link is another start, or the link was cut in between. */
   linkBroke(peer: NodeId): void {

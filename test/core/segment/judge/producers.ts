@@ -1,5 +1,5 @@
-// One producer for each partition, which sends batch after batch, some at a time, and again from the first that was not
-// acknowledged when something goes wrong.
+// One simulated producer per partition. Each pipelines batches and, after a failure, resends from
+// the first unacknowledged batch.
 
 import type { World } from './world.ts'
 
@@ -16,7 +16,7 @@ interface Producer {
 export class Producers {
   private readonly world: World
   private readonly all: readonly Producer[]
-  /** Nobody produces until then. */
+  /** Producers are paused until this time. */
   private idleUntil = 0
 
   constructor(world: World) {
@@ -72,7 +72,7 @@ export class Producers {
     })
   }
 
-  /** As whoever it asked last knew it; now and then one that led before. */
+  /** The leader according to the last broker asked; sometimes stale. */
   private leader(): number | undefined {
     const { world } = this
     const { register, chance, brokers } = world

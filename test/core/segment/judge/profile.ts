@@ -1,5 +1,5 @@
-// What world a seed makes. A seed draws each by itself, and only some kinds of trouble: what needs three things to come
-// together is found by the seeds that have little else.
+// Derives segment simulation parameters from a seed. Each seed enables only some faults, which
+// makes bugs that need a specific combination easier to hit.
 
 import type { Prng } from '../../../../src/base/prng.ts'
 
@@ -53,10 +53,10 @@ export interface Profile {
   readonly replicationFactor: number
   readonly minInsyncReplicas: number
   readonly partitions: number
-  /** Of one way over a link, about. */
+  /** Approximate one-way latency. */
   readonly netMs: number
   readonly lossShare: number
-  /** Of messages that come much later, when all has changed. */
+  /** Share of messages with a very long delay. */
   readonly lateShare: number
   readonly lateMs: number
   readonly syncMs: number
@@ -64,17 +64,17 @@ export interface Profile {
   /** How far from 1 clocks run. */
   readonly clockSpread: number
   readonly commitMs: number
-  /** Until a broker has applied what has committed, about. */
+  /** Approximate delay between a commit and a broker applying it. */
   readonly feedMs: number
   readonly produceMs: number
-  /** Of the times that something could be produced, after which nothing is for a while. */
+  /** Share of produce opportunities that start an idle period. */
   readonly idleShare: number
   /** Entries that a leader sends at once. */
   readonly sendAtOnce: number
   readonly troubleMs: number
   readonly troubles: readonly TroubleKind[]
   readonly startsAfterMs: number
-  /** Of fences, ends and stagings after which somebody dies at once. */
+  /** Share of fences, segment ends and stagings followed at once by a crash. */
   readonly seizeShare: number
   /** Until a proposer that is not answered gives up. */
   readonly patienceMs: number

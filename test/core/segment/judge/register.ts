@@ -1,8 +1,8 @@
-// The shard's log as a linearizable register: commands one after the other through the real metadata machine, each view kept.
-// Whoever is in office proposes. When another is elected, each proposal that is still on its way commits before the new one's
-// own first entry, or never; who made it is not told.
+// Models the shard log as a linearizable register over the real metadata state machine, keeping
+// every view. After an election, each in-flight proposal commits before the new leader's first
+// entry or never, and its proposer gets no response.
 //
-//   proposals of term 3 ──x elected: term 4 ──── those that its log holds ── its own entry ──> it acts
+//   term 3 proposals ──x term 4 elected ── surviving proposals ── first entry ──> leader acts
 
 import type { Command } from '../../../../src/core/metadata/commands.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
@@ -22,7 +22,7 @@ export class Register {
   private readonly state = emptyState()
   private readonly world: World
   private flying = new Set<Proposal>()
-  /** Of earlier terms, in the log of who leads now. */
+  /** Proposals from earlier terms in the current leader's log. */
   private inherited: Proposal[] = []
 
   constructor(world: World) {

@@ -1,5 +1,5 @@
-// What a broker does for successors: as a holder it makes range state and tail and sees that all have stored them; as a member
-// it stores what it is sent. What it staged under other tokens stays until the log shows which one committed.
+// Simulated staging for a successor segment. A holder builds the range state and tail and waits for
+// every member to store them. Data under other tokens is kept until one token commits.
 
 import type { StageOutcome } from '../../../../src/core/segment/types.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
@@ -11,7 +11,7 @@ const SEND_AGAIN_MS = 100
 const GIVE_UP_MS = 2000
 
 export interface Order {
-  /** The one that ends. */
+  /** The segment being sealed. */
   readonly segment: number
   readonly token: string
   readonly end: number
@@ -130,7 +130,7 @@ export class StagingDesk {
     })
   }
 
-  /** The log says which token committed, and when nobody needs a tail any more. */
+  /** The log determines which token committed and when a tail can be released. */
   forget(): void {
     const { process } = this
     const { disk } = process.broker

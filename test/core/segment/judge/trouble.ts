@@ -1,4 +1,4 @@
-// What goes wrong. Never more disks than may go bad with nothing lost.
+// Injects faults into the segment simulation, never failing more disks than replication tolerates.
 
 import type { Broker } from './broker.ts'
 import type { TroubleKind } from './profile.ts'
@@ -87,7 +87,7 @@ function isolate(world: World, broker: Broker): void {
   if (world.coordinator?.host === broker.process) world.electSoon()
 }
 
-/** What is open and led by the broker is old enough. */
+/** Triggers an age-based roll of the open segment that the broker leads. */
 function roll({ register }: World, { process, paused }: Broker): void {
   const open = register.segments(register.index).at(-1)
   if (open !== undefined && !paused) process?.leading.get(open.segment)?.rolls('old')
@@ -104,7 +104,7 @@ function rollAndCancel(world: World, leader: Broker): void {
   })
 }
 
-/** From the coordinator only, which holds it dead: its followers and producers still hear it. */
+/** Cuts the leader off from the coordinator only. Followers and producers still reach it. */
 function cutOff(world: World, leader: Broker, ms: number): void {
   const host = world.coordinator?.host.broker
   if (host === undefined || host === leader) return
@@ -123,7 +123,7 @@ function heal(world: World): void {
   world.say('all links are whole')
 }
 
-/** False: no disk may go bad. */
+/** Returns false if no more disks may fail. */
 export function damage(world: World, broker: Broker): boolean {
   const { chance } = world
   if (world.disksLeft === 0 || broker.disk.lost || broker.disk.segments.size === 0) return false
@@ -139,7 +139,7 @@ export function damage(world: World, broker: Broker): boolean {
   return true
 }
 
-/** For ever: its machine comes back as another broker. */
+/** Destroys the disk. The host returns as a new broker. */
 function loseDisk(world: World, broker: Broker): void {
   if (world.disksLeft === 0 || broker.disk.lost) return
   world.disksLeft--

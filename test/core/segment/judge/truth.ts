@@ -98,7 +98,7 @@ export class Truth {
     this.ghost(segment - 1).tails.push({ node, from: tailFrom, end: tailFrom + tail.length })
   }
 
-  // ---- what is seen
+  // ---- observations
 
   visible(number: number, end: number, who: string): void {
     const ghost = this.ghost(number)
@@ -175,7 +175,7 @@ export class Truth {
     }
   }
 
-  /** From now on nobody keeps its tail. */
+  /** The segment's tail is no longer kept from this point. */
   settled({ segment: number, replicas, endEntry = 0 }: Segment): void {
     const { durable } = this.ghost(number)
     const whole = replicas.filter((node) => endEntry === 0 || (durable.get(node) ?? 0) >= endEntry)
@@ -194,7 +194,7 @@ export class Truth {
     }
   }
 
-  /** Nobody would take what is produced to a segment that is sealed. */
+  /** A sealed segment cannot accept writes. */
   private accepts(number: number): void {
     for (const { process, paused, name } of this.world.brokers) {
       const leading = process?.leading.get(number)

@@ -1,7 +1,7 @@
-// One seed's world, in virtual time: brokers with one range between them, a log that coordinators come to terms over, and a
-// network. What is wrong is for truth.ts to say, what goes wrong comes from trouble.ts.
+// Seeded simulation of one range: brokers, a shard log and a network. trouble.ts injects faults and
+// truth.ts checks invariants.
 //
-//   |<------- trouble ------->|<----- peace: all must be well within PEACE_MS ----->|
+//   |<------- faults ------->|<----- must recover within PEACE_MS ----->|
 
 import { AssertionFailed } from '../../../../src/base/assert.ts'
 import { type Prng, prng } from '../../../../src/base/prng.ts'
@@ -54,7 +54,7 @@ export class World {
   readonly coordinators: Coordinator[] = []
   calm = false
   readonly net: Net
-  /** Disks that may still go bad. */
+  /** How many more disks may fail. */
   disksLeft: number
   private readonly story: string[] = []
   readonly tellsAll: boolean
@@ -232,7 +232,7 @@ export class World {
     const coordinator = new Coordinator(host, term)
     this.coordinators.push(coordinator)
     this.say(`${host.broker.name} is elected coordinator in term ${term}`)
-    // The one before hears of it, some time.
+    // The previous coordinator learns of the election after a delay.
     if (before !== undefined) this.later(this.chance.float() * 1500, () => this.deposes(before))
     this.later(this.commitMs() * 2, () => this.begins(coordinator))
   }
@@ -247,7 +247,7 @@ export class World {
     coordinator.begins()
   }
 
-  /** Nobody leads for a while after a leader is gone. */
+  /** The shard is leaderless for a while after losing its leader. */
   electSoon(): void {
     const before = this.coordinator
     if (before !== undefined) before.confirms = false
@@ -266,7 +266,7 @@ export class World {
     })
   }
 
-  /** As when a leader has waited too long, whoever it is that asks. */
+  /** Acts like a leader timeout, regardless of the caller. */
   cancelsEnd(): void {
     const open = this.register.segments(this.register.index).at(-1)
     if (open === undefined || this.coordinator === undefined) return
@@ -275,7 +275,7 @@ export class World {
     this.register.propose(this.coordinator.term, { kind: 'CancelEnd', ...at }, () => {})
   }
 
-  // ---- the log comes to the brokers
+  // ---- log delivery to brokers
 
   committed(
     command: Command,
@@ -301,7 +301,7 @@ export class World {
     }
   }
 
-  /** It gets what has committed, if it can reach who leads the shard. */
+  /** The broker receives committed entries if it can reach the shard leader. */
   private feeds(process: Process): void {
     const { coordinator, register } = this
     if (process.applied >= register.index || coordinator === undefined) return
@@ -310,7 +310,7 @@ export class World {
     process.applies(register.index)
   }
 
-  // ---- who is there
+  // ---- membership
 
   alive(broker: Broker): boolean {
     const now = this.clock.monotonic()
@@ -324,7 +324,7 @@ export class World {
       deadSince: () => undefined,
       diskFull: () => false,
       stopping: () => false,
-      // Whose disk is lost is removed by whoever runs the cluster.
+      // The operator removes a broker that has lost its disk.
       members: () => this.brokers.filter(({ disk, draining }) => !disk.lost && !draining).length,
       pick: (n, keep, first, without) => {
         const able = this.brokers
@@ -341,7 +341,7 @@ export class World {
     }
   }
 
-  /** Whoever has just done something of weight may die of it. */
+  /** May crash a broker right after a critical step. */
   seize(process: Process, why: string): void {
     const { chance, profile, calm } = this
     if (calm || !process.up || chance.float() >= profile.seizeShare) return
