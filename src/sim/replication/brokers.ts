@@ -83,6 +83,8 @@ export class Brokers {
     return {
       ...brokerSettings(host, plan.settings),
       displayName: host,
+      // The system topics of the group must survive the loss of a disk, like the other topics.
+      ...(plan.elastic === true && { defaultReplicationFactor: 3 }),
       drainTimeoutMs: plan.drainTimeoutMs,
       metadataShards: plan.shards,
       metadataTiming: METADATA_TIMING,
