@@ -1,4 +1,4 @@
-// What this release supports in a cluster of mixed releases. CONTRIBUTING.md says when to change it.
+// The versions and feature levels of this release. CONTRIBUTING.md says when to change it.
 
 import type { VersionRange } from '../model/versions.ts'
 import { DATA_VERSIONS } from '../wire/data/frame.ts'

@@ -13,13 +13,13 @@ export const KAFKA_KEYS = {
     default: '',
     derived: 'advertise_host',
     section: 'Kafka',
-    what: 'The host that Kafka clients are told to use for this broker.',
+    what: 'The host advertised to Kafka clients for this broker.',
   },
   advertise_kafka_port: {
     kind: 'port',
     default: '0',
     section: 'Kafka',
-    what: 'The port that Kafka clients are told to use when kafka_port is reached through a port mapping. 0 advertises the port that the broker listens on.',
+    what: 'The port advertised to Kafka clients when kafka_port is reached through a port mapping. 0 advertises the port that the broker listens on.',
   },
   kafka_max_request_bytes: {
     kind: 'size',

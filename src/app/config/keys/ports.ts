@@ -43,18 +43,18 @@ export const PORT_KEYS = {
     kind: 'port',
     default: '0',
     section: 'Ports',
-    what: 'The port that clients are told to use when client_port is reached through a port mapping. 0 advertises the port that the broker listens on.',
+    what: 'The port advertised to clients when client_port is reached through a port mapping. 0 advertises the port that the broker listens on.',
   },
   advertise_cluster_port: {
     kind: 'port',
     default: '0',
     section: 'Ports',
-    what: 'The port that other brokers are told to use when cluster_port is reached through a port mapping (map both UDP and TCP). 0 advertises the port that the broker listens on.',
+    what: 'The port advertised to other brokers when cluster_port is reached through a port mapping (map both UDP and TCP). 0 advertises the port that the broker listens on.',
   },
   advertise_data_port: {
     kind: 'port',
     default: '0',
     section: 'Ports',
-    what: 'The port that other brokers are told to use when data_port is reached through a port mapping. 0 advertises the port that the broker listens on.',
+    what: 'The port advertised to other brokers when data_port is reached through a port mapping. 0 advertises the port that the broker listens on.',
   },
 } as const

@@ -26,7 +26,7 @@ import { validateResize } from './resize-request.ts'
 const RUNNING_MAX = 16
 const TOKEN_BYTES = 16
 
-/** What the resizer needs from its coordinator. */
+/** The resizer's dependencies, supplied by the coordinator. */
 export interface ResizerHost {
   send(to: NodeId, message: SegmentMessage): void
   /** The Raft term in which this broker coordinates the topic, if it does. */
