@@ -12,8 +12,11 @@ import { plural, showBytesCount } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
 import { leaderless, unsettled } from './settled.ts'
 
-/** How long the cluster must stay settled. It can look settled between rebalancing steps. */
-const STABLE_MS = 3000
+/**
+ * How long the cluster must stay settled. It can look settled between rebalancing steps (500 ms
+ * apart) and before a coordinator's alerts arrive (every second).
+ */
+const STABLE_MS = 1500
 /** Poll interval of `--wait`. */
 const POLL_MS = 250
 /** Interval between progress messages of `--wait`. */

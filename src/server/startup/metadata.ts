@@ -182,6 +182,7 @@ function createRebalancer(
     stableMs: membership.stableMs,
     replaceMs: membership.replaceMs,
     sight: () => discovery.membershipView() ?? EMPTY_VIEW,
+    hasTopics: (shard) => log.shards.copyOf(shard).state.topics.size > 0,
     nodes: () => log.state.nodes,
   })
 }

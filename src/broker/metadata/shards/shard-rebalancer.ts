@@ -9,14 +9,21 @@ import type { NodeRecord } from '../../../core/metadata/types.ts'
 import { type ShardStep, shardSteps } from '../../../core/placement/shard-step.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import { type RingNode, shardPlan } from '../../../model/ring.ts'
+import { CLUSTER_SHARD } from '../../../model/shards.ts'
 import type { Clock, Timer } from '../../../ports/clock.ts'
 import type { Log } from '../../../ports/log.ts'
 import { msUntilAlignedTick } from '../../common/aligned-tick.ts'
 import type { Shards } from './shards.ts'
 
 const TICK_MS = 500
+/** While shards are moving, their next steps are tried at this interval between ticks. */
+const FOLLOW_UP_MS = 50
 /** Steps per tick; each may cause a snapshot or an election. Promotions are not counted. */
 const STEPS_MAX = 32
+/** A shard without topics has little to copy and no leases to interrupt. */
+const EMPTY_STEP_COST = 1 / 32
+/** The share of `stableMs` that applies to a new cluster. */
+const NEW_CLUSTER_STABLE_SHARE = 1 / 8
 /**
  * Exponential back-off between leadership transfers of a shard. Brokers with different views would
  * otherwise pass it back and forth, blocking proposals each time.
@@ -44,6 +51,7 @@ export interface ShardRebalancerOptions {
   /** How long a broker may be down before it is replaced. */
   readonly replaceMs: number
   sight(): LiveBrokers
+  hasTopics(shard: number): boolean
   /** Registered brokers, from shard 0. */
   nodes(): ReadonlyMap<NodeId, NodeRecord>
 }
@@ -60,6 +68,12 @@ export class ShardRebalancer {
   private registryLoaded: 'no' | 'asks' | 'yes' = 'no'
   private planned: readonly (readonly NodeId[])[] = []
   private plannedOf = ''
+  /** Steps left until the next tick. */
+  private budget = 0
+  private followUp: Timer | undefined
+  private steppedAt = Number.NEGATIVE_INFINITY
+  /** `stableSince` of the last view in which this broker was the cluster's only voter. */
+  private foundingView: number | undefined
   private stopped = false
 
   constructor(options: ShardRebalancerOptions) {
@@ -71,6 +85,7 @@ export class ShardRebalancer {
   stop(): void {
     this.stopped = true
     this.timer?.cancel()
+    this.followUp?.cancel()
   }
 
   private arm(): void {
@@ -80,24 +95,45 @@ export class ShardRebalancer {
     this.timer = clock.after(msUntilAlignedTick(clock, tickMs), () => {
       if (this.stopped) return
       this.arm()
-      this.tick()
+      this.budget = STEPS_MAX
+      this.rebalance()
     })
   }
 
-  private tick(): void {
-    const { clock, stableMs, shards } = this.options
+  private rebalance(): void {
+    const { clock, shards } = this.options
+    this.followUp?.cancel()
     const now = clock.monotonic()
     const { stableSince, brokers } = this.options.sight()
     this.updateLiveness(brokers, now)
+    const stableMs = this.stableMsFor(stableSince)
     if (stableSince === undefined || now - stableSince < stableMs) return
     if (this.registryLoaded !== 'yes' || this.isAwaitingBrokers(now)) return this.loadRegistry()
     const plan = this.plan(now)
     const alive = new Set(brokers.map(({ node }) => node))
-    let begun = 0
-    for (let shard = 0; shard < shards.count && begun < STEPS_MAX; shard++) {
+    for (let shard = 0; shard < shards.count && this.budget > 0; shard++) {
       const step = this.step(shard, plan[shard] ?? [], alive)
-      if (step !== undefined && step.kind !== 'promote') begun++
+      if (step === undefined) continue
+      this.steppedAt = now
+      if (step.kind !== 'promote')
+        this.budget -= this.options.hasTopics(shard) ? 1 : EMPTY_STEP_COST
     }
+    if (this.budget > 0 && now - this.steppedAt < TICK_MS) {
+      this.followUp = clock.after(FOLLOW_UP_MS, () => this.rebalance())
+    }
+  }
+
+  /**
+   * Waiting lets the views of all shard leaders converge. A founder that is still the only voter
+   * has no other leader to disagree with, and tolerates no failure until it has acted.
+   */
+  private stableMsFor(stableSince: number | undefined): number {
+    const { shards, stableMs, copies } = this.options
+    const view = shards.view(CLUSTER_SHARD)
+    if (copies > 1 && view?.role === 'leader' && view.members.voters.length === 1) {
+      this.foundingView = stableSince
+    }
+    return stableSince === this.foundingView ? stableMs * NEW_CLUSTER_STABLE_SHARE : stableMs
   }
 
   private loadRegistry(): void {

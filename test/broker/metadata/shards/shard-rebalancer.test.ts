@@ -26,6 +26,7 @@ interface Told
 function keeperOf(
   clock: ManualClock,
   { nodeId, nodes, there, voters, learners = [], count = 1, change, handOver }: Told,
+  overrides: Partial<ShardRebalancerOptions> = {},
 ): ShardRebalancer {
   const view: ShardView = {
     members: { voters, learners },
@@ -47,7 +48,9 @@ function keeperOf(
     stableMs: 0,
     replaceMs: 10_000,
     sight: () => ({ stableSince: 0, brokers }),
+    hasTopics: () => true,
     nodes,
+    ...overrides,
   })
 }
 
@@ -127,4 +130,45 @@ test('in one tick few shards get a learner, but all promote theirs', async () =>
     keeper.stop()
     assert.deepEqual(begun, Array(times).fill(kind))
   }
+})
+
+/** The times of the steps that the leader of 256 shards takes in a three-broker cluster. */
+async function stepTimes(
+  voters: readonly NodeId[],
+  overrides: Partial<ShardRebalancerOptions>,
+): Promise<number[]> {
+  const clock = manualClock()
+  const there = [1, 2, 3].map(node)
+  const times: number[] = []
+  const rebalancer = keeperOf(
+    clock,
+    {
+      nodeId: node(1),
+      there,
+      voters,
+      count: 256,
+      change: () => void times.push(clock.monotonic()),
+      handOver: () => 'not-caught-up',
+      nodes: () => new Map(there.map((id, i) => [id, { number: i, role: 'member' }])),
+    },
+    overrides,
+  )
+  while (clock.monotonic() < 3000) {
+    clock.advance(50)
+    await Promise.resolve()
+  }
+  rebalancer.stop()
+  return times
+}
+
+test('empty shards take several steps per tick, within a larger budget', async () => {
+  const times = await stepTimes([node(1)], { hasTopics: () => false })
+  const firstTick = times.filter((at) => at < 1500)
+  assert.equal(firstTick.length, 1024)
+  assert.deepEqual([...new Set(firstTick)], [1000, 1050, 1100, 1150])
+})
+
+test('only a sole voter acts before the view has been stable for the full period', async () => {
+  assert.equal((await stepTimes([node(1)], { stableMs: 2000 }))[0], 1000)
+  assert.equal((await stepTimes([node(1), node(2)], { stableMs: 2000 }))[0], 2500)
 })
