@@ -116,6 +116,8 @@ export interface ConfigEntry {
   readonly name: string
   /** Null restores the default. */
   readonly value: string | null
+  /** Adds the value's items to the current list, or removes them, instead of replacing it. */
+  readonly edit?: 'append' | 'subtract'
 }
 
 export interface DescribedConfig {
@@ -155,13 +157,16 @@ export function parseConfigs(
   defaults: TopicPolicy,
 ): Partial<TopicPolicy> {
   const changes: Partial<TopicPolicy> = {}
-  for (const { name, value } of entries) {
+  for (const entry of entries) {
+    const { name } = entry
     if (IGNORED.has(name)) continue
     const config = CONFIGS.get(name)
     if (config === undefined)
       throw invalid(
         `the topic config '${name}' is not supported; use ${TOPIC_CONFIG_NAMES.join(', ')}`,
       )
+    const value =
+      entry.edit === undefined ? entry.value : editedList(entry, config, { ...current, ...changes })
     const parsed = config.parse(value?.trim() ?? config.format(defaults), current.partitions)
     if (typeof parsed === 'string') throw invalid(`${name} is '${value}'; ${parsed}`)
     Object.assign(changes, parsed)
@@ -172,6 +177,24 @@ export function parseConfigs(
     throw invalid(withKafkaNames(messageOf(error)))
   }
   return changes
+}
+
+function editedList(
+  { name, value, edit }: ConfigEntry,
+  config: TopicConfig,
+  policy: TopicPolicy,
+): string {
+  if (config.type !== CONFIG_TYPE.LIST)
+    throw invalid(`${name} is not a list, so it can only be set or deleted`)
+  const items = new Set(config.format(policy).split(','))
+  for (const text of (value ?? '').split(',')) {
+    const item = text.trim().toLowerCase()
+    if (edit === 'subtract') items.delete(item)
+    else if (item !== '') items.add(item)
+  }
+  if (items.size === 0)
+    throw invalid(`subtracting '${value}' would leave ${name} empty; set it instead`)
+  return [...items].join()
 }
 
 /** The topic-wide size limit that keeps `retention.bytes` when the partition count changes. */

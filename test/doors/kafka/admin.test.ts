@@ -92,3 +92,29 @@ test('Metadata creates a topic only on request, and forgets a deleted id', () =>
       KAFKA_ERROR.UNKNOWN_TOPIC_ID,
     )
   }))
+
+test('IncrementalAlterConfigs appends to and subtracts from cleanup.policy', () =>
+  withKafkaCluster(async ({ connect, native }) => {
+    const client = await connect()
+    await native.admin().createTopic('t')
+    const [append, subtract] = [2, 3]
+    for (const [configOperation, name, value, expected, refusal] of [
+      [append, 'cleanup.policy', 'compact', 'compact,delete'],
+      [append, 'cleanup.policy', 'delete, compact', 'compact,delete'],
+      [subtract, 'cleanup.policy', ' Delete', 'compact'],
+      [subtract, 'cleanup.policy', 'delete', 'compact'],
+      [subtract, 'cleanup.policy', 'compact', 'compact', /empty/],
+      [append, 'cleanup.policy', 'shred', 'compact', /shred/],
+      [append, 'cleanup.policy', null, 'compact', /needs a value/],
+      [append, 'retention.ms', '5000', 'compact', /not a list/],
+      [4, 'cleanup.policy', 'delete', 'compact', /unknown operation/],
+    ] as const) {
+      const configs = [{ name, value, configOperation }]
+      const resources = [{ resourceType: 2, resourceName: 't', configs }]
+      const { responses } = await client.call(INCREMENTAL_ALTER_CONFIGS, { resources })
+      const { errorCode, errorMessage } = first(responses)
+      assert.match(errorMessage ?? '', refusal ?? /^$/)
+      assert.equal(errorCode, refusal ? KAFKA_ERROR.INVALID_CONFIG : KAFKA_ERROR.NONE)
+      assert.equal((await native.admin().describeTopic('t')).policy.cleanupPolicy, expected)
+    }
+  }))
