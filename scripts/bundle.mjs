@@ -29,6 +29,7 @@ await Promise.all([
   build(webConsole),
   build({ ...common, entryPoints: ['eastguard', 'eg-cli', 'walrus-node', 'walrus-cli'].map((name) => `build/src/cli/${name}.js`), outdir: 'build/bin' }),
   build({ ...common, entryPoints: ['build/src/app/test-cluster/broker-main.js'], outfile: 'build/bin/test-broker.js' }),
+  build({ ...common, entryPoints: ['build/src/app/broker/compaction-worker.js'], outdir: 'build/bin', sourcemap: false }),
   // Bundled because tests start it dozens of times. Not part of the package.
   build({ ...common, entryPoints: ['build/test/support/faulty-broker-main.js'], outdir: 'build/test-bin' }),
 ])

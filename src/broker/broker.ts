@@ -235,12 +235,11 @@ export class Broker {
     this.stopped = true
     this.unlisten()
     this.monitor.stop()
-    this.compactor.stop()
     this.kafkaGroups.stop()
     this.systemMaintenance.stop()
     // The tasks awaited below may be waiting for a segment to be sealed.
     this.parts.store.stopWaitingForSpace()
-    await Promise.all([this.maintenance.stop(), this.scrubber.stop()])
+    await Promise.all([this.maintenance.stop(), this.scrubber.stop(), this.compactor.stop()])
     this.control.stop()
     this.repairs.stop()
     this.staleWatch.stop()

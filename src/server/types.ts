@@ -2,7 +2,12 @@
 
 import type { AuthOptions } from '../broker/auth/options.ts'
 import type { Capabilities } from '../broker/capabilities.ts'
-import type { BrokerOptions, PeerInfo, ReplicationOptions } from '../broker/common/options.ts'
+import type {
+  BrokerOptions,
+  BrokerPorts,
+  PeerInfo,
+  ReplicationOptions,
+} from '../broker/common/options.ts'
 import type { MembersOptions } from '../broker/membership/types.ts'
 import type { Shards } from '../broker/metadata/shards/shards.ts'
 import type { ShardTiming } from '../broker/metadata/shards/types.ts'
@@ -27,6 +32,8 @@ export interface ServerPorts {
   readonly clock: Clock
   readonly random: Random
   readonly compute: Compute
+  /** Runs `filterHandler` of workers.ts. */
+  readonly compactionWorker: BrokerPorts['compactionWorker']
   readonly secrets: Secrets
   /** The data directory. */
   readonly disk: Disk

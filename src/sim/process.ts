@@ -7,6 +7,7 @@
 
 import { assert } from '../base/assert.ts'
 import { prng } from '../base/prng.ts'
+import type { BrokerPorts } from '../broker/common/options.ts'
 import type { Clock } from '../ports/clock.ts'
 import type { Compute } from '../ports/compute.ts'
 import type { Datagrams } from '../ports/datagrams.ts'
@@ -26,6 +27,7 @@ import type { SimNetwork } from './ports/network.ts'
 import { type MachineClock, ownClock } from './ports/own-clock.ts'
 import { simRandom } from './ports/random.ts'
 import { simSecrets } from './ports/secrets.ts'
+import { simCompactionWorker } from './ports/worker.ts'
 
 export interface ProcessPorts {
   readonly clock: Clock
@@ -34,6 +36,7 @@ export interface ProcessPorts {
   readonly datagrams: Datagrams
   readonly http: Http
   readonly compute: Compute
+  readonly compactionWorker: BrokerPorts['compactionWorker']
   readonly secrets: Secrets
   readonly log: SimLog
   readonly metrics: Metrics
@@ -64,13 +67,15 @@ export class SimProcess {
     this.mounted = disk?.mount()
     if (disk !== undefined) disk.answer = (run) => gate.pass(run)
     network.powerOn(host)
+    const processClock = ownClock(clock, place.machineClock, gate)
     this.ports = {
-      clock: ownClock(clock, place.machineClock, gate),
+      clock: processClock,
       random: simRandom(prng(seed)),
       streams: network.streams(host, gate),
       datagrams: network.datagrams(host, gate),
       http: network.http(host, gate),
       compute: simCompute,
+      compactionWorker: simCompactionWorker(processClock),
       secrets: simSecrets,
       log: simLog(place.onLog),
       metrics: simMetrics(),

@@ -1,5 +1,6 @@
 // Starts a broker with real IO and maps the configuration to server settings.
 
+import { join } from 'node:path'
 import { parseAddress } from '../../base/address.ts'
 import { systemClock } from '../../io/clock/system-clock.ts'
 import { nodeCompute } from '../../io/compute/node-compute.ts'
@@ -11,6 +12,7 @@ import { systemRandom } from '../../io/random/system-random.ts'
 import { nodeSecrets } from '../../io/secrets/node-secrets.ts'
 import { nodeStreamsWith } from '../../io/tcp/node-streams.ts'
 import { nodeDatagrams } from '../../io/udp/node-datagrams.ts'
+import { ThreadWorker } from '../../io/worker/thread-worker.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { Log } from '../../ports/log.ts'
 import { replicationOptions } from '../../server/startup/replication.ts'
@@ -18,6 +20,7 @@ import type { BrokerHooks, RunningBroker, ServerSettings } from '../../server/ty
 import { authOptions } from '../config/auth.ts'
 import type { ResolvedConfig } from '../config/key.ts'
 import { CLUSTER_PORT_DEFAULT, defaultPolicy } from '../config/load.ts'
+import { packageRoot } from '../version.ts'
 import { httpApiSettings } from './http-api.ts'
 import { clientsMax, delayedOpenLogger, openFilesMax, segmentFilesWithin } from './open-files.ts'
 import { startServerWithTls } from './tls.ts'
@@ -62,6 +65,8 @@ export function startLocalServer(options: LocalServerOptions): Promise<RunningBr
       clock,
       random: systemRandom(),
       compute: nodeCompute,
+      compactionWorker: () =>
+        new ThreadWorker(join(packageRoot(), 'build/bin/compaction-worker.js')),
       secrets: nodeSecrets,
       disk: options.wrapDisk?.(disk) ?? disk,
       streams: nodeStreamsWith(hosts.lookup),

@@ -11,11 +11,14 @@ import type { Log } from '../../ports/log.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 import type { Random } from '../../ports/random.ts'
 import type { Address } from '../../ports/streams.ts'
+import type { StartWorker } from '../../ports/worker.ts'
+import type { FilterRequest, FilterResponse } from './filter-messages.ts'
 
 export interface BrokerPorts {
   readonly clock: Clock
   readonly random: Random
   readonly compute: Compute
+  readonly compactionWorker: StartWorker<FilterRequest, FilterResponse>
   readonly log: Log
   readonly metrics: Metrics
 }

@@ -18,6 +18,7 @@ import { ScrubPacer } from '../repair/scrub-pacer.ts'
 import type { PeerCalls } from '../routing/peer-calls.ts'
 import { Job, type JobDeps } from './job.ts'
 import { type CompactionRequest, IS_COMPACTING, REQUEST, STATUS_MS } from './methods.ts'
+import { OnDemandWorker } from './on-demand-worker.ts'
 import {
   firstDirtyOffset,
   hasPendingWork,
@@ -75,7 +76,8 @@ export class Compactor {
     const { clock, metrics } = parts.ports
     const pacer = new ScrubPacer(clock, bytesPerSecond)
     const replica = new CompactionReplica(context, calls, pacer)
-    this.deps = { ...parts, calls, pacer, replica, memoryBytes }
+    const worker = new OnDemandWorker(clock, parts.ports.compactionWorker)
+    this.deps = { ...parts, calls, pacer, replica, worker, memoryBytes }
     this.options = options
     this.runtimes = runtimes
     this.completed = metrics.counter('eastguard_compactions_total', 'Completed compaction jobs')
@@ -99,9 +101,10 @@ export class Compactor {
     }
   }
 
-  stop(): void {
+  stop(): Promise<void> {
     this.timer?.cancel()
     this.deps.pacer.stop()
+    return this.deps.worker.stop()
   }
 
   private topic(topicId: TopicId): Topic | undefined {

@@ -10,14 +10,15 @@ import type { NodeId } from '../../model/ids.ts'
 import { isCompacted } from '../../model/policy.ts'
 import { storageNumber } from '../../model/segment-key.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
+import type { FilterRequest, FilterResponse, FilterState } from '../common/filter-messages.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { ScrubPacer } from '../repair/scrub-pacer.ts'
 import type { PeerCalls } from '../routing/peer-calls.ts'
-import { PartitionCleaner } from './cleaner.ts'
-import { KeyMap, seededHash } from './key-map.ts'
+import { type FilterWorker, PartitionCleaner } from './cleaner.ts'
 import { CALL_MS, type InputPosition, READ_INPUT } from './methods.ts'
+import type { OnDemandWorker } from './on-demand-worker.ts'
 import { OutputWriter } from './output.ts'
 import {
   firstDirtyOffset,
@@ -41,6 +42,7 @@ export interface JobDeps {
   readonly calls: PeerCalls
   readonly pacer: ScrubPacer
   readonly replica: CompactionReplica
+  readonly worker: OnDemandWorker<FilterRequest, FilterResponse>
   readonly memoryBytes: number
 }
 
@@ -52,10 +54,7 @@ export class Job {
   bytesRead = 0
   bytesWritten = 0
   private readonly deps: JobDeps
-  private readonly cleaned = new Map<
-    number,
-    Pick<PartitionCleaner, 'cleanOffset' | 'keptTombstone'>
-  >()
+  private readonly cleaned = new Map<number, FilterState>()
   private readonly failedSources = new Set<NodeId>()
   private generation = 0
   private nextOutput = 0
@@ -73,15 +72,20 @@ export class Job {
 
   /** After a failure, the caller aborts the job in the metadata. */
   async run(): Promise<void> {
-    const { metadata, memoryBytes, ports, wallClocks } = this.deps
+    const { metadata, wallClocks } = this.deps
     const { plan } = this
     await this.begin()
-    const keys = new KeyMap(memoryBytes, seededHash(Math.floor(ports.random.float() * 2 ** 31)))
     const replacements: Replacement[] = []
-    for (const one of plan.ranges) {
-      const inputs = one.inputs.map(({ segment }) => segment)
-      replacements.push({ range: one.range.range, inputs, outputs: await this.rewrite(one, keys) })
-    }
+    await this.deps.worker.use(async (worker) => {
+      for (const one of plan.ranges) {
+        const inputs = one.inputs.map(({ segment }) => segment)
+        replacements.push({
+          range: one.range.range,
+          inputs,
+          outputs: await this.rewrite(one, worker),
+        })
+      }
+    })
     const nowMs = wallClocks.latest()
     const result = await metadata.propose({
       kind: 'CommitCompaction',
@@ -119,7 +123,10 @@ export class Job {
     if (!isCurrent) throw new EastGuardError('METADATA_CONFLICT', 'the segments have changed')
   }
 
-  private async rewrite({ range, outputs }: RangePlan, keys: KeyMap): Promise<CompactedSegment[]> {
+  private async rewrite(
+    { range, outputs }: RangePlan,
+    worker: FilterWorker,
+  ): Promise<CompactedSegment[]> {
     const { topic } = this.plan
     const last = outputs.at(-1)
     if (last === undefined) return []
@@ -136,11 +143,9 @@ export class Job {
     for (const partition of partitionsOf(range)) {
       await this.pause(0)
       const chain = segmentsOf(topic, partition)
-      const cleaner = this.cleaner(partition, chain, keys)
-      await cleaner.mapKeys(
-        firstDirtyOffset(topic, partition),
-        firstFrom(chain, last.belowSegment).firstOffset,
-      )
+      const dirtyEnd = firstFrom(chain, last.belowSegment).firstOffset
+      const cleaner = this.cleaner(worker, partition, chain, dirtyEnd)
+      this.addProgress(await cleaner.mapKeys())
       for (const { fields, belowSegment, writer } of targets) {
         const { firstOffset, segment } = firstFrom(chain, fields.segment)
         fields.firstOffsets.push(firstOffset)
@@ -148,8 +153,7 @@ export class Job {
         fields.openedAtMs = Math.max(fields.openedAtMs, segment.openedAtMs)
         await cleaner.copy(firstOffset, firstFrom(chain, belowSegment).firstOffset, writer)
       }
-      const { cleanOffset, keptTombstone } = cleaner
-      this.cleaned.set(partition, { cleanOffset, keptTombstone })
+      this.cleaned.set(partition, cleaner.state)
     }
     const segments: CompactedSegment[] = []
     for (const { fields, writer } of targets)
@@ -158,18 +162,25 @@ export class Job {
     return segments
   }
 
-  private cleaner(partition: number, chain: Chain, keys: KeyMap): PartitionCleaner {
+  private cleaner(
+    worker: FilterWorker,
+    partition: number,
+    chain: Chain,
+    dirtyEnd: number,
+  ): PartitionCleaner {
     const { topic } = this.plan
-    return new PartitionCleaner({
+    const { memoryBytes, ports } = this.deps
+    const options = {
       partition,
-      keys,
-      compute: this.deps.ports.compute,
+      memoryBytes,
+      hashSeed: Math.floor(ports.random.float() * 2 ** 31),
+      dirtyFrom: firstDirtyOffset(topic, partition),
+      dirtyEnd,
       logStart: topic.logStartOffsets[partition] ?? 0,
       tombstoneHorizon: tombstoneHorizon(this.plan, checkpointOf(topic, partition)),
       batchBytes: Math.min(BATCH_BYTES, topic.policy.maxMessageBytes),
-      read: (from, end) => this.batches(partition, chain, from, end),
-      pause: () => this.pause(0),
-    })
+    }
+    return new PartitionCleaner(worker, options, (offset) => this.batches(partition, chain, offset))
   }
 
   /** One tombstone deadline runs at a time; newer tombstones start theirs when it has passed. */
@@ -184,27 +195,23 @@ export class Job {
     return { cleanOffset, tombstoneOffset: cleanOffset, tombstoneTimeMs: nowMs }
   }
 
-  private async *batches(
-    partition: number,
-    chain: Chain,
-    from: number,
-    end: number,
-  ): AsyncGenerator<Uint8Array> {
+  private async batches(partition: number, chain: Chain, from: number): Promise<Uint8Array[]> {
+    const source = chain.find(({ endOffset = 0 }) => from < endOffset)
+    if (source === undefined) throw missing(partition, from)
+    const { range, segment } = source
     const { topicId } = this.plan.topic
+    const key = { topicId, range: range.range, segment: storageNumber(segment) }
+    const entries = await this.read({ key, partition, offset: from }, segment.replicas)
+    await this.pause(entriesBytes(entries))
+    const batches: Uint8Array[] = []
     let offset = from
-    for (const { range, segment, endOffset = 0 } of chain) {
-      while (offset < Math.min(end, endOffset)) {
-        const key = { topicId, range: range.range, segment: storageNumber(segment) }
-        const entries = await this.read({ key, partition, offset }, segment.replicas)
-        await this.pause(entriesBytes(entries))
-        for (const { batch, baseOffset, recordCount } of entries) {
-          if (recordCount === 0) continue
-          if (baseOffset > offset) throw missing(partition, offset)
-          offset = baseOffset + recordCount
-          yield batch
-        }
-      }
+    for (const { batch, baseOffset, recordCount } of entries) {
+      if (recordCount === 0) continue
+      if (baseOffset > offset) throw missing(partition, offset)
+      offset = baseOffset + recordCount
+      batches.push(batch)
     }
+    return batches
   }
 
   private async read(at: InputPosition, replicas: readonly NodeId[]): Promise<readonly Entry[]> {
@@ -227,10 +234,14 @@ export class Job {
     throw failure
   }
 
+  private addProgress(bytes: number): void {
+    this.bytesRead = Math.min(this.bytesTotal, this.bytesRead + bytes)
+  }
+
   /** Applies the rate limit, and throws if the job can no longer commit. */
   private async pause(bytesRead: number): Promise<void> {
     const { pacer, metadata } = this.deps
-    this.bytesRead = Math.min(this.bytesTotal, this.bytesRead + bytesRead)
+    this.addProgress(bytesRead)
     await pacer.consume(bytesRead)
     const topic = metadata.state.topics.get(this.plan.topic.topicId)
     const isListed = topic?.compaction?.jobs.some((job) => job.generation === this.generation)

@@ -77,6 +77,15 @@ export class KeyMap {
     return at < 0 ? -1 : this.view.getFloat64(at)
   }
 
+  /** Infinity if the map is empty. */
+  lowestOffset(): number {
+    let lowest = Number.POSITIVE_INFINITY
+    for (let at = 0; at < this.used; at += KEY_AT + this.view.getUint32(at + LENGTH_AT)) {
+      lowest = Math.min(lowest, this.view.getFloat64(at))
+    }
+    return lowest
+  }
+
   private find(key: Uint8Array, hash: number): number {
     for (let slot = hash % this.slotCount; ; slot = (slot + 1) % this.slotCount) {
       const at = (this.slots[slot] as number) - 1

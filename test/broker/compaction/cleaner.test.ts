@@ -2,8 +2,10 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
 import { utf8 } from '../../../src/base/bytes.ts'
-import { type CleanerInput, PartitionCleaner } from '../../../src/broker/compaction/cleaner.ts'
-import { KeyMap, seededHash } from '../../../src/broker/compaction/key-map.ts'
+import type { FilterOptions } from '../../../src/broker/common/filter-messages.ts'
+import { PartitionCleaner } from '../../../src/broker/compaction/cleaner.ts'
+import { filterHandler } from '../../../src/broker/compaction/filter-handler.ts'
+import { seededHash } from '../../../src/broker/compaction/key-map.ts'
 import {
   batchEndOffset,
   LOG_APPEND_TIME,
@@ -20,6 +22,7 @@ import {
 import { holeBatch, isHole } from '../../../src/model/batch/hole.ts'
 import { setLogAppendTime } from '../../../src/model/batch/validate.ts'
 import { simCompute } from '../../../src/sim/ports/compute.ts'
+import { simWorker } from '../../../src/sim/ports/worker.ts'
 import { withByte } from '../../support/batches.ts'
 import { seedCount } from '../../support/seed-count.ts'
 
@@ -43,27 +46,32 @@ function recordsOf(log: Log): StoredRecord[] {
 async function pass(
   log: Log,
   from: number,
-  input: Partial<CleanerInput>,
-): Promise<{ log: Log; cleanOffset: number }> {
-  const cleaner = new PartitionCleaner({
+  { collide = false, ...given }: Partial<FilterOptions> & { collide?: boolean },
+): Promise<{ log: Log; cleanOffset: number; reads: number[] }> {
+  const handler = filterHandler(simCompute, collide ? () => () => 7 : seededHash)
+  const worker = simWorker({ nextTurn: (run) => run() }, handler)
+  const options = {
     partition: 0,
-    compute: simCompute,
-    keys: new KeyMap(1024, seededHash(1)),
+    memoryBytes: 1024,
+    hashSeed: 1,
+    dirtyFrom: from,
+    dirtyEnd: endOf(log),
     logStart: 0,
     tombstoneHorizon: 0,
     batchBytes: 200,
-    async *read(start) {
-      yield* log.filter((batch) => batchEndOffset(batch) > start)
-    },
-    pause: async () => {},
-    ...input,
+    ...given,
+  }
+  const reads: number[] = []
+  const cleaner = new PartitionCleaner(worker, options, async (offset) => {
+    reads.push(offset)
+    return log.filter((batch) => batchEndOffset(batch) > offset).slice(0, 2)
   })
   const output: Uint8Array[] = []
-  await cleaner.mapKeys(from, endOf(log))
+  await cleaner.mapKeys()
   await cleaner.copy(0, endOf(log), { epoch: 1, add: async (_, batch) => void output.push(batch) })
   assert.ok(output.every(batchCrcMatches))
   assert.deepEqual([...output.map(baseOffset), endOf(log)], [0, ...output.map(batchEndOffset)])
-  return { log: output, cleanOffset: cleaner.cleanOffset }
+  return { log: output, cleanOffset: cleaner.state.cleanOffset, reads }
 }
 
 const bytes = fc.option(fc.uint8Array(), { freq: 3 })
@@ -94,7 +102,7 @@ test('compaction agrees with a plain map, in several passes and when all hashes 
       fc.constantFrom(64, 128, 4096),
       fc.boolean(),
       async (log, budget, collide) => {
-        const keys = new KeyMap(budget, collide ? () => 7 : seededHash(budget))
+        const keys = { memoryBytes: budget, collide }
         const all = recordsOf(log)
         const newest = new Map(all.map(({ key, offset }) => [key?.join(), offset]))
         const expected = all.filter(
@@ -103,11 +111,11 @@ test('compaction agrees with a plain map, in several passes and when all hashes 
         let state = { log: log as Log, cleanOffset: 0 }
         while (state.cleanOffset < endOf(log)) {
           const from = state.cleanOffset
-          state = await pass(state.log, from, { keys })
+          state = await pass(state.log, from, keys)
           assert.ok(state.cleanOffset > from)
         }
         assert.deepEqual(recordsOf(state.log), expected)
-        state = await pass(state.log, state.cleanOffset, { keys, tombstoneHorizon: 20 })
+        state = await pass(state.log, state.cleanOffset, { ...keys, tombstoneHorizon: 20 })
         assert.deepEqual(
           recordsOf(state.log),
           expected.filter(
@@ -138,3 +146,9 @@ test('an undecodable batch stops the pass and is named', () =>
     code: 'DECODE_FAILED',
     message: /partition 0, offset 0/,
   }))
+
+test('records before the oldest survivor are read only once', async () => {
+  const log = Array.from({ length: 6 }, oneRecord)
+  for (const [offset, batch] of log.entries()) placeBatch(batch, offset, 1)
+  assert.deepEqual((await pass(log, 0, {})).reads, [0, 2, 4, 5])
+})

@@ -22,6 +22,7 @@ import type { Address } from '../../../src/ports/streams.ts'
 import { simCompute } from '../../../src/sim/ports/compute.ts'
 import { simLog } from '../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../src/sim/ports/metrics.ts'
+import { simCompactionWorker } from '../../../src/sim/ports/worker.ts'
 import { type ManualClock, manualClock, seededRandom } from '../../storage/support/ports.ts'
 import { CONTROL_DEFAULTS } from '../support/control-defaults.ts'
 import { MemoryMetadata } from '../support/harness.ts'
@@ -110,6 +111,7 @@ export class Rig {
       clock: this.clock,
       random: seededRandom(1000 * boot + this.nodes.size),
       compute: simCompute,
+      compactionWorker: simCompactionWorker(this.clock),
       log: simLog(),
       metrics: simMetrics(),
     }

@@ -18,6 +18,7 @@ import { nodeId } from '../../../src/model/ids.ts'
 import { MIB, POLICY_DEFAULTS } from '../../../src/model/policy.ts'
 import { type SimLog, simLog } from '../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../src/sim/ports/metrics.ts'
+import { simCompactionWorker } from '../../../src/sim/ports/worker.ts'
 import { type ManualClock, manualClock } from '../../storage/support/ports.ts'
 import { controlAlone } from './alone.ts'
 import { MemoryStore } from './memory-store.ts'
@@ -98,6 +99,7 @@ export async function runBroker(
     clock,
     random: systemRandom(),
     compute: nodeCompute,
+    compactionWorker: simCompactionWorker(clock),
     log: simLog(),
     metrics: simMetrics(),
   }

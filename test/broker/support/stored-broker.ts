@@ -21,6 +21,7 @@ import { POLICY_DEFAULTS } from '../../../src/model/policy.ts'
 import type { Disk } from '../../../src/ports/disk.ts'
 import { simCompute } from '../../../src/sim/ports/compute.ts'
 import { simMetrics } from '../../../src/sim/ports/metrics.ts'
+import { simCompactionWorker } from '../../../src/sim/ports/worker.ts'
 import { openDataDir } from '../../../src/storage/datadir/data-dir.ts'
 import { JOURNAL_DIR, openJournal } from '../../../src/storage/journal/journal.ts'
 import { openLogStore, WAL_DIR } from '../../../src/storage/log-store.ts'
@@ -67,7 +68,14 @@ export async function openStored(
   const clock = manualClock()
   const random = seededRandom(seed)
   const log = keptLog()
-  const ports = { clock, random, log, compute: simCompute, metrics: simMetrics() }
+  const ports = {
+    clock,
+    random,
+    log,
+    compute: simCompute,
+    compactionWorker: simCompactionWorker(clock),
+    metrics: simMetrics(),
+  }
   const dirs = { journalDir: JOURNAL_DIR, walDir: WAL_DIR }
   const dataDir = await openDataDir({
     disk,

@@ -1,0 +1,177 @@
+// Decodes one partition's records, maps their keys and re-encodes the survivors. Runs in the worker.
+
+import type { Codec } from '../../base/codec.ts'
+import { DECOMPRESSED_BYTES_MAX } from '../../base/compression/budget.ts'
+import { EastGuardError, messageOf } from '../../base/errors.ts'
+import {
+  batchEndOffset,
+  LOG_APPEND_TIME,
+  RecordReader,
+  recordsSection,
+  type StoredRecord,
+} from '../../model/batch/decode.ts'
+import { attributes, baseOffset, batchCodec, placeBatch } from '../../model/batch/header.ts'
+import { isHole } from '../../model/batch/hole.ts'
+import { BATCH_OFFSETS_MAX, SparseBatchBuilder } from '../../model/batch/sparse.ts'
+import { VarintReader } from '../../model/batch/varint.ts'
+import type { Compute } from '../../ports/compute.ts'
+import type { FilterOptions, FilterState } from '../common/filter-messages.ts'
+import type { KeyMap } from './key-map.ts'
+
+export class RecordFilter implements FilterState {
+  cleanOffset: number
+  firstLiveOffset: number
+  keptTombstone = false
+  /** Finished batches. The caller removes them. */
+  readonly output: Uint8Array[] = []
+  private readonly options: FilterOptions
+  private readonly keys: KeyMap
+  private readonly compute: Compute
+  private builder = new SparseBatchBuilder(0)
+  private codec: Codec = 'none'
+  private epoch = 0
+
+  constructor(options: FilterOptions, keys: KeyMap, compute: Compute) {
+    this.options = options
+    this.keys = keys
+    this.compute = compute
+    this.cleanOffset = options.dirtyEnd
+    this.firstLiveOffset = options.dirtyEnd
+    keys.reset(options.dirtyEnd - options.dirtyFrom)
+  }
+
+  /** If the key map fills, lowers `cleanOffset` and must not be called again. */
+  async map(batches: readonly Uint8Array[]): Promise<void> {
+    for (const batch of batches) {
+      if (isHole(batch)) this.markLive(baseOffset(batch))
+      else if (!this.mapBatch(await this.open(batch))) return
+    }
+  }
+
+  private mapBatch({ next }: OpenBatch): boolean {
+    for (let record = next(); record !== undefined; record = next()) {
+      const { key, offset } = record
+      if (offset < this.options.dirtyFrom) continue
+      if (key === null) this.markLive(offset)
+      else if (!this.keys.put(key, offset)) {
+        this.cleanOffset = offset
+        return false
+      }
+    }
+    return true
+  }
+
+  endMap(): void {
+    this.markLive(this.keys.lowestOffset())
+  }
+
+  private markLive(offset: number): void {
+    this.firstLiveOffset = Math.min(this.firstLiveOffset, offset)
+  }
+
+  openOutput(from: number, epoch: number): void {
+    this.builder = new SparseBatchBuilder(from)
+    this.epoch = epoch
+  }
+
+  /** Holes stay, so a loss is still reported. */
+  async copy(batches: readonly Uint8Array[]): Promise<void> {
+    for (const batch of batches) {
+      if (isHole(batch)) {
+        await this.flush(baseOffset(batch))
+        const hole = new Uint8Array(batch)
+        placeBatch(hole, baseOffset(batch), this.epoch)
+        this.output.push(hole)
+        this.builder = new SparseBatchBuilder(batchEndOffset(batch))
+      } else await this.copyBatch(batch)
+    }
+  }
+
+  private async copyBatch(batch: Uint8Array): Promise<void> {
+    const { next, records, codec } = await this.open(batch)
+    const logAppendTime = (attributes(batch) & LOG_APPEND_TIME) !== 0
+    const raw = new VarintReader(records, 0, records.length)
+    for (let record = next(); record !== undefined; record = next()) {
+      const fields = nextFields(raw)
+      if (!this.survives(record)) continue
+      const { offset, timestamp } = record
+      const copied = { offset, timestamp, logAppendTime, fields }
+      while (!this.builder.append(copied, this.options.batchBytes)) {
+        // A gap goes before the next record, so that a fetch inside it returns a record.
+        await this.flush(this.builder.count > 0 ? this.builder.endOffset : offset)
+      }
+      if (codec !== 'none') this.codec = codec
+    }
+  }
+
+  private survives({ key, value, offset }: StoredRecord): boolean {
+    const { logStart, tombstoneHorizon } = this.options
+    if (offset < logStart) return false
+    // A record without a key predates the topic's cleanup policy.
+    if (key === null || offset >= this.cleanOffset) return true
+    if (this.keys.get(key) > offset) return false
+    if (value !== null) return true
+    if (offset < tombstoneHorizon) return false
+    this.keptTombstone = true
+    return true
+  }
+
+  /** Finishes batches that cover the offsets below `endOffset`. */
+  async flush(endOffset: number): Promise<void> {
+    const { compute } = this
+    while (this.builder.baseOffset < endOffset) {
+      const { builder, codec } = this
+      const end = Math.min(endOffset, builder.baseOffset + BATCH_OFFSETS_MAX)
+      const plain = builder.records()
+      const records = codec === 'none' ? plain : await compute.compress(codec, plain)
+      this.output.push(builder.finish(end, this.epoch, codec, records))
+      this.builder = new SparseBatchBuilder(end)
+      this.codec = 'none'
+    }
+  }
+
+  private async open(batch: Uint8Array): Promise<OpenBatch> {
+    const { compute } = this
+    const { partition } = this.options
+    const codec = batchCodec(batch) ?? 'none'
+    try {
+      const stored = recordsSection(batch)
+      const records =
+        codec === 'none' ? stored : await compute.decompress(codec, stored, DECOMPRESSED_BYTES_MAX)
+      const reader = new RecordReader(batch, records)
+      const next = (): StoredRecord | undefined => {
+        try {
+          return reader.next()
+        } catch (error) {
+          throw undecodable(partition, batch, error)
+        }
+      }
+      return { codec, records, next }
+    } catch (error) {
+      throw undecodable(partition, batch, error)
+    }
+  }
+}
+
+interface OpenBatch {
+  readonly codec: Codec
+  readonly records: Uint8Array
+  readonly next: () => StoredRecord | undefined
+}
+
+/** Advances over a valid record and returns its encoded key, value and headers. */
+function nextFields(raw: VarintReader): Uint8Array {
+  const end = raw.varint() + raw.at
+  raw.at++
+  raw.varlong()
+  raw.varint()
+  const fields = raw.bytes.subarray(raw.at, end)
+  raw.at = end
+  return fields
+}
+
+function undecodable(partition: number, batch: Uint8Array, cause: unknown): EastGuardError {
+  const message = `partition ${partition}, offset ${baseOffset(batch)}: ${messageOf(cause)}`
+  const hint = `republish the earlier records that you need, then run delete-records on partition ${partition} up to offset ${batchEndOffset(batch)}`
+  return new EastGuardError('DECODE_FAILED', message, { hint, cause })
+}

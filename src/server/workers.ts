@@ -1,0 +1,3 @@
+// The handlers that the workers in ServerPorts must run.
+
+export { filterHandler } from '../broker/compaction/filter-handler.ts'
