@@ -4,6 +4,7 @@
 import { assert } from '../../base/assert.ts'
 import { xxh32 } from '../../base/checksum.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { sleep } from '../../base/sleep.ts'
 import { activeRange, openOf } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { BatchBuilder, recordBytesMax } from '../../model/batch/encode.ts'
@@ -139,7 +140,7 @@ export class SystemTopics {
       if (clock.monotonic() >= deadline) {
         throw new EastGuardError('NOT_LEADER', `${copy.name} is rolling or has no leader lease`)
       }
-      await new Promise<void>((resolve) => clock.after(POLL_MS, resolve))
+      await sleep(clock, POLL_MS)
     }
   }
 

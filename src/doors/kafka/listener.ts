@@ -1,6 +1,7 @@
 // The Kafka protocol listener: accepts connections and checks their timeouts.
 
 import { DecompressionBudget } from '../../base/compression/budget.ts'
+import { ConnectionSet } from '../../base/connection-set.ts'
 import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
 import { type BrokerApi, msUntilAlignedTick } from '../../broker/api.ts'
 import type { Timer } from '../../ports/clock.ts'
@@ -21,13 +22,12 @@ interface ListenerPorts extends KafkaPorts {
 export class KafkaListener {
   private readonly ports: ListenerPorts
   private readonly settings: Services['settings']
-  private readonly connections = new Set<KafkaConnection>()
+  private readonly connections = new ConnectionSet<KafkaConnection>()
   private readonly logLimiter = new LogRateLimiter(LOG_EVERY_MS, LOGGED_HOSTS_MAX)
   /** Set while clients are served. */
   private services: Services | undefined
   private listener: Listener | undefined
   private timer: Timer | undefined
-  private onEmpty: (() => void) | undefined
 
   constructor(ports: ListenerPorts, settings: Services['settings']) {
     this.ports = ports
@@ -60,7 +60,6 @@ export class KafkaListener {
       onRejected: (reason) => this.logRejection(socket.remote, reason),
       onClosed: () => {
         this.connections.delete(connection)
-        if (this.connections.size === 0) this.onEmpty?.()
       },
     })
     this.connections.add(connection)
@@ -88,14 +87,6 @@ export class KafkaListener {
     this.listener = undefined
     this.timer?.cancel()
     await listener?.close()
-    for (const connection of connections) connection.drain()
-    if (connections.size === 0) return
-    const deadline = this.ports.clock.after(withinMs, () => {
-      for (const connection of connections) connection.destroy()
-    })
-    await new Promise<void>((resolve) => {
-      this.onEmpty = resolve
-    })
-    deadline.cancel()
+    await connections.drain(this.ports.clock, withinMs)
   }
 }

@@ -2,6 +2,7 @@
 //
 //   listen ──> port bound, clients rejected ── open ──> clients served ── stop ──> closed
 
+import { ConnectionSet } from '../../base/connection-set.ts'
 import { type BrokerApi, msUntilAlignedTick } from '../../broker/api.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
@@ -21,11 +22,10 @@ export class NativeListener {
   private readonly ports: NativeListenerPorts
   private readonly settings: NativeListenerSettings
   private broker: BrokerApi | undefined
-  private readonly connections = new Set<NativeConnection>()
+  private readonly connections = new ConnectionSet<NativeConnection>()
   private listener: Listener | undefined
   private timer: Timer | undefined
   private stopping = false
-  private emptied: (() => void) | undefined
 
   constructor(ports: NativeListenerPorts, settings: NativeListenerSettings) {
     this.ports = ports
@@ -62,7 +62,6 @@ export class NativeListener {
     this.connections.add(
       new NativeConnection(broker, this.ports, this.settings, connection, (closed) => {
         this.connections.delete(closed)
-        if (this.connections.size === 0) this.emptied?.()
       }),
     )
   }
@@ -88,20 +87,7 @@ export class NativeListener {
     const { listener } = this
     this.listener = undefined
     await listener?.close()
-    for (const connection of Array.from(this.connections)) connection.drain()
-    if (this.connections.size > 0) await this.waitUntilEmpty(withinMs)
+    await this.connections.drain(this.ports.clock, withinMs)
     this.timer?.cancel()
-  }
-
-  private waitUntilEmpty(withinMs: number): Promise<void> {
-    return new Promise((resolve) => {
-      const timer = this.ports.clock.after(withinMs, () => {
-        for (const connection of Array.from(this.connections)) connection.destroy()
-      })
-      this.emptied = () => {
-        timer.cancel()
-        resolve()
-      }
-    })
   }
 }

@@ -6,12 +6,13 @@
 // token shows whether the commit took effect, so that a fail-over does not skip records.
 
 import { toHex } from '../../base/bytes.ts'
+import { sleep } from '../../base/sleep.ts'
 import type { StoredRecord } from '../../model/batch/decode.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { TopicView } from '../../model/metadata.ts'
 import { NO_OFFSET, type OffsetCommit } from '../../model/offsets.ts'
 import type { Clock } from '../../ports/clock.ts'
-import { type Deadline, sleep, timedOut } from './deadline.ts'
+import { type Deadline, timedOut } from './deadline.ts'
 import { readFrom } from './read.ts'
 import type { Session } from './session.ts'
 

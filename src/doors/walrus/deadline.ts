@@ -1,16 +1,13 @@
 // Bounds broker calls, whose own timeouts may be longer than a Walrus client waits.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { sleep } from '../../base/sleep.ts'
 import type { Clock } from '../../ports/clock.ts'
 
 /** Leaves time to deliver the error within five seconds. */
 export const REQUEST_TIMEOUT_MS = 4500
 const ATTEMPT_MS = 1500
 const RETRY_MS = 50
-
-export function sleep(clock: Clock, ms: number): Promise<void> {
-  return new Promise((resolve) => clock.after(ms, resolve))
-}
 
 export class Deadline {
   private readonly clock: Clock

@@ -2,6 +2,7 @@
 // during start-up wait instead of being refused.
 
 import { DecompressionBudget } from '../../base/compression/budget.ts'
+import { ConnectionSet } from '../../base/connection-set.ts'
 import { messageOf } from '../../base/errors.ts'
 import { type BrokerApi, msUntilAlignedTick } from '../../broker/api.ts'
 import type { Timer } from '../../ports/clock.ts'
@@ -24,12 +25,11 @@ export class WalrusListener {
   readonly ports: ListenerPorts
   readonly settings: ListenerSettings
   readonly cursors: Cursors = new Cursors()
-  private readonly connections = new Set<WalrusConnection>()
+  private readonly connections = new ConnectionSet<WalrusConnection>()
   private services: Services | undefined
   private listener: Listener | undefined
   private timer: Timer | undefined
   private stopped = false
-  private onEmpty: (() => void) | undefined
 
   constructor(ports: ListenerPorts, settings: ListenerSettings) {
     this.ports = ports
@@ -84,7 +84,6 @@ export class WalrusListener {
 
   onClosed(connection: WalrusConnection): void {
     this.connections.delete(connection)
-    if (this.connections.size === 0) this.onEmpty?.()
   }
 
   private checkTimeouts(): void {
@@ -102,14 +101,6 @@ export class WalrusListener {
     this.listener = undefined
     this.timer?.cancel()
     await listener?.close()
-    for (const connection of connections) connection.drain()
-    if (connections.size === 0) return
-    const deadline = this.ports.clock.after(withinMs, () => {
-      for (const connection of connections) connection.destroy()
-    })
-    await new Promise<void>((resolve) => {
-      this.onEmpty = resolve
-    })
-    deadline.cancel()
+    await connections.drain(this.ports.clock, withinMs)
   }
 }

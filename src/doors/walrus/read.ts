@@ -1,13 +1,14 @@
 // Reads the records at a cursor position.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { sleep } from '../../base/sleep.ts'
 import { runStepsYielding, type Steps } from '../../base/steps.ts'
 import { RecordReader, recordsSection, type StoredRecord } from '../../model/batch/decode.ts'
 import { batchCodec } from '../../model/batch/header.ts'
 import type { Entry } from '../../model/entry.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { MIB } from '../../model/policy.ts'
-import { type Deadline, sleep, timedOut } from './deadline.ts'
+import { type Deadline, timedOut } from './deadline.ts'
 import type { Session } from './session.ts'
 
 const READ_BYTES_PER_RECORD = 4096

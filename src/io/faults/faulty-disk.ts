@@ -6,6 +6,7 @@
 //
 // A write to a file opened as `durable` also counts as a sync, for both delays and failures.
 
+import { sleep } from '../../base/sleep.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { type Disk, DiskError, type DiskFault, type DiskFile } from '../../ports/disk.ts'
 import { meaningOf } from '../disk/faults.ts'
@@ -184,7 +185,7 @@ class FaultInjector implements DiskFaults {
     const { clock } = this
     const { operation, path } = act
     const delayMs = this.delayMs + (act.syncs === true ? this.syncDelayMs : 0)
-    if (delayMs > 0) await new Promise<void>((resolve) => void clock.after(delayMs, resolve))
+    if (delayMs > 0) await sleep(clock, delayMs)
     const planned = this.planned(operation, path)
     if (planned !== undefined) throw faultOf(planned, operation, path)
     if (this.readOnly && act.changes === true) throw faultOf('read-only', operation, path)

@@ -3,6 +3,7 @@
 
 import { type Address, sameAddress } from '../../base/address.ts'
 import type { EastGuardError } from '../../base/errors.ts'
+import { sleep } from '../../base/sleep.ts'
 import { foundedByMistake } from '../../broker/membership/event-log.ts'
 import type { MetadataLog } from '../../broker/metadata/types.ts'
 import type { ClusterIdentity } from '../../model/swim.ts'
@@ -23,9 +24,7 @@ export async function awaitBrokers(
 ): Promise<void> {
   const deadline = clock.monotonic() + REGISTRATION_TIMEOUT_MS
   while (metadata.nodes.size < count && clock.monotonic() < deadline) {
-    await new Promise<void>((resolve) => {
-      clock.after(POLL_MS, resolve)
-    })
+    await sleep(clock, POLL_MS)
   }
 }
 

@@ -1,6 +1,7 @@
 // Reading records: one page, or a stream of pages as server-sent events.
 
 import * as z from 'zod'
+import { sleep } from '../../../base/sleep.ts'
 import { toEastGuardError } from '../../../broker/api.ts'
 import type { ApiRecordPage } from '../../../model/http-api.ts'
 import type { TopicView } from '../../../model/metadata.ts'
@@ -78,7 +79,7 @@ async function* events(
     for (let page = first; ; page = await pager.next(HEARTBEAT_MS)) {
       yield `id: ${page.cursor}\ndata: ${JSON.stringify(page)}\n\n`
       const pauseMs = page.atEnd ? LINGER_MS : 0
-      await new Promise<void>((resolve) => void ports.clock.after(pauseMs, resolve))
+      await sleep(ports.clock, pauseMs)
     }
   } catch (error) {
     yield `event: failure\ndata: ${JSON.stringify({ error: errorBody(toEastGuardError(error)) })}\n\n`

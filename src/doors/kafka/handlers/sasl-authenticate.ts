@@ -1,4 +1,5 @@
 import { EastGuardError } from '../../../base/errors.ts'
+import { sleep } from '../../../base/sleep.ts'
 import { SASL_AUTHENTICATE } from '../../../wire/kafka/messages/sasl-authenticate.ts'
 import { failure } from '../errors.ts'
 import { type Handler, handler } from '../handler.ts'
@@ -18,7 +19,7 @@ export const saslAuthenticate: Handler = handler(SASL_AUTHENTICATE, async (reque
     // Clients give up after an error response, but reconnect after a disconnect.
     if (!(error instanceof EastGuardError) || error.code === 'CONNECTION_QUOTA') throw error
     session.close(error.message)
-    await new Promise<void>((resolve) => session.ports.clock.after(FAILURE_DELAY_MS, resolve))
+    await sleep(session.ports.clock, FAILURE_DELAY_MS)
     return failure('SASL_AUTHENTICATION_FAILED', error.message)
   }
 })
