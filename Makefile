@@ -34,7 +34,7 @@ node_modules/.package-lock.json: package.json package-lock.json
 	@bash scripts/check-node.sh
 	npm ci --no-audit --no-fund --loglevel=error
 
-run: ## start a clean local broker and prove that it works
+run: ## start a clean local cluster and run a smoke test
 	bash run_cluster.sh
 
 stop: ## stop it
@@ -60,7 +60,7 @@ $(addprefix cluster-test-,rollover resilience recovery stress multi-topic): clus
 bench: build ## all benchmarks; one of them: npm run bench -- append
 	npm run -s bench -- all
 
-clean: ## remove what was built and the local broker's data
+clean: ## remove what was built and the local cluster's data
 	bash run_cluster.sh clean
 	bash scripts/walrus-cluster.sh down >/dev/null
 	rm -rf build coverage .walrus_cluster

@@ -61,7 +61,7 @@ test('the errors page matches the catalogue', () => {
 <!-- Made from src/base/errors.ts by test/tidy/docs.test.ts. -->
 
 Every error has a stable code, a number (that of the native protocol), a message that says what happened and to what, and a hint. *Retriable* means that the
-same request may succeed later; the SDK retries those by itself until its deadline. Numbers from 100 are the client's own and never come from a broker;
+same request may succeed later; the SDK retries those by itself until its deadline. Numbers from 100 arise mainly in the client;
 numbers from 120 end a broker's start or its life.
 
 | code | number | retriable | meaning | what to do |
