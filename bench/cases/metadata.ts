@@ -15,7 +15,7 @@ import { latencies, type Result } from '../report.ts'
 import { type Measured, withBrokers } from '../workload.ts'
 
 const TOPICS = Number(process.env['BENCH_TOPICS'] ?? 10_000)
-const CALLERS = 64
+const CALLERS = Number(process.env['BENCH_CALLERS'] ?? 64)
 const SHARDS = 256
 const COMMAND_BYTES = 256
 const PROBE_SECONDS = 2
@@ -36,6 +36,20 @@ export async function metadata(dir: string, seconds: number, brokers: number): P
     ...findings.map((one) => (one.changes ? bounded(one.result, limit) : one.result)),
     figure('live memory of a shard without a topic', 'KiB', shardKiB).result,
   ]
+}
+
+/** Only the first phase of `metadata`, for comparing cluster sizes. */
+export function creates(dir: string, _seconds: number, brokers: number): Promise<Result[]> {
+  return withBrokers(
+    dir,
+    brokers,
+    async (measured) => {
+      await using callers = callersOf(measured)
+      await pause(SETTLE_MS)
+      return (await createAll(measured, callers)).map(({ result }) => result)
+    },
+    [`--metadata-shards=${SHARDS}`],
+  )
 }
 
 /** Each broker's live memory before the first request. */
@@ -59,21 +73,64 @@ interface Measures {
   readonly findings: readonly Finding[]
 }
 
-async function measure(measured: Measured, seconds: number): Promise<Measures> {
-  const { brokers } = measured
-  const pids = brokers.map(({ child }) => child.pid)
-  // Callers are spread over the brokers: one client alone would stay with one of them.
+interface Callers extends AsyncDisposable {
+  readonly admin: (i: number) => Admin
+  readonly where: string
+}
+
+/** Spreads callers over the brokers: one client alone would stay with one of them. */
+function callersOf({ brokers }: Measured): Callers {
   const clients = brokers.map(({ port }) => new EastGuard({ seeds: [`127.0.0.1:${port}`] }))
   const admins = clients.map((client) => client.admin())
-  const admin = (i: number): Admin => admins[i % admins.length] as Admin
-  const where = brokers.length === 1 ? '1 broker' : `${brokers.length} brokers`
+  return {
+    admin: (i) => admins[i % admins.length] as Admin,
+    where: brokers.length === 1 ? '1 broker' : `${brokers.length} brokers`,
+    async [Symbol.asyncDispose]() {
+      await Promise.all(clients.map((client) => client.close()))
+    },
+  }
+}
+
+/** Per-broker CPU covers the second half of the topics, because the first warms up the compiler. */
+async function createAll({ brokers }: Measured, { admin, where }: Callers): Promise<Finding[]> {
+  const pids = brokers.map(({ child }) => child.pid)
+  const cpuMs = (): number[] => pids.map((pid) => processorUse(pid).seconds * 1000)
+  const since = (start: number[]): number[] => cpuMs().map((ms, i) => ms - (start[i] ?? 0))
+  const warmCount = Math.ceil(TOPICS / 2)
+  const cold = cpuMs()
+  let warm = cold
+  const starvedBefore = pids.map(starvedSeconds)
+  const created = await load(TOPICS, (i) => {
+    if (i === TOPICS - warmCount) warm = cpuMs()
+    return admin(i).createTopic(nameOf(i), { policy: POLICY })
+  })
+  const perCreate = since(warm).map((ms) => (ms * 1000) / warmCount)
+  const starved = pids.map((pid, i) => starvedSeconds(pid) - (starvedBefore[i] ?? 0))
+  const what = `create ${TOPICS.toLocaleString('en')} topics, ${CALLERS} callers, ${where}`
+  return [
+    { result: rate(what, 'creates/s', created), changes: true },
+    figure(`processor for a create, ${where} together`, 'ms', sum(since(cold)) / TOPICS),
+    figure(`CPU per create after warm-up, mean of ${where}`, 'µs', sum(perCreate) / pids.length),
+    figure(`CPU per create after warm-up, busiest of ${where}`, 'µs', Math.max(...perCreate)),
+    figure(
+      `waiting for a processor meanwhile, the longest of ${where}`,
+      '% of the time',
+      (Math.max(...starved) * 100 * created.perSecond) / TOPICS,
+    ),
+  ]
+}
+
+function sum(values: readonly number[]): number {
+  return values.reduce((total, one) => total + one, 0)
+}
+
+async function measure(measured: Measured, seconds: number): Promise<Measures> {
+  const pids = measured.brokers.map(({ child }) => child.pid)
+  await using clients = callersOf(measured)
+  const { admin, where } = clients
   const empty = await atRest(measured)
   const resident = Math.max(...pids.map(residentBytes))
-  const before = pids.map(processorUse)
-  const starvedBefore = pids.map(starvedSeconds)
-  const created = await load(TOPICS, (i) => admin(i).createTopic(nameOf(i), { policy: POLICY }))
-  const used = pids.map(processorUse).map(({ seconds: at }, i) => at - (before[i]?.seconds ?? 0))
-  const starved = pids.map((pid, i) => starvedSeconds(pid) - (starvedBefore[i] ?? 0))
+  const created = await createAll(measured, clients)
   const described = await loadFor(seconds, (i) => admin(i).describeTopic(nameOf(spread(i))))
   await pause(SETTLE_MS)
   const idle = pids.map(processorUse)
@@ -81,24 +138,13 @@ async function measure(measured: Measured, seconds: number): Promise<Measures> {
   const percent = Math.max(...idle.map(corePercentSince))
   const full = await Promise.all(pids.map(liveBytes))
   const deleted = await load(TOPICS, (i) => admin(i).deleteTopic(nameOf(i)))
-  await Promise.all(clients.map((client) => client.close()))
   const grown = full.map((bytes, i) => (bytes - (empty[i] ?? 0)) / TOPICS / 1024)
   const callers = `${CALLERS} callers, ${where}`
   const topics = TOPICS.toLocaleString('en')
   const findings = [
-    { result: rate(`create ${topics} topics, ${callers}`, 'creates/s', created), changes: true },
+    ...created,
     { result: rate(`describe, ${callers}`, 'describes/s', described), changes: false },
     { result: rate(`delete ${topics} topics, ${callers}`, 'deletes/s', deleted), changes: true },
-    figure(
-      `processor for a create, ${where} together`,
-      'ms',
-      (used.reduce((sum, one) => sum + one, 0) / TOPICS) * 1000,
-    ),
-    figure(
-      `waiting for a processor meanwhile, the longest of ${where}`,
-      '% of the time',
-      (Math.max(...starved) * 100 * created.perSecond) / TOPICS,
-    ),
     figure(
       `idle with ${topics} topics, ${SHARDS} shards, the busiest of ${where}`,
       '% of a core',
