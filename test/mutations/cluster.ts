@@ -63,8 +63,8 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
     replace: 'replica.raft.log.lastIndex, request',
     also: {
       file: 'src/broker/metadata/shards/raft-groups.js',
-      find: 'onAdvanced(replica, raft.appliedIndex, this.now)',
-      replace: 'onAdvanced(replica, raft.log.lastIndex, this.now)',
+      find: 'onAdvanced(replica, raft.appliedIndex, affected, this.now)',
+      replace: 'onAdvanced(replica, raft.log.lastIndex, affected, this.now)',
     },
   },
   {

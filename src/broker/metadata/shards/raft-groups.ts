@@ -69,7 +69,7 @@ export class RaftGroups {
       onEffects: (replica, effects) => this.applyEffects(replica, effects),
       failed: (error) => host.failed(error),
     })
-    this.feedSource = new FeedSource((to, message) => this.scheduler.send(to, message))
+    this.feedSource = new FeedSource(this.scheduler)
     this.checkpoints = new Checkpoints({
       journal,
       clock: ports.clock,
@@ -205,9 +205,9 @@ export class RaftGroups {
     const copy = this.host.copyOf(shard)
     const before = copy.appliedIndex
     if (effects.installed && effects.snapshot !== undefined) copy.install(effects.snapshot)
-    copy.apply(effects.committed)
+    const affected = copy.apply(effects.committed)
     if (copy.appliedIndex > before) {
-      this.feedSource.onAdvanced(replica, raft.appliedIndex, this.now)
+      this.feedSource.onAdvanced(replica, raft.appliedIndex, affected, this.now)
       this.checkpoints.applied(shard)
     }
     for (const { id, index } of effects.reads) {
@@ -233,12 +233,13 @@ export class RaftGroups {
     }
     // Keep the remaining disk space for deletions.
     const { options } = this
-    if (options.isGrowing(command) && !options.journal.hasRoom(command.length)) {
+    if (!options.journal.hasRoom(command.length) && options.isGrowing(command)) {
       return 'storage-full'
     }
     const result = replica.raft.propose(proposalId(proposer, number), command)
     if (typeof result !== 'number') return result
     accepted.add(proposer, number)
+    this.feedSource.onProposed(from, shard, result)
     this.scheduler.mark(replica)
     return undefined
   }

@@ -8,10 +8,13 @@
 import type { Effects } from '../../../core/raft/types.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Message } from '../../../model/raft.ts'
-import type { Clock } from '../../../ports/clock.ts'
+import type { Clock, Timer } from '../../../ports/clock.ts'
 import type { Journal } from '../../../storage/journal/journal.ts'
 import type { PeerMessage } from '../../../wire/peer/types.ts'
 import type { RaftReplica } from './raft-replica.ts'
+
+/** The longest that `sendLater` holds a message. Well below any lease period. */
+const LINGER_MS = 20
 
 export interface RaftSchedulerHost {
   readonly clock: Clock
@@ -27,6 +30,8 @@ export class RaftScheduler {
   private readonly host: RaftSchedulerHost
   private readonly marked = new Set<RaftReplica>()
   private readonly outgoing = new Map<NodeId, PeerMessage[]>()
+  private readonly lingering = new Map<NodeId, PeerMessage[]>()
+  private lingerTimer: Timer | undefined
   private scheduled = false
   private stopped = false
 
@@ -42,14 +47,35 @@ export class RaftScheduler {
 
   /** Queues a message for this turn's batch. */
   send(to: NodeId, message: PeerMessage): void {
-    const list = this.outgoing.get(to)
-    if (list === undefined) this.outgoing.set(to, [message])
-    else list.push(message)
+    this.batchFor(to).push(message)
     this.schedule()
+  }
+
+  /** Holds a message until the peer's next batch, or for LINGER_MS. Messages stay in order. */
+  sendLater(to: NodeId, message: PeerMessage): void {
+    const list = this.outgoing.get(to) ?? this.lingering.get(to)
+    if (list === undefined) this.lingering.set(to, [message])
+    else list.push(message)
+    this.lingerTimer ??= this.host.clock.after(LINGER_MS, () => {
+      this.lingerTimer = undefined
+      for (const peer of this.lingering.keys()) this.batchFor(peer)
+      this.schedule()
+    })
+  }
+
+  private batchFor(to: NodeId): PeerMessage[] {
+    let batch = this.outgoing.get(to)
+    if (batch === undefined) {
+      batch = this.lingering.get(to) ?? []
+      this.lingering.delete(to)
+      this.outgoing.set(to, batch)
+    }
+    return batch
   }
 
   stop(): void {
     this.stopped = true
+    this.lingerTimer?.cancel()
   }
 
   private schedule(): void {

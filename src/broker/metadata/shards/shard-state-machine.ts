@@ -4,11 +4,11 @@
 import { Truncated } from '../../../base/cursor.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { decodeCommand } from '../../../core/metadata/command-codec.ts'
-import type { Result } from '../../../core/metadata/commands.ts'
+import type { Command, Result } from '../../../core/metadata/commands.ts'
 import { apply, emptyState } from '../../../core/metadata/machine.ts'
 import { decodeSnapshot } from '../../../core/metadata/snapshot.ts'
 import type { MetadataState, Topic } from '../../../core/metadata/types.ts'
-import type { TopicId } from '../../../model/ids.ts'
+import type { NodeId, TopicId } from '../../../model/ids.ts'
 import type { Entry, Members, ProposalId, Snapshot } from '../../../model/raft.ts'
 
 export interface StateMachineListener {
@@ -19,6 +19,9 @@ export interface StateMachineListener {
   /** `appliedIndex` advanced. `jumped` means that a snapshot skipped entries. */
   advanced(copy: ShardStateMachine, jumped: boolean): void
 }
+
+/** The brokers that must learn of some entries without delay. */
+export type Affected = readonly NodeId[] | 'all'
 
 export class ShardStateMachine {
   readonly shard: number
@@ -39,25 +42,34 @@ export class ShardStateMachine {
   }
 
   /** Applies committed entries in order, skipping those already applied. Throws DAMAGED. */
-  apply(entries: readonly Entry[]): void {
+  apply(entries: readonly Entry[]): Affected {
     const before = this.appliedIndex
-    for (const entry of entries) if (entry.index > this.appliedIndex) this.applyEntry(entry)
+    let holders: NodeId[] | undefined = []
+    for (const entry of entries) {
+      const command = entry.index > this.appliedIndex ? this.applyEntry(entry) : undefined
+      // Only the replicas of a new topic have to act on it.
+      if (command?.kind !== 'CreateTopic' || command.system) holders = undefined
+      else for (const { replicas } of command.placement) holders?.push(...replicas)
+    }
     if (this.appliedIndex > before) this.watcher.advanced(this, false)
+    return holders ?? 'all'
   }
 
-  private applyEntry({ index, term, payload }: Entry): void {
+  private applyEntry({ index, term, payload }: Entry): Command | undefined {
     this.appliedTerm = term
     if (payload.kind !== 'command') {
       if (payload.kind === 'members') this.members = payload.members
       this.state.appliedIndex = index
-      return
+      return undefined
     }
-    const { result, changed } = apply(this.state, this.command(payload.data), index)
+    const command = this.command(payload.data)
+    const { result, changed } = apply(this.state, command, index)
     if (changed.length > 0) this.watcher.changed(this, changed)
     this.watcher.applied(this, payload.id, result)
+    return command
   }
 
-  private command(data: Uint8Array): ReturnType<typeof decodeCommand> {
+  private command(data: Uint8Array): Command {
     try {
       return decodeCommand(data)
     } catch (error) {

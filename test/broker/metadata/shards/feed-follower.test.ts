@@ -81,13 +81,14 @@ async function follow(linkMs: number, isLost: (message: number) => boolean): Pro
   const send = (message: PeerMessage): void => {
     if (!isLost(++messages)) link.push({ at: clock.monotonic() + linkMs, message })
   }
-  const source = new FeedSource((_, message) => {
+  const feed = (_: NodeId, message: PeerMessage): void => {
     if (message.kind === 'feed-snapshot') {
       parts++
       assert.ok(message.bytes.length <= PART_BYTES)
     }
     send(message)
-  })
+  }
+  const source = new FeedSource({ send: feed, sendLater: feed })
   const follower = new FeedFollower({
     clock,
     leaderOf: () => ({ node: SOURCE }),
@@ -96,7 +97,7 @@ async function follow(linkMs: number, isLost: (message: number) => boolean): Pro
   })
   for (let i = 0; i < 10_000 && copy.appliedIndex < TOPICS; i++) {
     follower.tick(copy)
-    source.onAdvanced(replica, TOPICS, clock.monotonic())
+    source.onAdvanced(replica, TOPICS, 'all', clock.monotonic())
     assert.ok(link.length <= 2, 'the link is not given more than what was asked for')
     clock.advance(50)
     while ((link[0]?.at ?? Number.POSITIVE_INFINITY) <= clock.monotonic()) {
