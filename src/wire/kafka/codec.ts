@@ -31,6 +31,14 @@ interface Field {
 
 type Struct = Record<string, unknown>
 
+class EncodedStruct {
+  readonly bytes: Uint8Array
+
+  constructor(bytes: Uint8Array) {
+    this.bytes = bytes
+  }
+}
+
 function readBytes(r: KafkaReader): Uint8Array | null {
   const length = r.lengthPrefix()
   return length < 0 ? null : r.raw(length)
@@ -70,7 +78,10 @@ function arrayCodec(element: Codec): Codec<readonly unknown[] | null> {
     },
     write(w, items) {
       w.lengthPrefix(items?.length ?? -1)
-      for (const item of items ?? []) element.write(w, item)
+      for (const item of items ?? []) {
+        if (item instanceof EncodedStruct) w.raw(item.bytes)
+        else element.write(w, item)
+      }
     },
   }
 }
@@ -171,6 +182,23 @@ export function decode<S extends StructSchema>(
   version: number,
 ): Decoded<S> {
   return codecOf(schema, version).read(r) as Decoded<S>
+}
+
+/**
+ * Encodes an array element ahead of its message, so that a large response can be built over several
+ * turns. The result takes the element's place. The struct must not contain records.
+ */
+export function encodeElement<S extends StructSchema>(
+  schema: S,
+  version: number,
+  flexible: boolean,
+  value: Encodable<S>,
+): Encodable<S> {
+  const w = new KafkaWriter()
+  w.flexible = flexible
+  encode(w, schema, version, value)
+  const encoded: object = new EncodedStruct(w.finish())
+  return encoded
 }
 
 export function encode<S extends StructSchema>(

@@ -2,7 +2,9 @@ import { EastGuardError, type ErrorCode } from '../../../base/errors.ts'
 import { topicId } from '../../../model/ids.ts'
 import type { TopicView } from '../../../model/metadata.ts'
 import { checkTopicName, isSystemTopic } from '../../../model/topic-name.ts'
+import { encodeElement } from '../../../wire/kafka/codec.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
+import { isFlexible } from '../../../wire/kafka/frame.ts'
 import { METADATA } from '../../../wire/kafka/messages/metadata.ts'
 import { type Item, type ResponseOf, ZERO_UUID } from '../../../wire/kafka/schema.ts'
 import { Brokers } from '../brokers.ts'
@@ -18,18 +20,18 @@ export const metadata: Handler = handler(METADATA, async (request, session, { ve
   const mayCreate = request.allowAutoTopicCreation && settings.autoCreateTopics
   const wantsAll = request.topics === null || (version === 0 && request.topics.length === 0)
   const named = distinct(request.topics ?? [], (asked) => asked.name || asked.topicId)
+  const [, topicSchema] = METADATA.response.topics
+  const encoded = (topic: TopicView): TopicResponse =>
+    encodeElement(topicSchema, version, isFlexible(METADATA, version), describe(topic, brokers))
   const topics = wantsAll
-    ? broker.topics
-        .list(context)
-        .filter(({ name }) => !isSystemTopic(name))
-        .map((topic) => describe(topic, brokers))
+    ? await mapInChunks(session, broker.topics.list(context), async (topic) => encoded(topic))
     : await mapInChunks(session, named, async (asked) => {
         const ref =
           asked.name || asked.topicId === ZERO_UUID
             ? { name: asked.name ?? '' }
             : { topicId: topicId(asked.topicId) }
         try {
-          return describe(await findOrCreate(session, ref, mayCreate), brokers)
+          return encoded(await findOrCreate(session, ref, mayCreate))
         } catch (error) {
           return { ...asked, ...topicFailure(ref, error, 'LEADER_NOT_AVAILABLE') }
         }
@@ -76,16 +78,20 @@ function describe(topic: TopicView, brokers: Brokers): TopicResponse {
     const open = segments.at(-1)
     if (state !== 'active' || open === undefined) continue
     const leader = brokers.node(open.replicas[0])
-    const shared = {
-      errorCode: leader === undefined ? KAFKA_ERROR.LEADER_NOT_AVAILABLE : KAFKA_ERROR.NONE,
-      leaderId: leader?.nodeId ?? -1,
-      leaderEpoch: open.segment,
-      replicaNodes: brokers.ids(open.replicas),
-      isrNodes: brokers.ids(open.replicas.filter((id) => brokers.node(id) !== undefined)),
-      offlineReplicas: brokers.ids(open.replicas.filter((id) => brokers.node(id) === undefined)),
+    const replicaNodes = brokers.ids(open.replicas)
+    const isrNodes = brokers.ids(open.replicas.filter((id) => brokers.node(id) !== undefined))
+    const offlineReplicas = replicaNodes.filter((id) => !isrNodes.includes(id))
+    for (let index = firstPartition; index < endPartition; index++) {
+      partitions[index] = {
+        errorCode: leader === undefined ? KAFKA_ERROR.LEADER_NOT_AVAILABLE : KAFKA_ERROR.NONE,
+        partitionIndex: index,
+        leaderId: leader?.nodeId ?? -1,
+        leaderEpoch: open.segment,
+        replicaNodes,
+        isrNodes,
+        offlineReplicas,
+      }
     }
-    for (let index = firstPartition; index < endPartition; index++)
-      partitions[index] = { partitionIndex: index, ...shared }
   }
   return {
     name: topic.name,
