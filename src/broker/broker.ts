@@ -4,6 +4,7 @@ import type { NodeId } from '../model/ids.ts'
 import type { DataMessage } from '../wire/data/types.ts'
 import type { ShardAt } from '../wire/peer/segments.ts'
 import { TopicService } from './admin/topic-service.ts'
+import { TopicTotals } from './admin/topic-totals.ts'
 import type { BrokerApi } from './api.ts'
 import type { BrokerOptions } from './common/options.ts'
 import { Compactor } from './compaction/compactor.ts'
@@ -54,7 +55,9 @@ export class Broker {
   readonly topics: TopicService
   readonly systemTopics: SystemTopics
   readonly groups: GroupService
-  readonly runtimes: TopicRuntimes = new TopicRuntimes()
+  readonly runtimes: TopicRuntimes = new TopicRuntimes(
+    (topic) => new TopicRuntime(this.context, topic, false),
+  )
   readonly replicas: Replicas
   /** Limits file reads across all clients. */
   readonly reads: FileReads = new FileReads(FILE_READS_BYTES_MAX)
@@ -127,10 +130,7 @@ export class Broker {
     const { systemTopics, offsets } = this
     this.kafkaGroups = new KafkaGroupCoordinator(parts.ports, offsets, systemTopics)
     this.systemMaintenance = new SystemMaintenance({ ...parts, options, systemTopics, offsets })
-    for (const topic of parts.metadata.state.topics.values()) {
-      this.runtimes.add(new TopicRuntime(this.context, topic, true))
-      this.repairs.onTopicChanged(topic, undefined)
-    }
+    this.lifecycle.start()
     this.compactor = new Compactor(options, parts, context, runtimes, this.data.calls)
     this.unlisten = parts.metadata.onChange((changed) => {
       for (const topicId of changed) {
@@ -148,11 +148,13 @@ export class Broker {
       reads: this.reads,
       isStopped: () => this.stopped,
     })
-    const services = this.createApi()
+    const totals = new TopicTotals(parts.metadata)
+    const services = this.createApi(totals)
     const { records } = services
     this.monitor = new Monitor({
       ...parts,
       options,
+      totals,
       control: this.control,
       context,
       runtimes,
@@ -181,7 +183,7 @@ export class Broker {
     this.lifecycle.whileRecovering(publish)
   }
 
-  private createApi(): Services {
+  private createApi(totals: TopicTotals): Services {
     const { options, parts, partitions, topics, control, scrubber, reads } = this
     const { nodeId, clusterId, version } = options
     const { store } = parts
@@ -189,7 +191,15 @@ export class Broker {
     const local = recordsApi({ partitions, topics, store, reads })
     const records = routedRecords(local, partitions, router)
     const replicaIndex = this.context.replicaIndex
-    const cluster = clusterApi({ ...parts, options, topics, control, scrubber, replicaIndex })
+    const cluster = clusterApi({
+      ...parts,
+      options,
+      topics,
+      totals,
+      control,
+      scrubber,
+      replicaIndex,
+    })
     return {
       identity: { nodeId, clusterId, version },
       records,

@@ -1,6 +1,8 @@
 // Applies metadata changes to the local topic runtimes. They depend only on applied metadata, so a
 // restart reaches the same state.
 
+import { lastSegment } from '../core/metadata/topic.ts'
+import type { Topic } from '../core/metadata/types.ts'
 import type { TopicId } from '../model/ids.ts'
 import type { SegmentKey } from '../model/segment-key.ts'
 import type { StorageGarbageCollector } from './maintenance/storage-garbage-collector.ts'
@@ -31,6 +33,14 @@ export class TopicLifecycle {
     this.collector = collector
   }
 
+  /** Opens the topics that exist at start-up. Their segments start fenced. */
+  start(): void {
+    for (const topic of this.context.metadata.state.topics.values()) {
+      this.updateRuntime(topic, true)
+      this.repairs.onTopicChanged(topic, undefined)
+    }
+  }
+
   /** Topics that appear during `publish` may predate this boot, so their segments start fenced. */
   whileRecovering(publish: () => void): void {
     this.recovering = true
@@ -40,17 +50,26 @@ export class TopicLifecycle {
 
   onTopicChanged(topicId: TopicId): void {
     const topic = this.context.metadata.state.topics.get(topicId)
-    const runtime = this.runtimes.get(topicId)
-    const before = runtime?.topic
+    const before = this.runtimes.topicOf(topicId)
     if (topic === undefined) {
       this.collector.onTopicDeleted(topicId)
-      if (runtime !== undefined) this.forget(runtime)
-    } else if (runtime === undefined) {
-      this.runtimes.add(new TopicRuntime(this.context, topic, this.recovering))
-    } else runtime.update(topic)
-    if (topic === undefined) return
+      if (before !== undefined) this.forget(before)
+      return
+    }
+    this.updateRuntime(topic, this.recovering)
     this.repairs.onTopicChanged(topic, before)
     this.collector.onTopicChanged(topic, before)
+  }
+
+  private updateRuntime(topic: Topic, restarted: boolean): void {
+    const { context, runtimes } = this
+    const isLocal = topic.active.some((range) =>
+      lastSegment(range).replicas.includes(context.nodeId),
+    )
+    if (!isLocal) return runtimes.setRemote(topic)
+    const runtime = runtimes.get(topic.topicId)
+    if (runtime === undefined) runtimes.add(new TopicRuntime(context, topic, restarted))
+    else runtime.update(topic)
   }
 
   /** Repairs a sealed segment. A replicated open segment is sealed first, then repaired. */
@@ -63,10 +82,8 @@ export class TopicLifecycle {
     else if (copy.status === 'live' && damage !== undefined) copy.markDamaged(damage)
   }
 
-  private forget(runtime: TopicRuntime): void {
-    const { topicId, name } = runtime.topic
-    this.runtimes.remove(runtime)
-    runtime.delete()
+  private forget({ topicId, name }: Topic): void {
+    this.runtimes.remove(topicId)?.delete()
     const dropped = this.context.store.dropTopic(topicId, name).then(
       () => {
         this.dropping.delete(topicId)

@@ -21,7 +21,11 @@ test('only calls without a resource work without a login', async () => {
     ports: simWorld(1).process('broker').ports,
   }
   const secure = (services: object) =>
-    secureApi(services as Services, parts as unknown as BrokerParts, new TopicRuntimes())
+    secureApi(
+      services as Services,
+      parts as unknown as BrokerParts,
+      new TopicRuntimes(() => assert.fail()),
+    )
   // The areas are not listed here, so that new ones are covered.
   const {
     identity: _identity,

@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict'
 import test from 'node:test'
 import { describeCluster } from '../../src/broker/admin/describe-cluster.ts'
+import { TopicTotals } from '../../src/broker/admin/topic-totals.ts'
 import type { BrokerOptions, PeerInfo } from '../../src/broker/common/options.ts'
 import { emptyState } from '../../src/core/metadata/machine.ts'
 import { nodeId as toNodeId } from '../../src/model/ids.ts'
@@ -50,7 +51,13 @@ function describe(state: PeerInfo['state'], leader: PeerInfo['nodeId']): Describ
     others: () => [MEMBER, REMOVED, UNKNOWN].map((node) => other(node, state)),
   } as Partial<BrokerOptions> as BrokerOptions
   const space = { totalBytes: 1, freeBytes: 1 }
-  return describeCluster(options, { ...rest, nodes }, space)
+  const view = { ...rest, nodes }
+  return describeCluster(
+    options,
+    view,
+    new TopicTotals({ state: view, onChange: () => () => {} }),
+    space,
+  )
 }
 
 function other(nodeId: PeerInfo['nodeId'], state: PeerInfo['state']): PeerInfo {

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { healthOf } from '../../src/broker/admin/health.ts'
+import { TopicTotals } from '../../src/broker/admin/topic-totals.ts'
 import type { RangeAlert } from '../../src/broker/coordinator/types.ts'
 import { apply, emptyState } from '../../src/core/metadata/machine.ts'
 import type { MetadataState } from '../../src/core/metadata/types.ts'
@@ -27,9 +27,13 @@ function stateWith(...placed: readonly (readonly NodeId[])[]): MetadataState {
   return state
 }
 
+function healthOf(state: MetadataState, alive: readonly NodeId[], troubles: RangeAlert[]) {
+  const totals = new TopicTotals({ state, onChange: () => () => {} })
+  return totals.read({ alive: new Set(alive), usable: alive.length }, troubles)
+}
+
 function issues(state: MetadataState, alive: readonly NodeId[], troubles: RangeAlert[] = []) {
-  const living = { alive: (one: NodeId) => alive.includes(one), usable: alive.length }
-  const { unavailable, underReplicated, issues: found } = healthOf(state, living, troubles)
+  const { unavailable, underReplicated, issues: found } = healthOf(state, alive, troubles)
   assert.equal(unavailable + underReplicated, found.length)
   return found.map(({ kind, segment, why }) => `${kind} ${segment}: ${why}`)
 }
@@ -103,8 +107,7 @@ test('all are counted, and a few are named, the unavailable first', () => {
     })
     assert.ok(apply(state, one, i).result.ok)
   }
-  const living = { alive: (one: NodeId) => one !== THREE, usable: 2 }
-  const health = healthOf(state, living, [])
+  const health = healthOf(state, [ONE, TWO], [])
   assert.deepEqual([health.unavailable, health.underReplicated], [30, 1])
   assert.equal(health.issues.length, 20)
   assert.ok(health.issues.every(({ kind }) => kind === 'unavailable'))

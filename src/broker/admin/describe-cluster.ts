@@ -5,26 +5,22 @@ import type { DescribeClusterResponse } from '../../model/cluster-admin.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { RedirectBroker } from '../../model/redirect.ts'
 import { userTopicCount } from '../../model/system-topics.ts'
-import { isSystemTopic } from '../../model/topic-name.ts'
 import type { DiskSpace } from '../../ports/disk.ts'
 import type { BrokerOptions, PeerInfo } from '../common/options.ts'
 import type { RangeAlert } from '../coordinator/types.ts'
 import type { ReplicaIndex } from '../range/replica-index.ts'
-import { healthOf, type Liveness } from './health.ts'
+import type { Liveness } from './health.ts'
 import { usablePlaces } from './placement.ts'
+import type { TopicTotals } from './topic-totals.ts'
 
 type Described = DescribeClusterResponse['brokers'][number]
-type Known = Pick<
-  Described,
-  'nodeId' | 'displayName' | 'host' | 'clientPort' | 'state' | 'hostLabel' | 'rackLabel'
->
+type Known = Pick<PeerInfo, 'displayName' | 'client' | 'state' | 'hostLabel' | 'rackLabel'>
 
 /** A registered broker that no running broker has seen: its name and address are unknown. */
-const UNSEEN: Omit<Known, 'nodeId'> = {
-  state: 'dead',
+const UNSEEN: Known = {
   displayName: '',
-  host: '',
-  clientPort: 0,
+  client: { host: '', port: 0 },
+  state: 'dead',
   hostLabel: '',
   rackLabel: '',
 }
@@ -32,27 +28,19 @@ const UNSEEN: Omit<Known, 'nodeId'> = {
 export function describeCluster(
   options: BrokerOptions,
   state: MetadataView,
+  totals: TopicTotals,
   space: DiskSpace,
   troubles: readonly RangeAlert[] = [],
   diskFull: (node: NodeId) => boolean = () => false,
 ): DescribeClusterResponse {
-  let ranges = 0
-  let segments = 0
-  for (const topic of state.topics.values()) {
-    if (isSystemTopic(topic.name)) continue
-    ranges += topic.active.length
-    for (const range of topic.ranges) segments += range.segments.length
-  }
   const shards = leaderships(options)
   return {
     clusterId: options.clusterId,
     topics: userTopicCount(state.topicsByName),
-    ranges,
-    segments,
     shards: shards.length,
     shardsLed: shards.filter(({ leader }) => leader !== undefined).length,
-    ...healthOf(state, livenessOf(options, state), troubles),
-    brokers: describeBrokers(options, state, space, diskFull),
+    ...totals.read(livenessOf(options, state), troubles),
+    brokers: describeBrokers(options, state, shards, space, diskFull),
   }
 }
 
@@ -66,72 +54,68 @@ export function localDamageAlerts({ unfit }: Pick<ReplicaIndex, 'unfit'>): reado
 function livenessOf(options: BrokerOptions, { nodes }: MetadataView): Liveness {
   const there = options.others().filter(({ state }) => state === 'alive' || state === 'suspect')
   const alive = new Set([options.nodeId, ...there.map(({ nodeId }) => nodeId)])
-  return { alive: (node) => alive.has(node), usable: usablePlaces(options, nodes).length }
+  return { alive, usable: usablePlaces(options, nodes).length }
 }
 
 function describeBrokers(
   options: BrokerOptions,
   { nodes }: MetadataView,
+  shards: ReturnType<BrokerOptions['shards']>,
   space: DiskSpace,
   diskFull: (node: NodeId) => boolean,
 ): readonly Described[] {
-  const held = new Map<NodeId, number>()
-  const led = new Map<NodeId, number>()
-  for (const { members, leader } of leaderships(options)) {
-    for (const node of members) held.set(node, (held.get(node) ?? 0) + 1)
-    if (leader !== undefined) led.set(leader, (led.get(leader) ?? 0) + 1)
+  const brokers = new Map<NodeId, Described>()
+  for (const [nodeId, known] of knownBrokers(options, nodes)) {
+    const isSelf = nodeId === options.nodeId
+    brokers.set(nodeId, {
+      nodeNumber: nodes.get(nodeId)?.number ?? 0,
+      role: nodes.get(nodeId)?.role ?? 'member',
+      shards: 0,
+      leads: 0,
+      version: isSelf ? options.version : '',
+      diskTotalBytes: isSelf ? space.totalBytes : 0,
+      diskFreeBytes: isSelf ? space.freeBytes : 0,
+      diskFull: diskFull(nodeId),
+      nodeId,
+      displayName: known.displayName,
+      host: known.client.host,
+      clientPort: known.client.port,
+      hostLabel: known.hostLabel,
+      rackLabel: known.rackLabel,
+      state: known.state,
+    })
   }
-  const whole = (known: Known): Described => ({
-    nodeNumber: nodes.get(known.nodeId)?.number ?? 0,
-    role: nodes.get(known.nodeId)?.role ?? 'member',
-    shards: held.get(known.nodeId) ?? 0,
-    leads: led.get(known.nodeId) ?? 0,
-    version: '',
-    diskTotalBytes: 0,
-    diskFreeBytes: 0,
-    diskFull: diskFull(known.nodeId),
-    ...known,
-  })
-  const { nodeId, displayName, hostLabel, rackLabel, advertised, version } = options
-  const { host, port: clientPort } = advertised
-  const own = { nodeId, displayName, host, hostLabel, rackLabel, state: 'alive' } as const
-  const brokers = [
-    {
-      ...whole({ ...own, clientPort }),
-      version,
-      diskTotalBytes: space.totalBytes,
-      diskFreeBytes: space.freeBytes,
-    },
-    ...options
-      .others()
-      .filter((other) => !isGone(other, nodes))
-      .map(
-        ({
-          nodeId: other,
-          displayName: name,
-          hostLabel: label,
-          rackLabel: rack,
-          state: how,
-          client,
-        }) =>
-          whole({
-            nodeId: other,
-            displayName: name,
-            hostLabel: label,
-            rackLabel: rack,
-            state: how,
-            host: client.host,
-            clientPort: client.port,
-          }),
-      ),
-  ]
+  countShards(shards, brokers)
+  return [...brokers.values()].sort((a, b) => a.nodeNumber - b.nodeNumber)
+}
+
+function countShards(
+  shards: ReturnType<BrokerOptions['shards']>,
+  brokers: ReadonlyMap<NodeId, { shards: number; leads: number }>,
+): void {
+  for (const { members, leader } of shards) {
+    for (const node of members) {
+      const member = brokers.get(node)
+      if (member !== undefined) member.shards++
+    }
+    const leading = leader === undefined ? undefined : brokers.get(leader)
+    if (leading !== undefined) leading.leads++
+  }
+}
+
+function knownBrokers(
+  options: BrokerOptions,
+  nodes: MetadataView['nodes'],
+): ReadonlyMap<NodeId, Known> {
+  const { nodeId, displayName, advertised: client, hostLabel, rackLabel } = options
+  const known = new Map<NodeId, Known>()
+  known.set(nodeId, { displayName, client, state: 'alive', hostLabel, rackLabel })
+  for (const peer of options.others()) if (!isGone(peer, nodes)) known.set(peer.nodeId, peer)
   // Gossip is not stored, so after a full restart only the metadata knows an absent broker.
-  const listed = new Set(brokers.map((broker) => broker.nodeId))
-  for (const [absent, { role }] of nodes) {
-    if (listed.has(absent) || role === 'removed') continue
-    brokers.push(whole({ ...UNSEEN, nodeId: absent }))
+  for (const [node, { role }] of nodes) {
+    if (!known.has(node) && role !== 'removed') known.set(node, UNSEEN)
   }
-  return brokers.sort((a, b) => a.nodeNumber - b.nodeNumber)
+  return known
 }
 
 /** The client addresses of `nodes`, for redirects. Nodes with unknown addresses are omitted. */
@@ -150,6 +134,7 @@ export function reachable(
 /** Shard members and leaders. A last known leader that is dead or has left counts as no leader. */
 function leaderships(options: BrokerOptions): ReturnType<BrokerOptions['shards']> {
   const others = options.others().filter(({ state }) => state === 'dead' || state === 'left')
+  if (others.length === 0) return options.shards()
   const silent = new Set(others.map(({ nodeId }) => nodeId))
   return options
     .shards()

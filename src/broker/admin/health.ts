@@ -6,70 +6,39 @@
 //   under-replicated   a segment has fewer live replicas than the replication factor
 
 import { openOf } from '../../core/metadata/lookup.ts'
-import type { MetadataView, Range, Segment, Topic } from '../../core/metadata/types.ts'
+import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { RangeIssue } from '../../model/metadata.ts'
 import type { RangeAlert } from '../coordinator/types.ts'
 
-export interface Health {
-  readonly underReplicated: number
-  readonly unavailable: number
-  /** At most ISSUES_MAX issues, unavailable ranges first. */
-  readonly issues: readonly RangeIssue[]
-}
-
 export interface Liveness {
-  alive(node: NodeId): boolean
+  readonly alive: ReadonlySet<NodeId>
   /** The number of brokers eligible for new segments. */
   readonly usable: number
 }
 
-const ISSUES_MAX = 20
 const NO_LIVE_REPLICA = 'no broker that holds it is alive'
 
-export function healthOf(
-  { topics }: MetadataView,
+/** At most one issue per range. `alerts` must belong to the topic. */
+export function issuesOf(
+  topic: Topic,
   living: Liveness,
-  troubles: readonly RangeAlert[],
-): Health {
-  const troubled = byRange(troubles)
-  const unavailable: RangeIssue[] = []
-  const few: RangeIssue[] = []
-  const counts = { unavailable: 0, few: 0 }
-  for (const topic of topics.values()) {
-    for (const range of topic.ranges) {
-      const trouble = troubled.get(`${topic.topicId}/${range.range}`)
-      const issue = issueOf(topic, range, living, trouble)
-      if (issue === undefined) continue
-      const [list, count] =
-        issue.kind === 'unavailable' ? [unavailable, ++counts.unavailable] : [few, ++counts.few]
-      if (count <= ISSUES_MAX) list.push(issue)
-    }
+  alerts: readonly RangeAlert[],
+): readonly RangeIssue[] {
+  const issues: RangeIssue[] = []
+  for (const range of topic.ranges) {
+    const ofRange = alerts.filter(({ key }) => key.range === range.range)
+    const issue = issueOf(topic, range, living, ofRange)
+    if (issue !== undefined) issues.push(issue)
   }
-  return {
-    unavailable: counts.unavailable,
-    underReplicated: counts.few,
-    issues: [...unavailable, ...few].slice(0, ISSUES_MAX),
-  }
-}
-
-/** Groups alerts by range. A range can have alerts for several segments. */
-function byRange(troubles: readonly RangeAlert[]): ReadonlyMap<string, readonly RangeAlert[]> {
-  const all = new Map<string, RangeAlert[]>()
-  for (const trouble of troubles) {
-    const text = `${trouble.key.topicId}/${trouble.key.range}`
-    const some = all.get(text)
-    if (some === undefined) all.set(text, [trouble])
-    else some.push(trouble)
-  }
-  return all
+  return issues
 }
 
 function issueOf(
   topic: Topic,
   range: Range,
   living: Liveness,
-  troubles: readonly RangeAlert[] = [],
+  troubles: readonly RangeAlert[],
 ): RangeIssue | undefined {
   const at = { topic: topic.name, range: range.range }
   const open = openOf(range)
@@ -81,7 +50,7 @@ function issueOf(
     if (why !== undefined) return { ...at, segment: open.segment, kind: 'unavailable', why }
   }
   const lost = replicaSetsOf(range).find(
-    ({ replicas, endEntry }) => endEntry !== 0 && !replicas.some((node) => living.alive(node)),
+    ({ replicas, endEntry }) => endEntry !== 0 && !replicas.some((node) => living.alive.has(node)),
   )
   if (lost !== undefined) {
     return {
@@ -96,7 +65,7 @@ function issueOf(
   }
   const { replicationFactor } = topic.policy
   for (const { segment, replicas } of replicaSetsOf(range)) {
-    const count = replicas.filter((node) => living.alive(node)).length
+    const count = replicas.filter((node) => living.alive.has(node)).length
     if (count >= replicationFactor) continue
     const why = `${count} of ${replicationFactor} replicas are alive`
     return { ...at, segment, kind: 'under-replicated', why }
@@ -111,7 +80,7 @@ function whyUnavailable(
   living: Liveness,
   trouble: RangeAlert | undefined,
 ): string | undefined {
-  const there = replicas.filter((node) => living.alive(node)).length
+  const there = replicas.filter((node) => living.alive.has(node)).length
   if (there === 0) return NO_LIVE_REPLICA
   if (trouble?.stuck === true) return trouble.text
   if (there === replicas.length) return undefined
@@ -129,6 +98,7 @@ type ReplicaSets = readonly Pick<Segment, 'segment' | 'replicas' | 'endEntry'>[]
 const SETS = new WeakMap<Range, ReplicaSets>()
 
 function replicaSetsOf(range: Range): ReplicaSets {
+  if (range.segments.length === 1) return range.segments
   let sets = SETS.get(range)
   if (sets === undefined) {
     const byNodes = new Map<string, Segment>()

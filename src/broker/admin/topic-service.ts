@@ -9,16 +9,17 @@ import type { NodeId, TopicId } from '../../model/ids.ts'
 import { minInsyncDefault, type TopicPolicy } from '../../model/policy.ts'
 import { checkPolicy } from '../../model/policy-check.ts'
 import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../model/shards.ts'
-import { checkTopicName, isSystemTopic } from '../../model/topic-name.ts'
+import { checkTopicName } from '../../model/topic-name.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { LogStore } from '../../storage/types.ts'
-import type { CreateTopicRequest } from '../api/topics.ts'
+import type { CreateTopicRequest, TopicPage } from '../api/topics.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import type { NodeLoad } from '../metadata/segment-load.ts'
 import type { MetadataLog, TopicRef } from '../metadata/types.ts'
 import type { CoordinatorClient } from '../range/types.ts'
 import { type Place, placeRanges, usablePlaces } from './placement.ts'
+import { TopicList } from './topic-list.ts'
 
 export interface TopicServiceDeps {
   readonly metadata: MetadataLog
@@ -45,8 +46,7 @@ export class TopicService {
   private readonly options: BrokerOptions
   private readonly parts: TopicServiceDeps
   private readonly brokers: BrokerStatus
-  /** The cached result of `list`, cleared on any metadata change. */
-  private sorted: readonly Topic[] | undefined
+  private readonly sorted: TopicList
   private nextProducerId = 0
   private producerIdsLeft = 0
   private allocating: Promise<void> | undefined
@@ -55,9 +55,7 @@ export class TopicService {
     this.options = options
     this.brokers = brokers
     this.parts = parts
-    parts.metadata.onChange(() => {
-      this.sorted = undefined
-    })
+    this.sorted = new TopicList(parts.metadata)
   }
 
   async create(request: CreateTopicRequest, system: boolean = false): Promise<CreatedTopic> {
@@ -236,11 +234,8 @@ export class TopicService {
   }
 
   /** All topics except the system topics, sorted by name. */
-  list(): readonly Topic[] {
-    this.sorted ??= [...this.parts.metadata.state.topics.values()]
-      .filter(({ name }) => !isSystemTopic(name))
-      .sort((a, b) => (a.name < b.name ? -1 : 1))
-    return this.sorted
+  list(page?: TopicPage): readonly Topic[] {
+    return this.sorted.read(page)
   }
 
   /** Never reuses an id: after a restart, the rest of the reserved block is skipped. */

@@ -6,6 +6,12 @@ import type { TopicPolicy } from '../../model/policy.ts'
 import type { TopicRef } from '../metadata/types.ts'
 import type { RequestContext } from './request-context.ts'
 
+export interface TopicPage {
+  /** Only names that sort after this one. */
+  readonly after?: string
+  readonly limit?: number
+}
+
 export interface CreateTopicRequest {
   readonly name: string
   /** Absent fields get defaults. Replication factor 0: the default, capped at the broker count. */
@@ -50,6 +56,6 @@ export interface TopicsApi {
   local(context: RequestContext, ref: TopicRef): TopicView | undefined
   /** The policy that `create` would apply. Throws INVALID_POLICY or NOT_ENOUGH_BROKERS. */
   resolvePolicy(context: RequestContext, policy: Partial<TopicPolicy>): TopicPolicy
-  /** All topics in the local metadata, which may be stale, sorted by name. */
-  list(context: RequestContext): readonly TopicView[]
+  /** The topics in the local metadata, which may be stale, sorted by name. */
+  list(context: RequestContext, page?: TopicPage): readonly TopicView[]
 }

@@ -2,6 +2,7 @@
 
 import { ADMINISTER } from '../../model/access/grants.ts'
 import { FORCE_END_DRY_RUN } from '../../model/cluster-admin.ts'
+import type { TopicView } from '../../model/metadata.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import type { RecordsApi } from '../api/records.ts'
 import type { TopicsApi } from '../api/topics.ts'
@@ -42,9 +43,14 @@ export const TOPIC_RULES: Rules<TopicsApi> = {
     return topic
   },
   resolvePolicy: requiresSync(() => []),
-  list: (call, guard, name) => (context) => {
+  list: (call, guard, name) => (context, page) => {
     guard.check(context, name, [])
-    return call(context).filter((topic) => guard.allows(context, onTopic('describe', topic.name)))
+    const visible: TopicView[] = []
+    for (const topic of call(context, { after: page?.after ?? '' })) {
+      if (visible.length === page?.limit) break
+      if (guard.allows(context, onTopic('describe', topic.name))) visible.push(topic)
+    }
+    return visible
   },
 }
 

@@ -1,5 +1,5 @@
-// Periodic tasks: produce request time-outs, segment rolls by age, and retention. A pass over the
-// topics yields to the event loop between batches.
+// Periodic tasks: produce request time-outs, segment rolls by age, and retention. A pass covers
+// the topics of which this broker leads a range, and yields to the event loop between batches.
 
 import type { Timer } from '../../ports/clock.ts'
 import type { BrokerOptions } from '../common/options.ts'
@@ -80,9 +80,13 @@ export class MaintenanceScheduler {
     let count = 0
     for (const runtime of Array.from(this.runtimes.all())) {
       if (this.stopped) return
-      await this.maintainTopic(runtime, now)
+      if (this.leads(runtime)) await this.maintainTopic(runtime, now)
       if (++count % TOPICS_PER_TURN === 0) await this.nextTurn()
     }
+  }
+
+  private leads({ topic }: TopicRuntime): boolean {
+    return topic.active.some(({ segments }) => segments.at(-1)?.replicas[0] === this.context.nodeId)
   }
 
   private allBrokersUp(): boolean {

@@ -79,11 +79,19 @@ function exportTopicsAndGroups(
       read: () => topics().map(([topic, totals]) => ({ labels: { topic }, value: totals[field] })),
     })
   }
+  // Sizes are ranked once per measurement, not once per scrape.
+  let ranked:
+    | { readonly sizes: ReadonlyMap<string, number>; readonly series: readonly Series[] }
+    | undefined
   metrics.family({
     name: 'eastguard_topic_size_bytes',
     help: 'Size of the replicas on this broker',
     type: 'gauge',
-    read: () => largest('topic', limit, [...storage().bytesByTopic]),
+    read() {
+      const sizes = storage().bytesByTopic
+      if (ranked?.sizes !== sizes) ranked = { sizes, series: largest('topic', limit, [...sizes]) }
+      return ranked.series
+    },
   })
   metrics.family({
     name: 'eastguard_group_lag_records',

@@ -5,6 +5,7 @@ import type { Timer } from '../../ports/clock.ts'
 import type { DiskSpace } from '../../ports/disk.ts'
 import type { LogStore } from '../../storage/types.ts'
 import { localDamageAlerts } from '../admin/describe-cluster.ts'
+import type { TopicTotals } from '../admin/topic-totals.ts'
 import type { RecordsApi } from '../api/records.ts'
 import { msUntilAlignedTick } from '../common/aligned-tick.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
@@ -37,6 +38,7 @@ interface Dependencies {
   readonly ports: BrokerPorts
   readonly metadata: MetadataLog
   readonly store: LogStore
+  readonly totals: TopicTotals
   readonly control: CoordinatorClient
   readonly context: Pick<RangeContext, 'replicaIndex' | 'traffic'>
   readonly runtimes: TopicRuntimes

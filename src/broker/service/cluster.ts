@@ -7,6 +7,7 @@ import { describeCluster, localDamageAlerts, reachable } from '../admin/describe
 import { forceEnd } from '../admin/force-end.ts'
 import { resizeRanges } from '../admin/resize.ts'
 import type { TopicService } from '../admin/topic-service.ts'
+import type { TopicTotals } from '../admin/topic-totals.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import type { BrokerOptions } from '../common/options.ts'
 import type { MetadataLog } from '../metadata/types.ts'
@@ -19,6 +20,7 @@ interface Dependencies {
   readonly metadata: MetadataLog
   readonly store: LogStore
   readonly topics: TopicService
+  readonly totals: TopicTotals
   readonly control: CoordinatorClient
   readonly replicaIndex: ReplicaIndex
   readonly scrubber: Scrubber
@@ -50,7 +52,7 @@ export function clusterApi(deps: Dependencies): Omit<ClusterApi, 'alerts' | 'sam
     async describe() {
       const space = await deps.space()
       const alerts = [...control.troubles(), ...localDamageAlerts(replicaIndex)]
-      return describeCluster(options, metadata.state, space, alerts, (node) =>
+      return describeCluster(options, metadata.state, deps.totals, space, alerts, (node) =>
         node === options.nodeId ? store.isFull : control.diskFull(node),
       )
     },

@@ -53,6 +53,6 @@ export function topicsApi({
     route: (_context, ref) => topics.findRoute(ref),
     local: (_context, ref) => topics.findLocal(ref),
     resolvePolicy: (_context, policy) => topics.policyOf(policy),
-    list: () => topics.list(),
+    list: (_context, page) => topics.list(page),
   }
 }

@@ -22,6 +22,7 @@ export function pageOf<T>(
   { search, skip, limit }: PageQuery,
 ): ApiList<T> {
   const wanted = search.toLowerCase()
-  const matches = all.filter((item) => nameOf(item).toLowerCase().includes(wanted))
+  const matches =
+    wanted === '' ? all : all.filter((item) => nameOf(item).toLowerCase().includes(wanted))
   return { total: matches.length, items: matches.slice(skip, skip + limit) }
 }

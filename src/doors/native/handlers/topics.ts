@@ -32,7 +32,7 @@ export const TOPIC_HANDLERS: readonly HandlerEntry[] = [
     topics: await Promise.all(names.map((name) => describe(api, context, name, brief))),
   })),
   handler(listTopics, (api, context, { after, limit }) => {
-    const found = api.topics.list(context).filter((topic) => topic.name > after)
+    const found = api.topics.list(context, { after, limit: limit + 1 })
     return {
       more: found.length > limit,
       topics: found.slice(0, limit).map(({ name, topicId, policy, ranges }) => ({
