@@ -1,4 +1,4 @@
-// npm run bench -- append|tiny|replicated|platform|failover|elastic|groups|compaction|sharing|tail|catchup|metadata|sdk|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
+// npm run bench -- append|tiny|replicated|platform|overload|failover|elastic|groups|compaction|sharing|tail|catchup|metadata|sdk|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
 // npm run bench -- peers [--help]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
@@ -10,6 +10,7 @@ import { elastic } from './cases/elastic.ts'
 import { failover } from './cases/failover.ts'
 import { groups } from './cases/groups.ts'
 import { metadata } from './cases/metadata.ts'
+import { overload } from './cases/overload.ts'
 import { peers } from './cases/peers.ts'
 import { platform } from './cases/platform.ts'
 import { append, tiny } from './cases/produce.ts'
@@ -28,6 +29,7 @@ const CASES: Readonly<
   tiny,
   replicated,
   platform,
+  overload,
   failover,
   elastic,
   groups,
