@@ -1,5 +1,6 @@
 // Creates the services that a broker's ranges share.
 
+import { FollowerFailureDetector } from '../core/segment/follower-failure-detector.ts'
 import type { Counter, Metrics } from '../ports/metrics.ts'
 import { reachable } from './admin/describe-cluster.ts'
 import type { BrokerOptions } from './common/options.ts'
@@ -31,6 +32,7 @@ export function makeContext(
   { control, replicators, onSegmentClosed, stored, damaged }: ContextHooks,
 ): RangeContext {
   const { clock, log, metrics } = ports
+  const detector = new FollowerFailureDetector(options.segmentTiming.replicaAckTimeoutMs)
   return {
     store,
     metadata,
@@ -42,7 +44,7 @@ export function makeContext(
     hwStaleMs: options.hwStaleMs,
     produceBudget: new ProduceQueueBudget(options.heldBytesMax),
     blockedLeaders: new BlockedLeaders(),
-    ticker: new LeaderTicker(clock),
+    ticker: new LeaderTicker(clock, detector, () => store.oldestSyncAgeMs()),
     staged: new StagedSnapshots(),
     replicaIndex: new ReplicaIndex((topicId) => metadata.shardOf(topicId)),
     seals: new SegmentSealer(clock, log),

@@ -34,8 +34,9 @@ export class DataPlane {
       else this.served.onLinkChanged(node)
     })
     links.onLink((node, way, up, boot) => {
-      if (way === 'out') this.dialled(node, up, boot)
-      else this.accepted(node, up)
+      if (way === 'in') return this.accepted(node, up)
+      context.ticker.detector.onLinkChanged(node, up, context.clock.monotonic())
+      this.dialled(node, up, boot)
     })
   }
 

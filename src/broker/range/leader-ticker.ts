@@ -1,7 +1,8 @@
 // Shared time-out timer for leaders that wait for follower acknowledgements or for a roll. It runs
 // only while a leader waits. A late tick means that this process stalled and has unread input, so
-// the delay does not count against followers.
+// the delay does not count against followers. Each tick also reports local delays to the detector.
 
+import type { FollowerFailureDetector } from '../../core/segment/follower-failure-detector.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 
 const TICK_MS = 25
@@ -12,12 +13,16 @@ export interface Tickable {
 }
 
 export class LeaderTicker {
+  readonly detector: FollowerFailureDetector
   private readonly clock: Clock
+  private readonly syncAgeMs: () => number
   private readonly all = new Set<Tickable>()
   private timer: Timer | undefined
   private stopped = false
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, detector: FollowerFailureDetector, syncAgeMs: () => number) {
+    this.detector = detector
+    this.syncAgeMs = syncAgeMs
     this.clock = clock
   }
 
@@ -43,6 +48,7 @@ export class LeaderTicker {
       const now = this.clock.monotonic()
       const lateMs = now - dueMs
       const stalledMs = lateMs >= TICK_MS ? lateMs : 0
+      this.detector.onLocalSample(now, stalledMs, this.syncAgeMs())
       for (const one of Array.from(this.all)) if (!one.tick(now, stalledMs)) this.all.delete(one)
       this.schedule()
     })

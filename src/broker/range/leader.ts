@@ -97,11 +97,11 @@ export class RangeLeader implements RangeRole {
     this.cancelledRolls = 0
     this.rollAfterMs = 0
     this.leasedAtMs = this.context.clock.monotonic()
-    const { timing } = this.context
+    const { timing, ticker } = this.context
     const { attempt } = copy.open
     this.segment = copy.fenced
       ? undefined
-      : new SegmentLeader({ followers: this.followers, attempt, timing })
+      : new SegmentLeader({ followers: this.followers, attempt, timing, detector: ticker.detector })
     this.replicator.open(this.segment)
     this.resumeQueued()
   }
@@ -194,6 +194,8 @@ export class RangeLeader implements RangeRole {
     }
     copy.append(entry, sink, slot, acks)
     segment.onAppended(now)
+    // Start the ticker before the local sync ends, so that it sees a stall of this broker.
+    if (copy.pending.size === 1) this.pendingRoll.onProgress()
     this.replicator.onAppended()
     context.totals.batches++
     context.totals.bytes += batch.length

@@ -20,6 +20,7 @@
 
 import { assert } from '../../base/assert.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { FollowerFailureDetector } from './follower-failure-detector.ts'
 import type { EndReason, FailedReplica, LeadersEnd, SegmentTiming } from './types.ts'
 
 export type LeaderMode = 'open' | 'closing' | 'holding' | 'frozen' | 'fenced' | 'ended'
@@ -42,6 +43,8 @@ export interface SegmentLeaderOptions {
   /** The segment's current roll attempt, from the metadata. */
   readonly attempt: number
   readonly timing: SegmentTiming
+  /** Shared by a broker's segments. By default, followers are judged on this segment alone. */
+  readonly detector?: FollowerFailureDetector
 }
 
 export class SegmentLeader {
@@ -61,13 +64,15 @@ export class SegmentLeader {
   private frozenSinceMs: number | undefined
   private readonly following: readonly FollowerProgress[]
   private readonly timing: SegmentTiming
+  private readonly detector: FollowerFailureDetector
 
-  constructor({ followers, attempt, timing }: SegmentLeaderOptions) {
+  constructor({ followers, attempt, timing, detector }: SegmentLeaderOptions) {
     this.following = followers.map((node) => {
       return { node, acked: 0, behindSinceMs: 0, failure: undefined }
     })
     this.attempt = attempt
     this.timing = timing
+    this.detector = detector ?? new FollowerFailureDetector(timing.replicaAckTimeoutMs)
   }
 
   /** Does not check the lease; the caller must. */
@@ -116,6 +121,7 @@ export class SegmentLeader {
     }
     follower.acked = end
     follower.behindSinceMs = nowMs
+    this.detector.onAck(node, nowMs)
     this.advance()
   }
 
@@ -172,13 +178,17 @@ export class SegmentLeader {
       return
     }
     if (mode === 'fenced' || mode === 'ended') return
+    let allLate = this.following.length > 1
     for (const follower of this.following) {
-      const { node, acked, failure } = follower
-      if (failure !== undefined || acked === this.end) continue
-      follower.behindSinceMs = Math.min(nowMs, follower.behindSinceMs + stalledMs)
-      const silentMs = nowMs - follower.behindSinceMs
-      if (silentMs < timing.replicaAckTimeoutMs) continue
-      this.onFollowerFailed(node, `it has acknowledged nothing for ${Math.round(silentMs)} ms`)
+      // A follower that has synced as much as the leader is not behind.
+      if (follower.acked >= this.durableEnd) follower.behindSinceMs = nowMs
+      else follower.behindSinceMs = Math.min(nowMs, follower.behindSinceMs + stalledMs)
+      if (nowMs - follower.behindSinceMs < timing.replicaAckTimeoutMs / 2) allLate = false
+    }
+    for (const { node, behindSinceMs, failure } of this.following) {
+      if (failure !== undefined) continue
+      const why = this.detector.check(node, nowMs - behindSinceMs, allLate, nowMs)
+      if (why !== undefined) this.onFollowerFailed(node, why)
     }
   }
 

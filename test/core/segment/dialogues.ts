@@ -88,13 +88,13 @@ export const DIALOGUES: Readonly<Record<string, () => Script>> = {
 
   'two followers fail': () => {
     const script = written()
-    script.note('B has had less to do, and as long for it.')
+    script.note('Both followers are late, so each gets twice the time-out.')
     script.slow('C')
     script.appends()
     script.passes(300)
     script.slow('B')
     script.appends()
-    script.passes(800)
+    script.passes(1550)
     script.note('It is for the coordinator to say who leads on.')
     return script
   },

@@ -1,0 +1,97 @@
+// Decides whether a follower with overdue acknowledgements has failed or is only busy. One detector
+// serves all segments that a broker leads, so each peer is judged on all of its traffic. A roll adds
+// load, so a wrong decision under overload causes more of them. The rules are listed in
+// docs/internals/replication.md. They affect availability only, never safety.
+
+import type { NodeId } from '../../model/ids.ts'
+
+/** The time-out is at least this multiple of the longest recent local delay. */
+const LOCAL_DELAY_FACTOR = 4
+/** A local delay is remembered for one to two of these windows. */
+const LOCAL_DELAY_WINDOW_MS = 2000
+/** Limit of the stretched time-out, as a multiple of the configured one. */
+const STRETCH_MAX = 8
+/** The share of the time-out allowed for reopening a closed connection. */
+const RECONNECT_SHARE = 1 / 3
+/** Time-out multiplier when several peers are late, which suggests a common cause. */
+const SEVERAL_PEERS_FACTOR = 2
+/** A peer that timed out counts as late for this long. */
+const RECENT_TIMEOUT_MS = 10_000
+/** Time-out multiplier for a segment whose follower acknowledges other segments. */
+const BUSY_FACTOR = 4
+/** Minimum interval between rolls away from busy peers. */
+const BUSY_ROLL_INTERVAL_MS = 100
+
+export class FollowerFailureDetector {
+  private readonly baseTimeoutMs: number
+  /** Sum of all event loop stalls. Stored times exclude it. */
+  private stalledMs = 0
+  private readonly ackedAtMs = new Map<NodeId, number>()
+  private readonly closedAtMs = new Map<NodeId, number>()
+  private lastTimeout: { readonly node: NodeId; readonly atMs: number } | undefined
+  private nextBusyRollMs = Number.NEGATIVE_INFINITY
+  private window = 0
+  private localDelayMs = 0
+  private previousLocalDelayMs = 0
+
+  constructor(timeoutMs: number) {
+    this.baseTimeoutMs = timeoutMs
+  }
+
+  /** The peer has made more entries of any segment durable. */
+  onAck(node: NodeId, nowMs: number): void {
+    this.ackedAtMs.set(node, nowMs - this.stalledMs)
+  }
+
+  onLinkChanged(node: NodeId, up: boolean, nowMs: number): void {
+    if (up) this.closedAtMs.delete(node)
+    else this.closedAtMs.set(node, nowMs - this.stalledMs)
+  }
+
+  /** Records the event loop stall since the last sample and the age of the running disk sync. */
+  onLocalSample(nowMs: number, stalledMs: number, syncAgeMs: number): void {
+    this.stalledMs += stalledMs
+    const window = Math.floor(nowMs / LOCAL_DELAY_WINDOW_MS)
+    if (window !== this.window) {
+      this.previousLocalDelayMs = window === this.window + 1 ? this.localDelayMs : 0
+      this.localDelayMs = 0
+      this.window = window
+    }
+    this.localDelayMs = Math.max(this.localDelayMs, stalledMs, syncAgeMs)
+  }
+
+  /**
+   * Returns why the follower has failed, or undefined. `waitedMs` is how long one segment has waited
+   * for it, and `allLate` whether that segment's other followers are late too.
+   */
+  check(node: NodeId, waitedMs: number, allLate: boolean, nowMs: number): string | undefined {
+    const { timeoutMs, lastTimeout } = this
+    const atMs = nowMs - this.stalledMs
+    const closedMs = atMs - (this.closedAtMs.get(node) ?? atMs)
+    if (Math.min(waitedMs, closedMs) >= this.baseTimeoutMs * RECONNECT_SHARE) {
+      return 'its connection is closed'
+    }
+    if (waitedMs < timeoutMs) return undefined
+
+    const ackedAtMs = this.ackedAtMs.get(node) ?? Number.NEGATIVE_INFINITY
+    const silentMs = Math.min(waitedMs, atMs - ackedAtMs)
+    const followsAnother =
+      lastTimeout !== undefined &&
+      lastTimeout.node !== node &&
+      atMs - lastTimeout.atMs < RECENT_TIMEOUT_MS
+    if (silentMs >= timeoutMs * (allLate || followsAnother ? SEVERAL_PEERS_FACTOR : 1)) {
+      this.lastTimeout = { node, atMs }
+      return `it has acknowledged nothing for ${Math.round(silentMs)} ms`
+    }
+
+    if (waitedMs < timeoutMs * BUSY_FACTOR || atMs < this.nextBusyRollMs) return undefined
+    this.nextBusyRollMs = atMs + BUSY_ROLL_INTERVAL_MS
+    return `it has acknowledged only other segments for ${Math.round(waitedMs)} ms`
+  }
+
+  /** A broker that is slow itself allows its followers to be similarly slow. */
+  private get timeoutMs(): number {
+    const stretchedMs = LOCAL_DELAY_FACTOR * Math.max(this.localDelayMs, this.previousLocalDelayMs)
+    return Math.min(STRETCH_MAX * this.baseTimeoutMs, Math.max(this.baseTimeoutMs, stretchedMs))
+  }
+}
