@@ -35,6 +35,8 @@ export interface Connection {
   write(buffers: readonly Uint8Array[]): boolean
   /** Backpressure threshold, 1 MiB by default. Lower values trade throughput for latency. */
   highWaterBytes: number
+  /** Under overload, this connection is read in every event loop turn while others wait. */
+  hasReadPriority?: boolean
   /** Bytes queued and not yet taken by the operating system. */
   readonly queuedBytes: number
   pause(): void

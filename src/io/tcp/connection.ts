@@ -7,10 +7,13 @@
 // progress times out, so a peer that stops reading cannot hold the socket forever.
 
 import type net from 'node:net'
+import { performance } from 'node:perf_hooks'
+import { setImmediate } from 'node:timers'
 import { assert } from '../../base/assert.ts'
 import type { Address, Connection, ConnectionHandlers, TlsSession } from '../../ports/streams.ts'
 import { gather } from '../gather.ts'
 import { networkError, showAddress } from './errors.ts'
+import { BACKLOG_BYTES, ReadScheduler, type ScheduledReader } from './read-scheduler.ts'
 import type { ReadSink } from './receive-buffer.ts'
 
 const HIGH_WATER_BYTES = 1024 * 1024
@@ -18,10 +21,13 @@ const HIGH_WATER_BYTES = 1024 * 1024
 /** A closing connection is destroyed after sending nothing for this long. */
 const END_STALL_MS = 5000
 
-export class TcpConnection implements Connection {
+const reads = new ReadScheduler({ monotonic: () => performance.now(), nextTurn: setImmediate })
+
+export class TcpConnection implements Connection, ScheduledReader {
   readonly remote: Address
   readonly tls: TlsSession | undefined
   highWaterBytes: number = HIGH_WATER_BYTES
+  hasReadPriority = false
   private readonly socket: net.Socket
   private readonly lender: ReadSink
   private readonly flushLater: (connection: TcpConnection) => void
@@ -30,6 +36,9 @@ export class TcpConnection implements Connection {
   private pending: Uint8Array[] = []
   private pendingBytes = 0
   private scheduled = false
+  /** Reading stops while the owner has paused it or the read scheduler has throttled it. */
+  private paused = false
+  private throttled = false
   private state: 'open' | 'ending' | 'closed' = 'open'
   private overHighWater = false
   private error: Error | undefined
@@ -70,9 +79,13 @@ export class TcpConnection implements Connection {
       return
     }
     this.lender.onChunk = (chunk) => {
-      if (!this.socket.destroyed) handlers.onData(chunk)
+      if (this.socket.destroyed) return
+      if (chunk.length < BACKLOG_BYTES) return handlers.onData(chunk)
+      const beganMs = performance.now()
+      handlers.onData(chunk)
+      reads.onRead(this, performance.now() - beganMs)
     }
-    this.socket.resume()
+    this.resume()
   }
 
   get queuedBytes(): number {
@@ -123,11 +136,19 @@ export class TcpConnection implements Connection {
   }
 
   pause(): void {
+    this.paused = true
     this.socket.pause()
   }
 
   resume(): void {
-    this.socket.resume()
+    this.paused = false
+    if (!this.throttled) this.socket.resume()
+  }
+
+  setThrottled(throttled: boolean): void {
+    this.throttled = throttled
+    if (throttled) this.socket.pause()
+    else if (!this.paused) this.socket.resume()
   }
 
   end(): void {

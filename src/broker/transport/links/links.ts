@@ -232,6 +232,7 @@ export class Links<M> {
   // Keep-alive timer.
 
   private opened(connection: Connection): void {
+    connection.hasReadPriority = true
     this.open.add(connection)
     this.watch()
   }
