@@ -99,10 +99,13 @@ export class GroupRig {
   }
 }
 
-export function withGroups(body: (rig: GroupRig) => Promise<void>): Promise<void> {
+export function withGroups(
+  body: (rig: GroupRig) => Promise<void>,
+  deadlineMs: number = 300_000,
+): Promise<void> {
   const rig = new GroupRig()
   const { world } = rig
-  world.clock.after(300_000, () => assert.fail('the test passed its virtual deadline'))
+  world.clock.after(deadlineMs, () => assert.fail('the test passed its virtual deadline'))
   return driven(world.clock, async () => {
     const { ports, disk } = world.process('broker', world.disk())
     await startServer({

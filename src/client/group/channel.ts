@@ -72,7 +72,9 @@ export class GroupChannel {
   private nextTarget(failed: string, error: EastGuardError): Address | undefined {
     const leader = redirectIn(error).brokers[0]?.address
     if (leader !== undefined && addressName(leader) !== failed) return leader
-    const others = this.cluster.addresses.filter((address) => addressName(address) !== failed)
-    return others[this.rotation++ % others.length]
+    const { addresses } = this.cluster
+    const next = (): Address | undefined => addresses[this.rotation++ % addresses.length]
+    const address = next()
+    return address !== undefined && addressName(address) === failed ? next() : address
   }
 }

@@ -8,6 +8,7 @@ import {
   type SubscribedTopic,
 } from '../../model/group-membership.ts'
 import type { Cluster } from '../cluster.ts'
+import { withRunningTime } from '../suspension.ts'
 import { type Deadline, deadlineIn, pause } from '../timing.ts'
 import { GroupChannel } from './channel.ts'
 import { isTransient, MemberOffsets } from './member-offsets.ts'
@@ -82,12 +83,19 @@ export class Member {
   private async firstJoin(): Promise<void> {
     const { cluster, settings } = this
     const what = `joining group '${settings.group}'`
-    const deadline = this.deadline(this.closed.signal)
-    await cluster.discover(what, deadline)
-    await cluster.checkSeeds(what, deadline)
-    this.topics = await findTopics(cluster, settings.subscription, true, deadline)
+    const { requestTimeoutMs } = cluster.settings
+    await withRunningTime(
+      cluster.ports.clock,
+      requestTimeoutMs,
+      this.closed.signal,
+      async (deadline) => {
+        await cluster.discover(what, deadline)
+        await cluster.checkSeeds(what, deadline)
+        this.topics = await findTopics(cluster, settings.subscription, true, deadline)
+      },
+    )
     this.offsets.initialTopics = this.topics
-    this.join(false, cluster.settings.requestTimeoutMs)
+    this.join(false, requestTimeoutMs)
   }
 
   private join(rejoin: boolean, timeoutMs: number): void {

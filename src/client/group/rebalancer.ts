@@ -7,7 +7,8 @@ import { assignedTo } from '../../core/group/assignment.ts'
 import type { GroupState } from '../../core/group/group-state.ts'
 import { type PartitionId, partitionKey } from '../../model/group-membership.ts'
 import type { ClientPorts } from '../ports.ts'
-import { deadlineIn, pause, within } from '../timing.ts'
+import { withRunningTime } from '../suspension.ts'
+import { type Deadline, deadlineIn, pause, within } from '../timing.ts'
 import type { RevokeReason } from './api.ts'
 import { isTransient, type MemberOffsets } from './member-offsets.ts'
 import { groupBy, OwnedPartition } from './owned-partition.ts'
@@ -148,7 +149,13 @@ export class Rebalancer {
       each.assigned && each.topic === name && each.topicId !== id
     while ([...this.owned.values()].some(isOld))
       await pause(this.ports.clock, CLAIM_RETRY_MS, this.session.signal)
-    const claimed = (await this.claim(gained)).filter(isClaiming)
+    const wanted = await withRunningTime(
+      this.ports.clock,
+      this.settings.reading.unavailableTimeoutMs,
+      this.session.signal,
+      (deadline) => this.claim(gained, deadline),
+    )
+    const claimed = wanted.filter(isClaiming)
     if (claimed.length === 0) return
     for (const owned of claimed) {
       owned.phase = 'starting'
@@ -171,19 +178,20 @@ export class Rebalancer {
     this.reconcile()
   }
 
-  private async claim(gained: readonly OwnedPartition[]): Promise<OwnedPartition[]> {
+  private async claim(
+    gained: readonly OwnedPartition[],
+    deadline: Deadline,
+  ): Promise<OwnedPartition[]> {
     const { clock, log } = this.ports
     const { signal } = this.session
-    const startMs = clock.monotonic()
-    for (let warnedMs = startMs; ; await pause(clock, CLAIM_RETRY_MS, signal)) {
+    for (let warnedMs = clock.monotonic(); ; await pause(clock, CLAIM_RETRY_MS, signal)) {
       const wanted = gained.filter(isClaiming)
       try {
         await this.offsets.claim(wanted, signal)
         return wanted
       } catch (err) {
         const nowMs = clock.monotonic()
-        if (!isTransient(err) || nowMs - startMs >= this.settings.reading.unavailableTimeoutMs)
-          throw err
+        if (!isTransient(err) || nowMs >= deadline.atMs) throw err
         if (nowMs - warnedMs < CLAIM_WARNING_MS) continue
         warnedMs = nowMs
         log.warn('could not read the start offsets; retrying', { group: this.settings.group, err })

@@ -14,6 +14,7 @@ import {
 } from '../../model/group-membership.ts'
 import { groupPublish, groupWatch } from '../../wire/native/group-log.ts'
 import type { ClientPorts } from '../ports.ts'
+import { withRunningTime } from '../suspension.ts'
 import { type Deadline, deadlineIn, pause } from '../timing.ts'
 import type { GroupChannel } from './channel.ts'
 import type { GroupSettings } from './settings.ts'
@@ -63,7 +64,10 @@ export class GroupSession {
   }
 
   async join(timeoutMs: number): Promise<void> {
-    const { response, sentMs } = await this.send(this.joinMessage, this.deadline(timeoutMs))
+    const { response, sentMs } = await this.limited(
+      (deadline) => this.send(this.joinMessage, deadline),
+      timeoutMs,
+    )
     this.memberId = response.memberId
     this.liveness.onAcknowledged(sentMs, this.ports.clock.monotonic(), [])
     this.update(response.update)
@@ -73,7 +77,9 @@ export class GroupSession {
 
   /** Resolves when `state` includes the message. */
   async publish(message: MemberMessage): Promise<void> {
-    const { response } = await this.send({ ...message, memberId: this.memberId }, this.deadline())
+    const { response } = await this.limited((deadline) =>
+      this.send({ ...message, memberId: this.memberId }, deadline),
+    )
     this.update(response.update)
   }
 
@@ -120,10 +126,8 @@ export class GroupSession {
           { group: this.settings.group },
         ),
       )
-      const { response, sentMs } = await this.send(
-        { kind: 'heartbeat', memberId },
-        this.deadline(),
-        previous,
+      const { response, sentMs } = await this.limited((deadline) =>
+        this.send({ kind: 'heartbeat', memberId }, deadline, previous),
       ).finally(() => lapse.cancel())
       previous = response.offset
       this.update(response.update)
@@ -139,7 +143,9 @@ export class GroupSession {
   private async watch(): Promise<void> {
     for (;;) {
       const request = { group: this.settings.group, version: this.state.version }
-      const { response } = await this.channel.call(groupWatch, request, this.deadline(), WATCH_MS)
+      const { response } = await this.limited((deadline) =>
+        this.channel.call(groupWatch, request, deadline, WATCH_MS),
+      )
       this.update(response)
       await pause(this.ports.clock, WATCH_PAUSE_MS * this.state.members.size, this.signal)
     }
@@ -172,7 +178,10 @@ export class GroupSession {
     return this.channel.call(groupPublish, request, deadline)
   }
 
-  private deadline(ms: number = this.settings.reading.unavailableTimeoutMs): Deadline {
-    return deadlineIn(this.ports.clock, ms, this.signal)
+  private limited<T>(
+    call: (deadline: Deadline) => Promise<T>,
+    timeoutMs: number = this.settings.reading.unavailableTimeoutMs,
+  ): Promise<T> {
+    return withRunningTime(this.ports.clock, timeoutMs, this.signal, call)
   }
 }

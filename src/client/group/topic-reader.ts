@@ -6,6 +6,7 @@ import type { Timer } from '../../ports/clock.ts'
 import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
 import type { Cluster } from '../cluster.ts'
 import { LogConsumer } from '../consumer/consumer.ts'
+import { SuspensionMeter } from '../suspension.ts'
 import { isTransient } from './member-offsets.ts'
 import type { OwnedPartition } from './owned-partition.ts'
 import type { GroupSettings } from './settings.ts'
@@ -98,6 +99,8 @@ export class TopicReader {
   }
 
   private async fetch(consumer: LogConsumer): Promise<void> {
+    const limited = this.settings.reading.unavailableTimeoutMs !== Infinity
+    const meter = limited ? new SuspensionMeter(this.cluster.ports.clock) : undefined
     try {
       const next = await consumer.batches()[Symbol.asyncIterator]().next()
       if (this.consumer !== consumer) return
@@ -109,7 +112,9 @@ export class TopicReader {
       }
       this.host.onReady(this)
     } catch (error) {
-      if (this.consumer === consumer) this.onFailure(error)
+      if (this.consumer === consumer) this.onFailure(error, meter?.suspendedMs === 0)
+    } finally {
+      meter?.stop()
     }
   }
 
@@ -120,9 +125,8 @@ export class TopicReader {
     this.atEnd = consumer.partitions().length === this.partitions.size
   }
 
-  private onFailure(error: unknown): void {
-    // The stand-alone consumer has already applied a finite `unavailableTimeoutMs`.
-    const limited = this.settings.reading.unavailableTimeoutMs !== Infinity
+  /** `limited`: the stand-alone consumer has applied `unavailableTimeoutMs` without a suspension. */
+  private onFailure(error: unknown, limited: boolean): void {
     if (!isTransient(error) || (limited && error.retriable))
       this.host.onError(withGroupHint(error, this.settings.group))
     else this.retry = this.cluster.ports.clock.after(RETRY_MS, () => this.reset())

@@ -29,7 +29,7 @@ import {
   retrySettings,
 } from '../run/settings.ts'
 import { batchTask } from '../run/tasks.ts'
-import { deadlineIn } from '../timing.ts'
+import { withRunningTime } from '../suspension.ts'
 import type { Pipeline, PipelineOptions } from './api.ts'
 import { type Output, OutputWriter } from './output-writer.ts'
 
@@ -91,8 +91,12 @@ export class ExactlyOncePipeline implements Pipeline {
 
   async run(): Promise<void> {
     const { cluster, consumer } = this
-    const deadline = deadlineIn(cluster.ports.clock, cluster.settings.requestTimeoutMs)
-    this.route ??= await cluster.freshRoute(this.output.topic, deadline)
+    this.route ??= await withRunningTime(
+      cluster.ports.clock,
+      cluster.settings.requestTimeoutMs,
+      undefined,
+      (deadline) => cluster.freshRoute(this.output.topic, deadline),
+    )
     const writer = new OutputWriter(cluster, this.route)
     await consumer.runTasks(consumer.batches(), this.concurrency, (batch) => {
       const source = this.sources.get(`${batch.topic}:${batch.partition}`)

@@ -3,7 +3,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { GroupConsumer } from '../group/api.ts'
 import { GroupLogConsumer } from '../group/group-consumer.ts'
-import { deadlineIn } from '../timing.ts'
+import { withRunningTime } from '../suspension.ts'
 import type { RunOptions } from './api.ts'
 import { KeyedQueue, type Task } from './keyed-queue.ts'
 import { runSettings } from './settings.ts'
@@ -17,9 +17,11 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
     const tasks = new HandlerTasks(cluster, this.settings, settings)
     // Fail now rather than at the first bad record.
     if (deadLetterTopic !== undefined)
-      await cluster.route(
-        deadLetterTopic,
-        deadlineIn(cluster.ports.clock, cluster.settings.requestTimeoutMs),
+      await withRunningTime(
+        cluster.ports.clock,
+        cluster.settings.requestTimeoutMs,
+        undefined,
+        (deadline) => cluster.route(deadLetterTopic, deadline),
       )
     // The base class's iterators yield the raw bytes, which dead letters need.
     if (settings.eachBatch !== undefined)
