@@ -83,28 +83,46 @@ export interface DecodedEnvelope {
  * or the envelope CRC is wrong. The caller checks the batch CRC.
  */
 export function getEnvelope(bytes: Uint8Array, at: number): DecodedEnvelope | undefined {
+  const entry = getCheckedEntry(bytes, at)
+  return entry && { place: getPlace(bytes, at), entry }
+}
+
+/** Like `getEnvelope`, without the place. */
+export function getCheckedEntry(bytes: Uint8Array, at: number): Entry | undefined {
   const start = at + ENVELOPE_BYTES
   if (start + BATCH_UNCOVERED_BYTES > bytes.length) return undefined
   const length = getU32(bytes, at + 80)
   if (length < BATCH_UNCOVERED_BYTES || start + length > bytes.length) return undefined
   const crc = crc32cOf(bytes, at + 4, start + BATCH_UNCOVERED_BYTES)
   if (crc !== getU32(bytes, at)) return undefined
+  return getEntry(bytes, at, bytes.subarray(start, start + length))
+}
+
+/** Reads an envelope that is known to be intact. */
+export function getEntry(bytes: Uint8Array, at: number, batch: Uint8Array): Entry {
   return {
-    place: {
-      topicIdBytes: bytes.subarray(at + 4, at + 20),
-      range: getU32(bytes, at + 20),
-      segment: getI64(bytes, at + 24),
-    },
-    entry: {
-      entryNumber: getI64(bytes, at + 32),
-      partition: getU32(bytes, at + 40),
-      baseOffset: getI64(bytes, at + 44),
-      recordCount: getU32(bytes, at + 52),
-      logTimeMs: getI64(bytes, at + 56),
-      highWatermark: getI64(bytes, at + 64),
-      leastKeyHash: getU32(bytes, at + 72),
-      greatestKeyHash: getU32(bytes, at + 76),
-      batch: bytes.subarray(start, start + length),
-    },
+    entryNumber: getI64(bytes, at + 32),
+    partition: getU32(bytes, at + 40),
+    baseOffset: getI64(bytes, at + 44),
+    recordCount: getU32(bytes, at + 52),
+    logTimeMs: getI64(bytes, at + 56),
+    highWatermark: getI64(bytes, at + 64),
+    leastKeyHash: getU32(bytes, at + 72),
+    greatestKeyHash: getU32(bytes, at + 76),
+    batch,
   }
+}
+
+export function getPlace(bytes: Uint8Array, at: number): SegmentPlace {
+  return {
+    topicIdBytes: bytes.subarray(at + 4, at + 20),
+    range: getU32(bytes, at + 20),
+    segment: getI64(bytes, at + 24),
+  }
+}
+
+/** True if the envelopes at `a` and `b` name the same segment. */
+export function samePlaceAt(bytes: Uint8Array, a: number, b: number): boolean {
+  for (let i = 4; i < 32; i++) if (bytes[a + i] !== bytes[b + i]) return false
+  return true
 }

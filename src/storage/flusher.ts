@@ -23,6 +23,7 @@ import { OpenFiles } from './segment/file.ts'
 import { type OpenedFile, openSegmentFile } from './segment/open.ts'
 import { segmentBase } from './segment/paths.ts'
 import { ReadAhead } from './segment/reader.ts'
+import { SlabPool } from './segment/slab-pool.ts'
 import type { OpenSegment, SegmentEngine, SegmentEnv, StoredSegment } from './segment/types.ts'
 import { TopicGone } from './segment/writer.ts'
 import { Segment } from './segment-log.ts'
@@ -75,6 +76,7 @@ class Flusher implements SegmentEngine, FlushRequests {
       openFiles: new OpenFiles(env.disk, env.options.openFilesMax),
       shelf: new IndexCache(),
       ahead: new ReadAhead(),
+      slabs: new SlabPool(),
       flusher: this,
       turn: () => new Promise((resolve) => env.clock.nextTurn(resolve)),
     }
@@ -106,7 +108,7 @@ class Flusher implements SegmentEngine, FlushRequests {
       segment.files = undefined
     } else {
       segment.writer.onOpened(found.fileBytes, found.entryEnd, how.walFirst !== undefined)
-      segment.tail = new TailCache(this.context.budget, found.entryEnd)
+      segment.tail = new TailCache(this.context.budget, segment.place, found.entryEnd)
     }
     segment.end = found.entryEnd
     segment.durableEnd = found.entryEnd

@@ -14,6 +14,7 @@
 import { assert } from '../base/assert.ts'
 import { Deque } from '../base/deque.ts'
 import { EastGuardError } from '../base/errors.ts'
+import { withEncoding } from '../model/encoded-entry.ts'
 import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../model/entry.ts'
 import { placeOfKey, type SegmentKey } from '../model/segment-key.ts'
 import { TailCache } from './cache/tail.ts'
@@ -98,7 +99,7 @@ export class Segment implements StoredSegment {
     this.place = placeOfKey(key)
     this.listener = listener
     this.recovered = recovered
-    this.tail = new TailCache(context.budget, 0)
+    this.tail = new TailCache(context.budget, this.place, 0)
     this.writer = new SegmentWriter(this)
     this.reads = new SegmentReads(this, context.ahead)
   }
@@ -123,7 +124,7 @@ export class Segment implements StoredSegment {
 
   append(entry: Entry): void {
     assert(!this.sealed, 'cannot append to a sealed segment')
-    this.queue(entry)
+    this.queue(withEncoding(this.place, entry))
   }
 
   private queue(entry: Entry): void {

@@ -6,7 +6,7 @@
 
 import { PagePool } from './page-pool.ts'
 
-/** Memory per entry besides its batch: its index row and list slots, with their spare capacity. */
+/** Memory per entry besides its batch: its envelope, index row and list slots, with spare room. */
 export const ENTRY_OVERHEAD_BYTES = 320
 
 export interface Evictable {

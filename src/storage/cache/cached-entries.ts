@@ -1,10 +1,17 @@
-// The cached entries of one segment, by entry number. Their fields are rows in a typed array, and
-// committed batches move to pooled pages, so the garbage collector has nothing to trace per entry.
+// The cached entries of one segment, by entry number. They are indexed by rows in a typed array, and
+// committed ones move to pooled pages, so the garbage collector has nothing to trace per entry.
 // Large batches stay in their receive buffers, and are flushed and served without a copy.
 
 import { Deque } from '../../base/deque.ts'
 import { allocTransient } from '../../base/slab.ts'
-import type { Entry } from '../../model/entry.ts'
+import { EncodedEntry, inlineBytes, putEntry } from '../../model/encoded-entry.ts'
+import {
+  ENVELOPE_BYTES,
+  type Entry,
+  getEntry,
+  putEnvelope,
+  type SegmentPlace,
+} from '../../model/entry.ts'
 import type { PagePool } from './page-pool.ts'
 import { PagedBytes } from './paged-bytes.ts'
 
@@ -13,31 +20,29 @@ const LARGE_BATCH_BYTES = 16 * 1024
 const IDLE_BYTES_MAX = 1024 * 1024
 
 const PARTITION = 0
-const BASE_OFFSET = 1
-const RECORD_COUNT = 2
-const LOG_TIME = 3
-const HIGH_WATERMARK = 4
-const LEAST_KEY_HASH = 5
-const GREATEST_KEY_HASH = 6
-const BATCH_BYTES = 7
-const POSITION = 8
-const COLUMNS = 9
+const NEXT_OFFSET = 1
+const BATCH_BYTES = 2
+const POSITION = 3
+const COLUMNS = 4
 const ROWS_MIN = 8
 const NO_ROWS = new Float64Array(0)
+const ENVELOPE = new Uint8Array(ENVELOPE_BYTES)
 
 export class CachedEntries {
   start: number
+  readonly place: SegmentPlace
   private readonly pool: PagePool
   private readonly bytes: PagedBytes
   /** The entries that are not committed yet. They follow the committed ones. */
   private readonly pending = new Deque<Entry>()
-  /** One item per committed entry: the entry itself, or undefined if its batch is in `bytes`. */
+  /** One item per committed entry: the entry itself, or undefined if it is encoded in `bytes`. */
   private readonly committed = new Deque<Entry | undefined>()
   private rows = NO_ROWS
   /** The entry number of the first row. */
   private firstRow: number
 
-  constructor(pool: PagePool, start: number) {
+  constructor(pool: PagePool, place: SegmentPlace, start: number) {
+    this.place = place
     this.pool = pool
     this.bytes = new PagedBytes(pool)
     this.start = start
@@ -53,12 +58,7 @@ export class CachedEntries {
     const { rows } = this
     const row = this.rowOf(this.end)
     rows[row + PARTITION] = entry.partition
-    rows[row + BASE_OFFSET] = entry.baseOffset
-    rows[row + RECORD_COUNT] = entry.recordCount
-    rows[row + LOG_TIME] = entry.logTimeMs
-    rows[row + HIGH_WATERMARK] = entry.highWatermark
-    rows[row + LEAST_KEY_HASH] = entry.leastKeyHash
-    rows[row + GREATEST_KEY_HASH] = entry.greatestKeyHash
+    rows[row + NEXT_OFFSET] = entry.baseOffset + entry.recordCount
     rows[row + BATCH_BYTES] = entry.batch.length
     this.pending.push(entry)
   }
@@ -71,9 +71,16 @@ export class CachedEntries {
       const { length } = entry.batch
       const copied = length < LARGE_BATCH_BYTES || this.pool.idleBytes > length + IDLE_BYTES_MAX
       this.rows[this.rowOf(n) + POSITION] = this.bytes.end
-      if (copied) this.bytes.append(entry.batch)
+      if (copied) this.copyToPages(entry)
       this.committed.push(copied ? undefined : entry)
     }
+  }
+
+  private copyToPages(entry: Entry): void {
+    if (entry instanceof EncodedEntry) return this.bytes.append(entry.bytes)
+    putEnvelope(ENVELOPE, 0, this.place, entry)
+    this.bytes.append(ENVELOPE)
+    this.bytes.append(entry.batch)
   }
 
   /** Removes the newest entry, unless it is committed. */
@@ -86,31 +93,35 @@ export class CachedEntries {
     const n = this.start++
     if (this.committed.size === 0) this.pending.shift()
     else if (this.committed.shift() === undefined) {
-      this.bytes.releaseBelow(this.field(n, POSITION) + this.batchBytes(n))
+      this.bytes.releaseBelow(this.field(n, POSITION) + ENVELOPE_BYTES + this.batchBytes(n))
     }
     if (4 * COLUMNS * (this.end - this.start + ROWS_MIN) < this.rows.length) this.resize()
   }
 
   /** The result stays valid after the entry is evicted. */
   get(n: number): Entry {
+    const kept = this.kept(n)
+    if (kept !== undefined) return kept
+    const bytes = allocTransient(ENVELOPE_BYTES + this.batchBytes(n))
+    this.bytes.copyTo(bytes, 0, this.field(n, POSITION), bytes.length)
+    return getEntry(bytes, 0, bytes.subarray(ENVELOPE_BYTES))
+  }
+
+  /** Like `putEntry`. */
+  put(n: number, into: Uint8Array, at: number): Uint8Array | undefined {
+    const bytes = inlineBytes(this.batchBytes(n))
+    if (bytes === ENVELOPE_BYTES || this.kept(n) !== undefined) {
+      return putEntry(into, at, this.place, this.get(n))
+    }
+    this.bytes.copyTo(into, at, this.field(n, POSITION), bytes)
+    return undefined
+  }
+
+  /** The entry, unless it has moved to pages. */
+  private kept(n: number): Entry | undefined {
     const index = n - this.start
     const { committed } = this
-    const kept =
-      index < committed.size ? committed.at(index) : this.pending.at(index - committed.size)
-    if (kept !== undefined) return kept
-    const batch = allocTransient(this.batchBytes(n))
-    this.bytes.copyTo(batch, this.field(n, POSITION))
-    return {
-      entryNumber: n,
-      partition: this.partition(n),
-      baseOffset: this.field(n, BASE_OFFSET),
-      recordCount: this.field(n, RECORD_COUNT) >>> 0,
-      logTimeMs: this.field(n, LOG_TIME),
-      highWatermark: this.field(n, HIGH_WATERMARK),
-      leastKeyHash: this.field(n, LEAST_KEY_HASH),
-      greatestKeyHash: this.field(n, GREATEST_KEY_HASH),
-      batch,
-    }
+    return index < committed.size ? committed.at(index) : this.pending.at(index - committed.size)
   }
 
   partition(n: number): number {
@@ -123,7 +134,7 @@ export class CachedEntries {
 
   /** The offset after the entry's last record. */
   nextOffset(n: number): number {
-    return this.field(n, BASE_OFFSET) + this.field(n, RECORD_COUNT)
+    return this.field(n, NEXT_OFFSET)
   }
 
   private field(n: number, column: number): number {

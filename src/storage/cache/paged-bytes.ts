@@ -28,14 +28,20 @@ export class PagedBytes {
     }
   }
 
-  /** Fills `into` with the bytes from `position` on. */
-  copyTo(into: Uint8Array, position: number): void {
-    assert(position >= this.start && position + into.length <= this.end, 'the bytes are cached')
-    for (let done = 0; done < into.length; ) {
+  /** Copies `bytes` from `position` on to `intoAt` in `into`. */
+  copyTo(into: Uint8Array, intoAt: number, position: number, bytes: number): void {
+    assert(position >= this.start && position + bytes <= this.end, 'the bytes are cached')
+    for (let done = 0; done < bytes; ) {
       const from = position + done - this.start
       const at = from & (PAGE_BYTES - 1)
-      const length = Math.min(PAGE_BYTES - at, into.length - done)
-      this.pool.read(this.pages.at((from - at) / PAGE_BYTES) as number, at, length, into, done)
+      const length = Math.min(PAGE_BYTES - at, bytes - done)
+      this.pool.read(
+        this.pages.at((from - at) / PAGE_BYTES) as number,
+        at,
+        length,
+        into,
+        intoAt + done,
+      )
       done += length
     }
   }

@@ -8,7 +8,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { Deque } from '../../base/deque.ts'
-import { ENVELOPE_BYTES, type Entry } from '../../model/entry.ts'
+import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../../model/entry.ts'
 import { type CacheBudget, ENTRY_OVERHEAD_BYTES } from './budget.ts'
 import { CachedEntries } from './cached-entries.ts'
 
@@ -24,15 +24,15 @@ interface PartitionTail {
 }
 
 export class TailCache {
-  private readonly entries: CachedEntries
+  readonly entries: CachedEntries
   private readonly partitions: Map<number, PartitionTail> = new Map()
   private readonly budget: CacheBudget
   /** Entries in the file when it was opened. If nonzero, it may hold uncached partitions. */
   private readonly openedAt: number
 
-  constructor(budget: CacheBudget, start: number) {
+  constructor(budget: CacheBudget, place: SegmentPlace, start: number) {
     this.budget = budget
-    this.entries = new CachedEntries(budget.pages, start)
+    this.entries = new CachedEntries(budget.pages, place, start)
     this.openedAt = start
   }
 
@@ -171,7 +171,7 @@ export class TailCache {
   }
 }
 
-export function entryMemory(entry: Entry): number {
+function entryMemory(entry: Entry): number {
   return entry.batch.length + ENTRY_OVERHEAD_BYTES
 }
 

@@ -3,7 +3,8 @@
 // entries.
 
 import { maxTimestamp } from '../../model/batch/header.ts'
-import { ENVELOPE_BYTES, type Entry, putEnvelope, type SegmentPlace } from '../../model/entry.ts'
+import { inlineBytes, putEntry } from '../../model/encoded-entry.ts'
+import { ENVELOPE_BYTES, type Entry, getEntry, type SegmentPlace } from '../../model/entry.ts'
 import {
   BLOCK_FIXED_BYTES,
   type BlockHeader,
@@ -14,8 +15,6 @@ import {
   putBlockHeader,
 } from './format.ts'
 
-/** Smaller batches are copied, which is cheaper than another buffer in the vectored write. */
-const COPY_BELOW_BYTES = 4096
 const TURN_ENTRIES = 256
 
 export interface BuiltBlock {
@@ -25,100 +24,147 @@ export interface BuiltBlock {
   readonly buffers: readonly Uint8Array[]
 }
 
-/** `entries` must be non-empty and in entry order. `turn` yields to the event loop. */
-export async function buildBlock(
+/** Entries by number, so that the cache can supply them without an object for each. */
+export interface BlockSource {
+  readonly place: SegmentPlace
+  partition(n: number): number
+  batchBytes(n: number): number
+  /** Like `putEntry`. */
+  put(n: number, into: Uint8Array, at: number): Uint8Array | undefined
+}
+
+export interface BlockOptions {
+  /** The block's position in the file. */
+  readonly position: number
+  /** Yields to the event loop. */
+  turn(): Promise<void>
+  /** Holds at least `slabBytes`. The block's buffers are views of it. */
+  readonly slab: Uint8Array
+}
+
+type OpenPiece = { -readonly [Key in keyof Piece]: Piece[Key] }
+
+/** `entries` must be non-empty and in entry order. */
+export function buildBlock(
   place: SegmentPlace,
   entries: readonly Entry[],
   position: number,
   turn: () => Promise<void>,
 ): Promise<BuiltBlock> {
-  const grouped = groupByPartition(entries)
-  const header = layOut(grouped, entries[0] as Entry, position)
-  let slabBytes = header.headerBytes
-  for (const entry of grouped) slabBytes += ENVELOPE_BYTES + copiedBytes(entry)
-  // Allocate outside Node's buffer pool, which the block would otherwise pin.
-  const slab = Buffer.allocUnsafeSlow(slabBytes)
-  putBlockHeader(slab, header, placeSeed(place))
-  const buffers: Uint8Array[] = []
-  let from = 0
-  let at = header.headerBytes
-  for (let i = 0; i < grouped.length; i++) {
-    if (i % TURN_ENTRIES === TURN_ENTRIES - 1) await turn()
-    const entry = grouped[i] as Entry
-    putEnvelope(slab, at, place, entry)
-    at += ENVELOPE_BYTES
-    if (entry.batch.length < COPY_BELOW_BYTES) {
-      slab.set(entry.batch, at)
-      at += entry.batch.length
-    } else {
-      buffers.push(slab.subarray(from, at), entry.batch)
-      from = at
+  const from = (entries[0] as Entry).entryNumber
+  const entry = (n: number): Entry => entries[n - from] as Entry
+  const source: BlockSource = {
+    place,
+    partition: (n) => entry(n).partition,
+    batchBytes: (n) => entry(n).batch.length,
+    put: (n, into, at) => putEntry(into, at, place, entry(n)),
+  }
+  const end = from + entries.length
+  const slab = new Uint8Array(slabBytes(source, from, end))
+  return buildBlockFrom(source, from, end, { position, turn, slab })
+}
+
+/** Builds a block of the entries [from, end). */
+export async function buildBlockFrom(
+  source: BlockSource,
+  from: number,
+  end: number,
+  options: BlockOptions,
+): Promise<BuiltBlock> {
+  const groups = groupIntoPieces(source, from, end)
+  const headerBytes = new Uint8Array(BLOCK_FIXED_BYTES + groups.length * PIECE_LINE_BYTES)
+  const body = new BlockBody(source, options.slab)
+  const pieces: Piece[] = []
+  let at = headerBytes.length
+  let sinceTurn = 0
+  for (const numbers of groups) {
+    const piece = body.addPiece(numbers, at)
+    pieces.push(piece)
+    at += piece.bytes
+    sinceTurn += numbers.length
+    if (sinceTurn < TURN_ENTRIES) continue
+    sinceTurn = 0
+    await options.turn()
+  }
+  const header: BlockHeader = {
+    position: options.position,
+    headerBytes: headerBytes.length,
+    bodyBytes: at - headerBytes.length,
+    firstEntry: from,
+    entryCount: end - from,
+    pieces,
+  }
+  putBlockHeader(headerBytes, header, placeSeed(source.place))
+  return { header, headerBytes, buffers: [headerBytes, ...body.finish()] }
+}
+
+export function slabBytes(source: BlockSource, from: number, end: number): number {
+  let bytes = 0
+  for (let n = from; n < end; n++) bytes += inlineBytes(source.batchBytes(n))
+  return bytes
+}
+
+/** Returns the entry numbers of each piece, ordered by partition and then by entry number. */
+function groupIntoPieces(source: BlockSource, from: number, end: number): number[][] {
+  const groups: { partition: number; bytes: number; numbers: number[] }[] = []
+  const open = new Map<number, (typeof groups)[number]>()
+  for (let n = from; n < end; n++) {
+    const partition = source.partition(n)
+    const bytes = ENVELOPE_BYTES + source.batchBytes(n)
+    let group = open.get(partition)
+    if (group === undefined || group.bytes + bytes > PIECE_BYTES_MAX) {
+      group = { partition, bytes: 0, numbers: [] }
+      open.set(partition, group)
+      groups.push(group)
     }
+    group.bytes += bytes
+    group.numbers.push(n)
   }
-  if (from < at) buffers.push(slab.subarray(from, at))
-  return { header, headerBytes: slab.subarray(0, header.headerBytes), buffers }
+  return groups.sort((a, b) => a.partition - b.partition).map(({ numbers }) => numbers)
 }
 
-function copiedBytes(entry: Entry): number {
-  return entry.batch.length < COPY_BELOW_BYTES ? entry.batch.length : 0
-}
+class BlockBody {
+  private readonly source: BlockSource
+  private readonly slab: Uint8Array
+  private readonly buffers: Uint8Array[] = []
+  /** Slab bytes [from, at) are not in `buffers` yet. */
+  private from = 0
+  private at = 0
 
-/** Stable grouping. Uses buckets because sorting would block the event loop for milliseconds. */
-function groupByPartition(entries: readonly Entry[]): readonly Entry[] {
-  const buckets = new Map<number, Entry[]>()
-  for (const entry of entries) {
-    const bucket = buckets.get(entry.partition)
-    if (bucket === undefined) buckets.set(entry.partition, [entry])
-    else bucket.push(entry)
+  constructor(source: BlockSource, slab: Uint8Array) {
+    this.source = source
+    this.slab = slab
   }
-  if (buckets.size === 1) return entries
-  const partitions = [...buckets.keys()].toSorted((a, b) => a - b)
-  return partitions.flatMap((partition) => buckets.get(partition) ?? [])
-}
 
-interface OpenPiece {
-  partition: number
-  entries: number
-  firstOffset: number
-  nextOffset: number
-  at: number
-  bytes: number
-  maxTimestamp: number
-  leastKeyHash: number
-  greatestKeyHash: number
-}
-
-function layOut(grouped: readonly Entry[], first: Entry, position: number): BlockHeader {
-  const pieces: OpenPiece[] = []
-  let piece: OpenPiece | undefined
-  let bodyBytes = 0
-  for (const entry of grouped) {
-    const bytes = ENVELOPE_BYTES + entry.batch.length
-    if (
-      piece === undefined ||
-      piece.partition !== entry.partition ||
-      piece.bytes + bytes > PIECE_BYTES_MAX
-    ) {
-      piece = openPiece(entry, bodyBytes)
-      pieces.push(piece)
+  addPiece(numbers: readonly number[], at: number): Piece {
+    let piece: OpenPiece | undefined
+    for (const n of numbers) {
+      const entry = this.add(n)
+      piece ??= openPiece(entry, at)
+      piece.entries++
+      piece.bytes += ENVELOPE_BYTES + entry.batch.length
+      piece.nextOffset = entry.baseOffset + entry.recordCount
+      piece.maxTimestamp = Math.max(piece.maxTimestamp, maxTimestamp(entry.batch))
+      piece.leastKeyHash = Math.min(piece.leastKeyHash, entry.leastKeyHash)
+      piece.greatestKeyHash = Math.max(piece.greatestKeyHash, entry.greatestKeyHash)
     }
-    piece.entries++
-    piece.bytes += bytes
-    piece.nextOffset = entry.baseOffset + entry.recordCount
-    piece.maxTimestamp = Math.max(piece.maxTimestamp, maxTimestamp(entry.batch))
-    piece.leastKeyHash = Math.min(piece.leastKeyHash, entry.leastKeyHash)
-    piece.greatestKeyHash = Math.max(piece.greatestKeyHash, entry.greatestKeyHash)
-    bodyBytes += bytes
+    return piece as Piece
   }
-  const headerBytes = BLOCK_FIXED_BYTES + pieces.length * PIECE_LINE_BYTES
-  for (const each of pieces) each.at += headerBytes
-  return {
-    position,
-    headerBytes,
-    bodyBytes,
-    firstEntry: first.entryNumber,
-    entryCount: grouped.length,
-    pieces: pieces satisfies Piece[],
+
+  private add(n: number): Entry {
+    const { source, slab, at } = this
+    const large = source.put(n, slab, at)
+    this.at += inlineBytes(source.batchBytes(n))
+    if (large !== undefined) {
+      this.buffers.push(slab.subarray(this.from, this.at), large)
+      this.from = this.at
+    }
+    return getEntry(slab, at, large ?? slab.subarray(at + ENVELOPE_BYTES, this.at))
+  }
+
+  finish(): readonly Uint8Array[] {
+    if (this.from < this.at) this.buffers.push(this.slab.subarray(this.from, this.at))
+    return this.buffers
   }
 }
 

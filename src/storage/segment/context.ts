@@ -6,6 +6,7 @@ import type { Segment } from '../segment-log.ts'
 import type { Wal } from '../wal/types.ts'
 import type { OpenFiles } from './file.ts'
 import type { ReadAhead } from './reader.ts'
+import type { SlabPool } from './slab-pool.ts'
 import type { SegmentEnv } from './types.ts'
 
 /** The flusher as a segment sees it. */
@@ -33,6 +34,7 @@ export interface SegmentContext {
   readonly openFiles: OpenFiles
   readonly shelf: IndexCache
   readonly ahead: ReadAhead
+  readonly slabs: SlabPool
   readonly flusher: FlushRequests
   /** Lets other work of the event loop run. */
   readonly turn: () => Promise<void>

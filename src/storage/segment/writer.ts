@@ -6,12 +6,13 @@
 import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
-import { ENVELOPE_BYTES, type Entry } from '../../model/entry.ts'
+import { ENVELOPE_BYTES } from '../../model/entry.ts'
 import { isDiskFullError } from '../../ports/disk.ts'
-import { entryMemory, TailCache } from '../cache/tail.ts'
+import { ENTRY_OVERHEAD_BYTES } from '../cache/budget.ts'
+import { TailCache } from '../cache/tail.ts'
 import { directoryOf } from '../checked-file.ts'
 import type { Segment, SegmentFiles } from '../segment-log.ts'
-import { buildBlock } from './block.ts'
+import { buildBlock, buildBlockFrom, slabBytes } from './block.ts'
 import { applyTruncation, type Truncation, writeTruncationRedo } from './cut.ts'
 import { BLOCK_ENTRIES_MAX, blockEnd, encodeHeaderPage, HEADER_PAGE_BYTES } from './format.ts'
 import { segmentBase } from './paths.ts'
@@ -82,8 +83,8 @@ export class SegmentWriter {
     this.flushableEnd = Math.min(this.flushableEnd, end)
   }
 
-  /** Selects up to one block of unwritten entries below `limit`. */
-  private next(limit: number): readonly Entry[] {
+  /** The end of the next block of unwritten entries below `limit`. */
+  private nextBlockEnd(limit: number): number {
     const { tail, context } = this.segment
     const most = Math.min(limit, this.writtenEnd + BLOCK_ENTRIES_MAX)
     let end = this.writtenEnd
@@ -93,38 +94,49 @@ export class SegmentWriter {
       if (end > this.writtenEnd && bytes > context.env.options.blockBytes) break
       end++
     }
-    return tail.slice(this.writtenEnd, end)
+    return end
   }
 
   /** Writes one block of entries below `limit`; false when there are none. */
   async writeBlock(limit: number): Promise<boolean> {
     const { segment } = this
-    const entries = this.next(limit)
-    if (entries.length === 0) return false
+    const from = this.writtenEnd
+    const end = this.nextBlockEnd(limit)
+    if (end === from) return false
     const files = segment.files ?? (await this.makeFiles())
     const made = this.fileBytes === 0
     const position = made ? HEADER_PAGE_BYTES : this.fileBytes
-    const block = await buildBlock(segment.place, entries, position, segment.context.turn)
-    if (made) await files.log.write([encodeHeaderPage(segment.place), ...block.buffers], 0)
-    else await files.log.write(block.buffers, position)
-    this.onBlockWritten(entries, blockEnd(block.header))
+    const { entries } = segment.tail
+    const { slabs, turn } = segment.context
+    const block = await slabs.lend(slabBytes(entries, from, end), async (slab) => {
+      const { buffers, ...headers } = await buildBlockFrom(entries, from, end, {
+        position,
+        turn,
+        slab,
+      })
+      if (made) await files.log.write([encodeHeaderPage(segment.place), ...buffers], 0)
+      else await files.log.write(buffers, position)
+      return headers
+    })
+    this.onBlockWritten(end, blockEnd(block.header))
     files.index.add(block.header)
     await files.index.write(block.headerBytes)
     return true
   }
 
-  private onBlockWritten(entries: readonly Entry[], fileBytes: number): void {
+  private onBlockWritten(end: number, fileBytes: number): void {
     const { segment } = this
     const { budget, env } = segment.context
     let memory = 0
-    for (const entry of entries) {
-      const bytes = ENVELOPE_BYTES + entry.batch.length
-      memory += entryMemory(entry)
+    for (let n = this.writtenEnd; n < end; n++) {
+      const batchBytes = segment.tail.batchBytes(n)
+      const bytes = ENVELOPE_BYTES + batchBytes
+      memory += batchBytes + ENTRY_OVERHEAD_BYTES
       this.unsyncedBytes += bytes
-      if (entry.entryNumber < this.flushableEnd) this.flushableBytes -= bytes
+      if (n < this.flushableEnd) this.flushableBytes -= bytes
     }
     this.fileBytes = fileBytes
-    this.writtenEnd += entries.length
+    this.writtenEnd = end
     this.dirtySince = env.clock.monotonic()
     budget.onFlushed(segment.tail, this.writtenEnd, memory)
     env.onCapacityAvailable()
@@ -242,7 +254,7 @@ async function endTruncation(segment: Segment, end: number, cut: PendingTruncati
   segment.begunCut = undefined
   segment.cutting = undefined
   segment.tail.clear(writer.writtenEnd)
-  segment.tail = new TailCache(context.budget, end)
+  segment.tail = new TailCache(context.budget, segment.place, end)
   segment.reads.forgetAhead()
   segment.end = end
   segment.durableEnd = Math.min(segment.durableEnd, end)

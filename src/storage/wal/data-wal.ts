@@ -1,6 +1,7 @@
 // The data WAL: entries and control records of all segments in one group-committed log. An entry's
 // payload is its envelope and its batch. Each affected segment is notified once per group.
 
+import { EncodedEntry } from '../../model/encoded-entry.ts'
 import { ENVELOPE_BYTES, type Entry, putEnvelope } from '../../model/entry.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { LogOptions } from './files.ts'
@@ -27,11 +28,15 @@ export interface DataWal extends Wal {
 export async function beginDataWal(found: RecoveredLog, options: LogOptions): Promise<DataWal> {
   const touched = new TouchedTargets()
   const log = await beginGroupLog<Target, Item>(found, options, {
-    headBytes: (kind) => (kind === KIND_ENTRY ? ENVELOPE_BYTES : 0),
+    headBytes: (kind, item) =>
+      kind === KIND_ENTRY && !(item instanceof EncodedEntry) ? ENVELOPE_BYTES : 0,
     putHead(into, at, _kind, target, item) {
       if (target !== undefined) putEnvelope(into, at, target.place, item as Entry)
     },
-    tail: (kind, item) => (kind === KIND_ENTRY ? (item as Entry).batch : (item as Uint8Array)),
+    tail(kind, item) {
+      if (item instanceof EncodedEntry) return item.bytes
+      return kind === KIND_ENTRY ? (item as Entry).batch : (item as Uint8Array)
+    },
     gathered(_kind, target, item) {
       if (target !== undefined) touched.add(target, (item as Entry).entryNumber + 1)
     },

@@ -12,7 +12,7 @@ const SLAB_BYTES_MIN = 16 * 1024
 
 /** A record's encoding: a head written into the slab, followed by an existing tail buffer. */
 export interface RecordShape<Target, Item> {
-  headBytes(kind: number): number
+  headBytes(kind: number, item: Item): number
   putHead(into: Uint8Array, at: number, kind: number, target: Target, item: Item): void
   tail(kind: number, item: Item): Uint8Array
 }
@@ -32,7 +32,7 @@ export class GroupEncoder<Target, Item> {
 
   /** Bytes of the record in the log. */
   size(kind: number, item: Item): number {
-    return FRAME_BYTES + this.shape.headBytes(kind) + this.shape.tail(kind, item).length
+    return FRAME_BYTES + this.shape.headBytes(kind, item) + this.shape.tail(kind, item).length
   }
 
   /** `slabBytes` bounds what `begin` and `add` may put into the slab: the group's size is enough. */
@@ -50,7 +50,7 @@ export class GroupEncoder<Target, Item> {
     const shape = this.shape
     const slab = this.slab
     const at = this.at
-    const head = shape.headBytes(kind)
+    const head = shape.headBytes(kind, item)
     const tail = shape.tail(kind, item)
     let end = at + FRAME_BYTES + head
     if (head > 0) shape.putHead(slab, at + FRAME_BYTES, kind, target, item)

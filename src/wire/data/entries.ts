@@ -9,17 +9,21 @@ import { Truncated } from '../../base/cursor.ts'
 import { allocTransient } from '../../base/slab.ts'
 import { BATCH_HEADER_BYTES, batchCrcMatches, batchSize } from '../../model/batch/header.ts'
 import {
+  EncodedEntry,
+  inlineBytes,
+  putEntry,
+  SMALL_BATCH_BYTES,
+} from '../../model/encoded-entry.ts'
+import {
   ENVELOPE_BYTES,
   type Entry,
-  getEnvelope,
-  putEnvelope,
+  getCheckedEntry,
+  getPlace,
   type SegmentPlace,
-  samePlace,
+  samePlaceAt,
 } from '../../model/entry.ts'
 import type { Entries } from './types.ts'
 
-/** A batch of fewer bytes is copied. */
-const COPIED_BELOW_BYTES = 4096
 const BATCH_LENGTH_AT = 80
 
 export interface EncodedEntries {
@@ -43,57 +47,63 @@ export function entriesBytes(entries: readonly Entry[]): number {
 
 /** The result references the batches, so they must not be modified afterwards. */
 export function encodeEntries(place: SegmentPlace, entries: readonly Entry[]): EncodedEntries {
+  const first = entries[0]
+  if (entries.length === 1 && first instanceof EncodedEntry) {
+    return { count: 1, bytes: first.bytes.length, pieces: [first.bytes] }
+  }
   let own = 0
   let bytes = 0
   for (const { batch } of entries) {
     bytes += ENVELOPE_BYTES + batch.length
-    own += ENVELOPE_BYTES + (batch.length < COPIED_BELOW_BYTES ? batch.length : 0)
+    own += inlineBytes(batch.length)
   }
   const copy = allocTransient(own)
   const pieces: Uint8Array[] = []
   let from = 0
   let at = 0
   for (const entry of entries) {
-    const { batch } = entry
-    putEnvelope(copy, at, place, entry)
-    at += ENVELOPE_BYTES
-    if (batch.length < COPIED_BELOW_BYTES) {
-      copy.set(batch, at)
-      at += batch.length
-      continue
-    }
-    pieces.push(copy.subarray(from, at), batch)
+    const large = putEntry(copy, at, place, entry)
+    at += inlineBytes(entry.batch.length)
+    if (large === undefined) continue
+    pieces.push(copy.subarray(from, at), large)
     from = at
   }
   if (at > from) pieces.push(copy.subarray(from, at))
   return { count: entries.length, bytes, pieces }
 }
 
-/** Decodes entries from `from` to the end of the frame, without copying. Throws Truncated. */
-export function decodeEntries(frame: Uint8Array, from: number, count: number): Entries {
+/**
+ * Decodes entries from `from` to the end of the frame, without copying. Throws Truncated. With
+ * `keepEncoding`, the caller must store them in the segment that the result names.
+ */
+export function decodeEntries(
+  frame: Uint8Array,
+  from: number,
+  count: number,
+  keepEncoding: boolean = false,
+): Entries {
   // Check the count against the frame size before allocating.
   if (count * ENVELOPE_BYTES > frame.length - from) {
     throw new Truncated(`${count} entries announced, ${frame.length - from} bytes left`)
   }
   const entries: Entry[] = []
-  let place: SegmentPlace | undefined
   let at = from
   for (let i = 0; i < count; i++) {
-    const decoded = getEnvelope(frame, at)
-    if (decoded === undefined) throw new Truncated(`entry ${i} of ${count} is cut short or damaged`)
-    const { entry } = decoded
+    const entry = getCheckedEntry(frame, at)
+    if (entry === undefined) throw new Truncated(`entry ${i} of ${count} is cut short or damaged`)
     checkBatch(entry, frame, at)
-    if (place === undefined) place = decoded.place
-    else if (!samePlace(place, decoded.place)) {
+    if (i > 0 && !samePlaceAt(frame, from, at)) {
       throw new Truncated(
         `entry ${entry.entryNumber} belongs to a different segment than the previous entries`,
       )
     }
-    entries.push(entry)
-    at += ENVELOPE_BYTES + entry.batch.length
+    const end = at + entryBytes(entry)
+    const keeps = keepEncoding && entry.batch.length < SMALL_BATCH_BYTES
+    entries.push(keeps ? new EncodedEntry(entry, frame.subarray(at, end)) : entry)
+    at = end
   }
   if (at !== frame.length) throw new Truncated(`${frame.length - at} bytes after the last entry`)
-  return { place, entries }
+  return { place: count === 0 ? undefined : getPlace(frame, from), entries }
 }
 
 function checkBatch({ batch, entryNumber }: Entry, frame: Uint8Array, at: number): void {

@@ -71,7 +71,7 @@ export function replyFrame({ id, failed, body }: HeadOf<Reply>): readonly Uint8A
 /** Decodes a frame (without its length field) without copying. Throws Truncated. */
 export function readDataMessage(frame: Uint8Array): DataMessage {
   const { kind, head, entries, entriesAt } = openFrame(frame)
-  const found = decodeEntries(frame, entriesAt, entries)
+  const found = decodeEntries(frame, entriesAt, entries, kind === 'append')
   const message = hasPayload(kind)
     ? readPayloadMessage(kind, head, found)
     : readControlMessage(kind, head)

@@ -2,6 +2,9 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { CacheBudget } from '../../../src/storage/cache/budget.ts'
 import { TailCache } from '../../../src/storage/cache/tail.ts'
+
+const PLACE = { topicIdBytes: new Uint8Array(16), range: 0, segment: 0 }
+
 import { batchOf } from '../segment/rig.ts'
 
 function entry(entryNumber: number): Parameters<TailCache['push']>[0] {
@@ -12,11 +15,11 @@ function entry(entryNumber: number): Parameters<TailCache['push']>[0] {
 
 test('segments added and removed below the limit do not leak budget', () => {
   const budget = new CacheBudget(1024 * 1024)
-  const stays = new TailCache(budget, 0)
+  const stays = new TailCache(budget, PLACE, 0)
   stays.push(entry(0))
   budget.onFlushed(stays, 1, budget.unflushedBytes)
   for (let i = 0; i < 20_000; i++) {
-    const tail = new TailCache(budget, 0)
+    const tail = new TailCache(budget, PLACE, 0)
     tail.push(entry(0))
     budget.onFlushed(tail, 1, budget.unflushedBytes)
     tail.clear(1)

@@ -4,6 +4,8 @@ import type { Entry } from '../../../src/model/entry.ts'
 import { CacheBudget } from '../../../src/storage/cache/budget.ts'
 import { TailCache } from '../../../src/storage/cache/tail.ts'
 
+const PLACE = { topicIdBytes: new Uint8Array(16), range: 0, segment: 0 }
+
 const MIB = 1024 * 1024
 const PATTERN = Uint8Array.from({ length: 128 * 1024 }, (_, i) => i % 251)
 
@@ -26,7 +28,10 @@ function append(budget: CacheBudget, tail: TailCache, bytes: number): Entry {
 
 test('entries that were read stay intact while their pages are recycled', () => {
   const budget = new CacheBudget(MIB)
-  const segments = [0, 1, 2].map(() => ({ tail: new TailCache(budget, 0), written: [] as Entry[] }))
+  const segments = [0, 1, 2].map(() => ({
+    tail: new TailCache(budget, PLACE, 0),
+    written: [] as Entry[],
+  }))
   const reads: [readonly Entry[] | undefined, Entry][] = []
   for (let i = 0; i < 600; i++) {
     for (const [s, { tail, written }] of segments.entries()) {
@@ -44,7 +49,7 @@ test('entries that were read stay intact while their pages are recycled', () => 
 
 test('large batches are copied only to use pages that would otherwise be idle', () => {
   const budget = new CacheBudget(8 * MIB)
-  const tail = new TailCache(budget, 0)
+  const tail = new TailCache(budget, PLACE, 0)
   assert.equal(append(budget, tail, 100_000), tail.slice(0, 1)[0])
   for (let i = 0; i < 2000; i++) append(budget, tail, 8000)
   for (let i = 0; i < 200; i++) {
