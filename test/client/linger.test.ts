@@ -33,7 +33,7 @@ test('by default, awaited sends take one round trip each', async () => {
 })
 
 for (const roundTripMs of [2, 40]) {
-  test(`a stream shares requests and lingers 5 ms at most, at ${roundTripMs} ms a round trip`, async () => {
+  test(`a stream shares requests and lingers 10 ms at most, at ${roundTripMs} ms a round trip`, async () => {
     const { w, producer } = await connected(roundTripMs)
     const responseTimes = new Set<number>()
     const sends = Array.from({ length: 200 }, async (_, i) => {
@@ -41,10 +41,10 @@ for (const roundTripMs of [2, 40]) {
       const sentMs = w.clock.monotonic()
       await producer.send({ topic: 't', partition: i % 50, value: 'v' })
       responseTimes.add(w.clock.monotonic())
-      assert.ok(w.clock.monotonic() - sentMs < roundTripMs + 5.5)
+      assert.ok(w.clock.monotonic() - sentMs < roundTripMs + 10.5)
     })
     await w.until(Promise.all(sends))
-    assert.ok(responseTimes.size <= 15, `${responseTimes.size} requests`)
+    assert.ok(responseTimes.size <= 9, `${responseTimes.size} requests`)
     await w.until(w.client.close())
   })
 }

@@ -11,7 +11,8 @@ import type { Replicator, ReplicatorFactory } from '../range/replicator.ts'
 import type { DataLinks } from '../transport/data/types.ts'
 import { type FollowerStream, ReplicationSender } from './replication-sender.ts'
 
-const WATERMARK_DELAY_MS = 3
+/** Long enough for the next append of a steady producer to carry the update. */
+const WATERMARK_DELAY_MS = 9
 /** Heartbeats sent per `hwStaleMs`. */
 const HEARTBEATS_PER_STALE_PERIOD = 4
 /** Maximum number of high watermarks in one message. */

@@ -9,7 +9,8 @@ import type { Clock, Timer } from '../../ports/clock.ts'
 import type { ProducerBatch } from './batch.ts'
 import type { Lane } from './sender.ts'
 
-const LINGER_MS_MAX = 5
+/** Each round of requests costs every replica two syncs, however few records it carries. */
+const LINGER_MS_MAX = 10
 
 export class AdaptiveLinger {
   private readonly clock: Clock

@@ -366,7 +366,9 @@ test('reads by entry number return as many cached entries as fit, durable or not
   assert.deepEqual(plain(segment.readEntries(38, 10 * bytes)), plain(entries.slice(38)))
   assert.deepEqual(plain(segment.readEntries(33, 1)), plain(entries.slice(33, 34)))
   assert.deepEqual(segment.readEntries(40, 1 << 20), [])
-  assert.equal(segment.readEntries(33, 1 << 20)?.[0], entries[33])
+  const read = segment.readEntries(33, 1 << 20)?.[0]
+  assert.deepEqual({ ...read }, entries[33])
+  assert.equal(read?.batch, entries[33]?.batch)
   await r.engine.close()
 })
 
