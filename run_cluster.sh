@@ -168,13 +168,28 @@ choose_walrus_port() {
   printf '%s' "$port"
 }
 
-kafka_hint() {
+# Prints the running brokers' addresses for listener $1 (kafka or walrus), comma-separated.
+addresses_of() {
   local n port list=""
   for n in $(running); do
-    port="$(cat "$dir/broker-$n.kafka" 2>/dev/null || true)"
+    port="$(cat "$dir/broker-$n.$1" 2>/dev/null || true)"
     if [[ "$port" =~ ^[1-9] ]]; then list+=",127.0.0.1:$port"; fi
   done
-  if [[ -n "$list" ]]; then printf '\n\nWith any Kafka client:\n\n  kcat -b %s -t my_topic -C -e' "${list#,}"; fi
+  printf '%s' "${list#,}"
+}
+
+kafka_hint() {
+  local list
+  list="$(addresses_of kafka)"
+  if [[ -n "$list" ]]; then printf '\n\nWith any Kafka client:\n\n  kcat -b %s -t my_topic -C -e' "$list"; fi
+}
+
+walrus_hint() {
+  local list example
+  list="$(addresses_of walrus)"
+  example="./walrus-cli --addr ${list%%,*}"
+  if is_secure; then example="needs a client certificate: see docs/reference/walrus.md"; fi
+  if [[ -n "$list" ]]; then printf '\n\nWith a Walrus client, on %s:\n\n  %s' "${list//,/, }" "$example"; fi
 }
 
 # Prints the other members' cluster addresses. With none, broker $1 bootstraps a new cluster.
@@ -187,12 +202,12 @@ seeds_for() {
 }
 
 launch() {
-  local n="$1" walrus seeds prefix=() security=()
+  local n="$1" seeds prefix=() security=()
   mkdir -p "$dir/broker-$n"
   printf '%s %s %s %s %s %s\n' "$client_port" "$cluster_port" "$data_port" "$http_port" "$kafka_port" "$walrus_port" >"$ports_file"
   seeds="$(seeds_for "$n")"
   choose_kafka_port "$n" >"$dir/broker-$n.kafka"
-  walrus="$(choose_walrus_port "$n")"
+  choose_walrus_port "$n" >"$dir/broker-$n.walrus"
   if is_secure; then
     security=(--tls-cert-file "$secrets/broker.crt" --tls-key-file "$secrets/broker.key" --tls-ca-file "$secrets/ca.crt"
       --auth required --admin-password-file "$secrets/admin.password" --cluster-key-file "$secrets/cluster.key")
@@ -203,7 +218,7 @@ launch() {
     cd "$dir"
     exec ${prefix[@]+"${prefix[@]}"} node "$server" server --data-dir "$dir/broker-$n" \
       --client-port "$(client_of "$n")" --cluster-port "$(cluster_of "$n")" --data-port "$(data_of "$n")" --http-port "$(http_of "$n")" \
-      --kafka-port "$(<"$dir/broker-$n.kafka")" --walrus-port "$walrus" \
+      --kafka-port "$(<"$dir/broker-$n.kafka")" --walrus-port "$(<"$dir/broker-$n.walrus")" \
       --http-api true ${security[@]+"${security[@]}"} \
       --display-name "broker-$n" --host-label "broker-$n" --join-seed-nodes "$seeds" \
       </dev/null >>"$(log_of "$n")" 2>&1
@@ -361,7 +376,7 @@ What to type next. List every broker as a seed so that clients can connect if on
 In a program:
 
   import { EastGuard } from 'eastguard'
-  const client = new EastGuard({ seeds: [$quoted]$options })$(kafka_hint)
+  const client = new EastGuard({ seeds: [$quoted]$options })$(kafka_hint)$(walrus_hint)
 
 Lose a broker, get it back, add one:
 
@@ -414,7 +429,7 @@ kill_one() {
 
 clean_one() {
   stop_these "$1"
-  rm -rf "$dir/broker-$1" "$dir/broker-$1.kafka" "$(log_of "$1")" "$(pid_file_of "$1")"
+  rm -rf "$dir/broker-$1" "$dir/broker-$1".{kafka,walrus} "$(log_of "$1")" "$(pid_file_of "$1")"
   say "removed $dir/broker-$1"
 }
 

@@ -128,8 +128,14 @@ test('a broker that says nothing new is given up', async () => {
 })
 
 test('a cluster is waited for as long as what it lacks changes', async () => {
-  const later = await script('start', { HOW: 'ready', SETTLES: '3', BASH_COMPAT: '32' })
+  const later = await script('start', {
+    HOW: 'ready',
+    SETTLES: '3',
+    BASH_COMPAT: '32',
+    EASTGUARD_WALRUS_PORT: String(port + 4),
+  })
   assert.equal(later.code, 0, later.out + later.err)
+  assert.match(later.out, /With a Walrus client, on ([\d.:]+), .*\s+\S+walrus-cli --addr \1\n/)
   assert.match(later.out, /What to type next/)
   assert.match(later.out, /seeds: \['[\d.:]+', '[\d.:]+', '[\d.:]+'\]/)
   await script('clean')
