@@ -149,8 +149,8 @@ async function describeCluster(context: CommandContext, waitS: number = 0): Prom
     waitS === 0
       ? await client.admin().describeCluster(call)
       : await settledWithin(context, waitS * 1000)
-  await show(context, info)
-  const reasons = unsettled(info)
+  const reasons = await problemsOf(context, info)
+  await show(context, info, reasons)
   if (waitS > 0 && reasons.length > 0) {
     throw new EastGuardError(
       'TIMEOUT',
@@ -159,18 +159,41 @@ async function describeCluster(context: CommandContext, waitS: number = 0): Prom
   }
 }
 
+/** Adds the drains that have only segments left, which ClusterInfo does not show. */
+async function problemsOf(
+  { client, call }: CommandContext,
+  info: ClusterInfo,
+): Promise<readonly string[]> {
+  const leaving = info.brokers
+    .filter(({ role, state, shards }) => role !== 'member' && state === 'alive' && shards === 0)
+    .map(({ nodeNumber }) => String(nodeNumber))
+  const alerts = leaving.length === 0 ? [] : await ifSupported(client.admin().listAlerts(call))
+  const drains = alerts.filter(
+    ({ name, subject }) => name === 'DrainStalled' && leaving.includes(subject),
+  )
+  return [...new Set([...unsettled(info), ...drains.flatMap(({ message }) => message.split('; '))])]
+}
+
+/** Empty if the broker's release lacks the operation. */
+async function ifSupported<T>(list: Promise<readonly T[]>): Promise<readonly T[]> {
+  try {
+    return await list
+  } catch (error) {
+    if (error instanceof EastGuardError && error.code === 'UNKNOWN_OPERATION') return []
+    throw error
+  }
+}
+
 /** Polls until the cluster stays settled or the timeout expires, and returns its last state. */
-async function settledWithin(
-  { client, call, signal, out }: CommandContext,
-  withinMs: number,
-): Promise<ClusterInfo> {
+async function settledWithin(context: CommandContext, withinMs: number): Promise<ClusterInfo> {
+  const { signal, out } = context
   const deadline = performance.now() + withinMs
   let stillSince = performance.now()
   let reportAt = stillSince
   let shares = ''
   for (;;) {
-    const info = await client.admin().describeCluster(call)
-    const reasons = unsettled(info)
+    const info = await describeWhenReachable(context, deadline)
+    const reasons = await problemsOf(context, info)
     const now = performance.now()
     const [before, held] = [shares, info.brokers.map((broker) => [broker.shards, broker.leads])]
     shares = held.join()
@@ -184,6 +207,23 @@ async function settledWithin(
   }
 }
 
+/** After a restart, brokers refuse clients until they have recovered. */
+async function describeWhenReachable(
+  { client, call, signal, out }: CommandContext,
+  deadline: number,
+): Promise<ClusterInfo> {
+  for (;;) {
+    try {
+      return await client.admin().describeCluster(call)
+    } catch (error) {
+      const isRetriable = error instanceof EastGuardError && error.retriable
+      if (!isRetriable || performance.now() >= deadline) throw error
+      out.note(`waiting: ${error.message}`)
+      await sleep(POLL_MS, signal)
+    }
+  }
+}
+
 /** Rejects with ABORTED when the signal fires. */
 async function sleep(ms: number, signal: AbortSignal): Promise<void> {
   await setTimeout(ms, undefined, { signal }).catch(() => throwIfInterrupted(signal))
@@ -193,16 +233,6 @@ function statusText({ state, role, diskFull }: BrokerInfo): string {
   return [state, role === 'member' ? '' : role, diskFull ? 'disk full' : '']
     .filter((word) => word !== '')
     .join(', ')
-}
-
-/** Empty if the broker's release does not report usage. */
-async function usageByNode({ client, call }: CommandContext): Promise<Map<string, BrokerUsage>> {
-  try {
-    return new Map((await client.admin().describeUsage(call)).map((one) => [one.nodeId, one]))
-  } catch (error) {
-    if (error instanceof EastGuardError && error.code === 'UNKNOWN_OPERATION') return new Map()
-    throw error
-  }
 }
 
 function usageFields(usage: BrokerUsage | undefined): Record<string, number | null> {
@@ -219,10 +249,14 @@ function usageCells(usage: BrokerUsage | undefined): readonly (number | string)[
   return [usage?.rangesLed ?? '-', usage?.openReplicas ?? '-', stored]
 }
 
-async function show(context: CommandContext, info: ClusterInfo): Promise<void> {
-  const { out } = context
-  const usage = await usageByNode(context)
-  const reasons = unsettled(info)
+async function show(
+  context: CommandContext,
+  info: ClusterInfo,
+  reasons: readonly string[],
+): Promise<void> {
+  const { out, client, call } = context
+  const usages = await ifSupported(client.admin().describeUsage(call))
+  const usage = new Map(usages.map((one) => [one.nodeId, one]))
   if (out.json) {
     await out.document({
       cluster_id: info.clusterId,
