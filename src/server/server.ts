@@ -15,6 +15,7 @@ import { JOURNAL_DIR, openJournal } from '../storage/journal/journal.ts'
 import { WAL_DIR } from '../storage/log-store.ts'
 import { FatalErrorHandler } from './lifecycle/fatal-error-handler.ts'
 import { ShutdownStack } from './lifecycle/shutdown-stack.ts'
+import { reportStalls } from './lifecycle/stall-watchdog.ts'
 import { ensureAdminUser } from './startup/admin-user.ts'
 import { type StartedBroker, startBroker } from './startup/broker.ts'
 import { activateDeferredShards } from './startup/deferred-shards.ts'
@@ -44,14 +45,16 @@ export async function startServer(options: ServerOptions): Promise<RunningBroker
 }
 
 async function runPhases(startup: Startup): Promise<RunningBroker> {
+  const join = <T>(work: Promise<T>) => reportStalls(startup, 'join', work)
+  const recovery = <T>(work: Promise<T>) => reportStalls(startup, 'recovery', work)
   const http = await startAdminListener(startup)
-  const dataDir = await openDataDirectory(startup)
+  const dataDir = await recovery(openDataDirectory(startup))
   const listeners = await bindListeners(startup, startup.shutdown)
-  const discovery = await joinCluster(startup, dataDir)
-  const member = await loadJournal(startup, dataDir, discovery)
-  const metadata = await catchUpMetadata(startup, member)
-  const started = await startBroker(startup, member, metadata, listeners.addresses)
-  await finishRecovery(startup, discovery, metadata, started.broker)
+  const discovery = await join(joinCluster(startup, dataDir))
+  const member = await recovery(loadJournal(startup, dataDir, discovery))
+  const metadata = await join(catchUpMetadata(startup, member))
+  const started = await recovery(startBroker(startup, member, metadata, listeners.addresses))
+  await recovery(finishRecovery(startup, discovery, metadata, started.broker))
   await serve(startup, member, metadata, started, listeners)
   let stopped: Promise<void> | undefined
   return {
@@ -64,7 +67,7 @@ async function runPhases(startup: Startup): Promise<RunningBroker> {
     clusterId: member.cluster.id,
     stop: () => {
       startup.notReady ??= 'the broker is stopping'
-      stopped ??= startup.shutdown.close()
+      stopped ??= reportStalls(startup, 'shutdown', startup.shutdown.close())
       return stopped
     },
   }

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { test } from 'node:test'
+import { WAITING_STATES } from '../../src/broker/common/timeouts.ts'
 import { NAMED_SERIES_MAX, TrafficMeter } from '../../src/broker/common/traffic.ts'
 import { AlertTracker, alertOf } from '../../src/broker/monitoring/alert-tracker.ts'
 import { largest } from '../../src/broker/monitoring/exporter.ts'
@@ -28,6 +29,11 @@ test('every alert has a Prometheus rule, a rule test and a runbook', () => {
     assert.ok(read('deploy/prometheus/alerts.test.yml').includes(`EastGuard${name}\n`), name)
     assert.ok(read('docs/operate/alerts.md').includes(`### ${name}\n`), name)
   }
+})
+
+test('the table of time-outs has exactly the labels that brokers count', () => {
+  const page = readFileSync(projectFile('docs/reference/timeouts.md'), 'utf8')
+  assert.deepEqual(new Set(page.match(/(?<=\| `)\w+(?=` \|$)/gm)), new Set(WAITING_STATES))
 })
 
 test('the metadata queue alert needs three rising windows and a deep queue', () => {

@@ -2,7 +2,7 @@
 
 import type { Metrics } from '../../ports/metrics.ts'
 
-const WAITING_STATES = [
+export const WAITING_STATES = [
   'produce_queue',
   'roll',
   'roll_request',
@@ -13,7 +13,13 @@ const WAITING_STATES = [
   'metadata_read',
   'kafka_session',
   'kafka_rebalance',
+  'group_session',
+  'election',
+  'repair',
   'drain',
+  'join',
+  'recovery',
+  'shutdown',
 ] as const
 export type WaitingState = (typeof WAITING_STATES)[number]
 

@@ -86,7 +86,7 @@ export interface LogEffect {
   /** Many ranges may log this line at once for the same cause. */
   readonly shared?: boolean
   /** The state whose time-out this line reports. */
-  readonly timedOut?: 'roll_request' | 'staging' | undefined
+  readonly timedOut?: 'roll_request' | 'staging' | 'repair' | undefined
 }
 
 export type ReconcilerEffect =

@@ -22,6 +22,8 @@ const MORE_BROKERS_FOR_MS = 2000
 /** Time-out for a proposal's outcome or its applied log entry. */
 const OUTCOME_TIMEOUT_MS = 5000
 const RETRY_MS = 500
+/** A short repair_delay_ms must not report every slow response as a stall. */
+const STALL_REPORT_MIN_MS = 10_000
 const NO_REPLICA_FAULT = 'unavailable: no replica of a sealed segment is reachable'
 
 export interface SealedView {
@@ -62,6 +64,7 @@ export class SealedSegmentReconciler {
   private candidates: Candidates | undefined
   private readonly inspections: Inspections
   private readonly deadSinceMs = new Map<NodeId, number>()
+  private stalled: readonly NodeId[] = []
   private fewSinceMs: number | undefined
   private proposal: { effect: SettleEffect | ReassignEffect; dueMs: number } | undefined
   private refusals = 0
@@ -151,6 +154,7 @@ export class SealedSegmentReconciler {
     const { candidates } = this
     if (candidates === undefined) return this.report.take()
     this.updateBrokers(candidates, nowMs)
+    this.reportStalls(candidates, nowMs)
     const out: SealedEffect[] = []
     if (this.proposal !== undefined) this.repeat(this.proposal, nowMs, out)
     else if (nowMs >= this.pausedUntilMs) {
@@ -164,6 +168,19 @@ export class SealedSegmentReconciler {
       : this.inspections.due(this.living(candidates), this.unverifiedReplicas(), nowMs)
     if (to.length > 0) out.push({ kind: 'inspect', to })
     return [...this.report.take(), ...out]
+  }
+
+  /** Reports each stall once, even if no spare broker can replace the replica. */
+  private reportStalls(candidates: Candidates, nowMs: number): void {
+    const forMs = Math.max(this.timing.repairDelayMs, STALL_REPORT_MIN_MS)
+    const reported = this.stalled
+    this.stalled = this.living(candidates).filter((node) =>
+      this.inspections.isStalled(node, nowMs, forMs),
+    )
+    for (const replica of this.stalled) {
+      if (reported.includes(replica)) continue
+      this.report.warn('the repair of a sealed segment makes no progress', { replica }, 'repair')
+    }
   }
 
   /** The replicas that must be proven before the change is proposed. */

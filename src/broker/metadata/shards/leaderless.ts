@@ -8,15 +8,17 @@ const CHECK_INTERVAL_MS = 500
 export class LeaderlessMonitor {
   private readonly log: Log
   private readonly count: () => number
+  private readonly onTimeout: () => void
   private nextCheckMs = 0
   /** Time since which every check has found a leaderless shard. */
   private sinceMs: number | undefined
   private warned = false
 
   /** `count` returns the current number of leaderless shards. */
-  constructor(log: Log, count: () => number) {
+  constructor(log: Log, count: () => number, onTimeout: () => void) {
     this.log = log
     this.count = count
+    this.onTimeout = onTimeout
   }
 
   tick(now: number): void {
@@ -37,6 +39,7 @@ export class LeaderlessMonitor {
     this.sinceMs ??= now
     if (this.warned || now - this.sinceMs < WARN_AFTER_MS) return
     this.warned = true
+    this.onTimeout()
     this.log.warn('metadata shards have no leader: a quorum of their replicas is unreachable', {
       shards,
     })

@@ -150,7 +150,7 @@ export class Shards {
       'Metadata proposals in flight',
       () => this.proposals.size,
     )
-    return new LeaderlessMonitor(log, withoutLeader)
+    return new LeaderlessMonitor(log, withoutLeader, () => timeoutCounter(metrics)('election'))
   }
 
   // Public methods.

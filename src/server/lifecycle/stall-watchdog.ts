@@ -1,0 +1,43 @@
+// Reports a start-up or shutdown phase that makes no progress. The phase keeps running: skipping it
+// could lose data, and the other brokers have already taken over whatever they can.
+
+import type { BrokerPorts } from '../../broker/common/options.ts'
+import { timeoutCounter } from '../../broker/common/timeouts.ts'
+
+const STALL_MS = 30_000
+const HINTS = {
+  join: 'start the other brokers, and check join_seed_nodes and the network',
+  recovery: 'check the disk; after damage, recovery also waits for a metadata quorum',
+  shutdown: 'check the disk; killing the broker loses no record acknowledged with acks all',
+}
+
+interface Watched {
+  readonly ports: Pick<BrokerPorts, 'clock' | 'log' | 'metrics'>
+  /** A change of this text counts as progress. */
+  readonly notReady: string | undefined
+}
+
+/** Logs and counts each period without progress until `work` settles. */
+export async function reportStalls<T>(
+  broker: Watched,
+  phase: keyof typeof HINTS,
+  work: Promise<T>,
+): Promise<T> {
+  const { clock, log, metrics } = broker.ports
+  const countTimeout = timeoutCounter(metrics)
+  let status = broker.notReady
+  const check = (): void => {
+    if (broker.notReady === status) {
+      countTimeout(phase)
+      log.warn(`still waiting after ${STALL_MS / 1000} s: ${status}`, { phase, hint: HINTS[phase] })
+    }
+    status = broker.notReady
+    timer = clock.after(STALL_MS, check)
+  }
+  let timer = clock.after(STALL_MS, check)
+  try {
+    return await work
+  } finally {
+    timer.cancel()
+  }
+}
