@@ -114,7 +114,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   {
     name: 'keep leading without a quorum',
     file: 'src/core/raft/leading.js',
-    find: 'if (now - this.quorumRoundBegan() >= electionTimeoutMs && !this.isSoleVoter()) {',
+    find: 'if (now - this.quorumRoundBegan() >= electionTimeoutMs + graceMs && !this.isSoleVoter()) {',
     replace: 'if (false) {',
   },
   {

@@ -73,7 +73,7 @@ export class RaftLeader {
     this.updatePeers()
     this.termIndex = this.append({ kind: 'empty' })
     this.replicateToAll()
-    this.tick()
+    this.tick(0)
   }
 
   /** Matches the progress trackers to the log's current membership. */
@@ -146,11 +146,11 @@ export class RaftLeader {
 
   // Time.
 
-  tick(): void {
+  tick(graceMs: number): void {
     const { now, options } = this.host
     const { electionTimeoutMs, heartbeatMs } = options
     if (this.transfer !== undefined && now >= this.transfer.due) this.transfer = undefined
-    if (now - this.quorumRoundBegan() >= electionTimeoutMs && !this.isSoleVoter()) {
+    if (now - this.quorumRoundBegan() >= electionTimeoutMs + graceMs && !this.isSoleVoter()) {
       this.host.stepDown()
       return
     }

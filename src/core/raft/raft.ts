@@ -127,10 +127,11 @@ export class Raft implements RaftLeaderHost {
 
   // Events.
 
-  tick(now: number): void {
+  /** `graceMs` postpones elections and stepping down. It does not extend the lease. */
+  tick(now: number, graceMs: number = 0): void {
     this.now = now
-    if (this.leading !== undefined) this.leading.tick()
-    else if (now >= this.electionDue) {
+    if (this.leading !== undefined) this.leading.tick(graceMs)
+    else if (now >= this.electionDue + graceMs) {
       if (this.mayLead()) this.campaign('pre-candidate', false)
       else {
         // This member may have been removed without notice, so drop its stale leader hint.

@@ -3,11 +3,11 @@
 // load, so a wrong decision under overload causes more of them. The rules are listed in
 // docs/internals/replication.md. They affect availability only, never safety.
 
+import { RecentPeak } from '../../base/recent-peak.ts'
 import type { NodeId } from '../../model/ids.ts'
 
 /** The time-out is at least this multiple of the longest recent local delay. */
 const LOCAL_DELAY_FACTOR = 4
-/** A local delay is remembered for one to two of these windows. */
 const LOCAL_DELAY_WINDOW_MS = 2000
 /** Limit of the stretched time-out, as a multiple of the configured one. */
 const STRETCH_MAX = 8
@@ -30,9 +30,8 @@ export class FollowerFailureDetector {
   private readonly closedAtMs = new Map<NodeId, number>()
   private lastTimeout: { readonly node: NodeId; readonly atMs: number } | undefined
   private nextBusyRollMs = Number.NEGATIVE_INFINITY
-  private window = 0
+  private readonly localDelays = new RecentPeak(LOCAL_DELAY_WINDOW_MS)
   private localDelayMs = 0
-  private previousLocalDelayMs = 0
 
   constructor(timeoutMs: number) {
     this.baseTimeoutMs = timeoutMs
@@ -51,13 +50,7 @@ export class FollowerFailureDetector {
   /** Records the event loop stall since the last sample and the age of the running disk sync. */
   onLocalSample(nowMs: number, stalledMs: number, syncAgeMs: number): void {
     this.stalledMs += stalledMs
-    const window = Math.floor(nowMs / LOCAL_DELAY_WINDOW_MS)
-    if (window !== this.window) {
-      this.previousLocalDelayMs = window === this.window + 1 ? this.localDelayMs : 0
-      this.localDelayMs = 0
-      this.window = window
-    }
-    this.localDelayMs = Math.max(this.localDelayMs, stalledMs, syncAgeMs)
+    this.localDelayMs = this.localDelays.record(Math.max(stalledMs, syncAgeMs), nowMs)
   }
 
   /**
@@ -91,7 +84,7 @@ export class FollowerFailureDetector {
 
   /** A broker that is slow itself allows its followers to be similarly slow. */
   private get timeoutMs(): number {
-    const stretchedMs = LOCAL_DELAY_FACTOR * Math.max(this.localDelayMs, this.previousLocalDelayMs)
+    const stretchedMs = LOCAL_DELAY_FACTOR * this.localDelayMs
     return Math.min(STRETCH_MAX * this.baseTimeoutMs, Math.max(this.baseTimeoutMs, stretchedMs))
   }
 }

@@ -1,4 +1,4 @@
-// Follower failure detection on three whole brokers in virtual time.
+// Failure detection under overload, on three whole brokers in virtual time.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -21,6 +21,7 @@ interface Node {
   readonly seed: string
   readonly process: SimProcess
   readonly coordinates: (topicId: TopicId) => boolean
+  readonly raftTerms: () => readonly (number | undefined)[]
   readonly delayWal: (ms: number) => void
 }
 
@@ -52,7 +53,17 @@ async function startNode(world: World, host: string): Promise<Node> {
   }
   const coordinates = (topicId: TopicId): boolean =>
     shards.view(shardOfTopic(topicId, shards.count))?.role === 'leader'
-  return { nodeId, host, process, coordinates, delayWal, seed: `${client.host}:${client.port}` }
+  const raftTerms: Node['raftTerms'] = () =>
+    Array.from({ length: shards.count }, (_, shard) => shards.view(shard)?.term)
+  return {
+    nodeId,
+    host,
+    process,
+    raftTerms,
+    coordinates,
+    delayWal,
+    seed: `${client.host}:${client.port}`,
+  }
 }
 
 function withCluster(body: (cluster: Cluster) => Promise<void>): Promise<void> {
@@ -138,4 +149,22 @@ test('a leader whose event loop stalls tolerates a similarly slow follower', () 
     leader.process.resume({ timersFirst: true })
     assert.ok((await written) >= 1800)
     assert.deepEqual(await segments(), [3])
+  }))
+
+test('brokers that all get little CPU time neither roll nor hold elections', () =>
+  withCluster(async ({ world, nodes, leader, write, segments }) => {
+    const terms = leader.raftTerms()
+    const starve = async ({ process }: Node, i: number): Promise<void> => {
+      for (let turn = 0; turn < 20; turn++) {
+        process.pause()
+        await pause(world.clock, 550 + 70 * i)
+        process.resume({ timersFirst: true })
+        await pause(world.clock, 5)
+      }
+    }
+    await Promise.all([write(100), ...nodes.map(starve)])
+    await pause(world.clock, 1000)
+    assert.ok((await write(5)) < 100)
+    assert.deepEqual(await segments(), [3])
+    assert.deepEqual(leader.raftTerms(), terms)
   }))

@@ -11,6 +11,7 @@ import type { Entry, Members, Message, Refusal } from '../../../model/raft.ts'
 import type { RaftStatus } from '../../../model/raft-status.ts'
 import type { FeedRequest, Propose } from '../../../wire/peer/types.ts'
 import { Checkpoints } from './checkpoints.ts'
+import { ElectionGrace } from './election-grace.ts'
 import { FeedSource } from './feed-source.ts'
 import {
   commandFault,
@@ -54,6 +55,7 @@ export class RaftGroups {
   private readonly deduplicators = new Map<number, ProposalDeduplicator>()
   private readonly feedSource: FeedSource
   private readonly checkpoints: Checkpoints
+  private readonly electionGrace = new ElectionGrace()
   /** Number of the last heartbeat interval on the local clock. */
   private beat = 0
 
@@ -180,10 +182,11 @@ export class RaftGroups {
     const beat = Math.floor(now / this.options.heartbeatMs + BEAT_EARLY)
     const leadersToo = beat !== this.beat
     this.beat = beat
+    const graceMs = this.electionGrace.onTick(now, this.options)
     for (const replica of this.replicas.values()) {
       if (replica.isWaitingForSpace || replica.raft.nextTick > now) continue
       if (!leadersToo && replica.raft.role === 'leader') continue
-      replica.raft.tick(now)
+      replica.raft.tick(now, graceMs)
       this.scheduler.mark(replica)
     }
     this.checkpoints.tick()
