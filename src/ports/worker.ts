@@ -1,5 +1,6 @@
 // The port for CPU-heavy JavaScript that must stay off the event loop. Messages are plain data and
-// are copied; a typed array is copied with the whole buffer that it is a view of.
+// are copied; a typed array is copied with the whole buffer that it is a view of, unless that is a
+// SharedArrayBuffer.
 
 export interface Worker<Request, Response> {
   /** False after `stop` or a crash. */

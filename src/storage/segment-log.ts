@@ -279,7 +279,7 @@ export class Segment implements StoredSegment {
       const entries = inFile
         ? await this.reads.blockOf(next)
         : this.tail.slice(next, Math.min(this.end, next + SCAN_ENTRIES))
-      for (const entry of entries) if (entry.entryNumber >= next) digest.add(entry)
+      await digest.addFrom(next, entries, this.context.turn)
       next = (entries.at(-1) as Entry).entryNumber + 1
       moved?.()
       await this.context.turn()

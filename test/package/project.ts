@@ -64,6 +64,9 @@ async function roundTrip() {
   await client.producer({ codec: 'lz4' }).send({ topic: 't', value })
   await client.producer({ codec: 'snappy' }).send({ topic: 't', value })
   await client.producer({ codec: 'zstd' }).send({ topic: 't', value })
+  await client.admin().alterTopic('t', { cleanupPolicy: 'compact' })
+  await client.producer().send({ topic: 't', key: 'k', value })
+  await client.admin().compactTopic('t')
   let intact = 0
   for await (const record of client.consumer({ topic: 't', stopAtEnd: true })) {
     if (record.value !== null && Buffer.compare(record.value, value) === 0) intact++

@@ -1,7 +1,6 @@
 // Compacts one partition: sends its batches to the worker, first to map the keys of the new records
 // and then to copy the records that survive. The event loop handles only whole batches.
 
-import { concatBytes } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { batchEndOffset } from '../../model/batch/decode.ts'
 import type { Worker } from '../../ports/worker.ts'
@@ -11,6 +10,7 @@ import type {
   FilterResponse,
   FilterState,
 } from '../common/filter-messages.ts'
+import type { ChunkBuffer } from './chunk-buffer.ts'
 
 export type FilterWorker = Worker<FilterRequest, FilterResponse>
 
@@ -26,11 +26,18 @@ export interface BatchSink {
 export class PartitionCleaner {
   state: FilterState = { cleanOffset: 0, firstLiveOffset: 0, keptTombstone: false }
   private readonly worker: FilterWorker
+  private readonly buffer: ChunkBuffer
   private readonly options: FilterOptions
   private readonly read: ReadBatches
 
-  constructor(worker: FilterWorker, options: FilterOptions, read: ReadBatches) {
+  constructor(
+    worker: FilterWorker,
+    buffer: ChunkBuffer,
+    options: FilterOptions,
+    read: ReadBatches,
+  ) {
     this.worker = worker
+    this.buffer = buffer
     this.options = options
     this.read = read
   }
@@ -72,11 +79,10 @@ export class PartitionCleaner {
     return offset < this.options.dirtyFrom ? offset : Math.max(offset, this.state.firstLiveOffset)
   }
 
-  /** The batches are joined because each may be a view of a much larger buffer. */
   private async chunkAt(offset: number): Promise<{ batches: Uint8Array; endOffset: number }> {
     const batches = await this.read(offset)
     const endOffset = batchEndOffset(batches.at(-1) as Uint8Array)
-    return { batches: concatBytes(batches), endOffset }
+    return { batches: this.buffer.join(batches), endOffset }
   }
 
   private async call(request: FilterRequest): Promise<readonly Uint8Array[]> {

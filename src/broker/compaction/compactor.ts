@@ -16,6 +16,7 @@ import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { ScrubPacer } from '../repair/scrub-pacer.ts'
 import type { PeerCalls } from '../routing/peer-calls.ts'
+import { ChunkBuffer } from './chunk-buffer.ts'
 import { Job, type JobDeps } from './job.ts'
 import { type CompactionRequest, IS_COMPACTING, REQUEST, STATUS_MS } from './methods.ts'
 import { OnDemandWorker } from './on-demand-worker.ts'
@@ -77,7 +78,7 @@ export class Compactor {
     const pacer = new ScrubPacer(clock, bytesPerSecond)
     const replica = new CompactionReplica(context, calls, pacer)
     const worker = new OnDemandWorker(clock, parts.ports.compactionWorker)
-    this.deps = { ...parts, calls, pacer, replica, worker, memoryBytes }
+    this.deps = { ...parts, calls, pacer, replica, worker, buffer: new ChunkBuffer(), memoryBytes }
     this.options = options
     this.runtimes = runtimes
     this.completed = metrics.counter('eastguard_compactions_total', 'Completed compaction jobs')

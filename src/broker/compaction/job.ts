@@ -16,6 +16,7 @@ import type { WallClocks } from '../common/wall-clocks.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { ScrubPacer } from '../repair/scrub-pacer.ts'
 import type { PeerCalls } from '../routing/peer-calls.ts'
+import type { ChunkBuffer } from './chunk-buffer.ts'
 import { type FilterWorker, PartitionCleaner } from './cleaner.ts'
 import { CALL_MS, type InputPosition, READ_INPUT } from './methods.ts'
 import type { OnDemandWorker } from './on-demand-worker.ts'
@@ -43,6 +44,7 @@ export interface JobDeps {
   readonly pacer: ScrubPacer
   readonly replica: CompactionReplica
   readonly worker: OnDemandWorker<FilterRequest, FilterResponse>
+  readonly buffer: ChunkBuffer
   readonly memoryBytes: number
 }
 
@@ -169,7 +171,7 @@ export class Job {
     dirtyEnd: number,
   ): PartitionCleaner {
     const { topic } = this.plan
-    const { memoryBytes, ports } = this.deps
+    const { memoryBytes, ports, buffer } = this.deps
     const options = {
       partition,
       memoryBytes,
@@ -180,7 +182,9 @@ export class Job {
       tombstoneHorizon: tombstoneHorizon(this.plan, checkpointOf(topic, partition)),
       batchBytes: Math.min(BATCH_BYTES, topic.policy.maxMessageBytes),
     }
-    return new PartitionCleaner(worker, options, (offset) => this.batches(partition, chain, offset))
+    return new PartitionCleaner(worker, buffer, options, (offset) =>
+      this.batches(partition, chain, offset),
+    )
   }
 
   /** One tombstone deadline runs at a time; newer tombstones start theirs when it has passed. */

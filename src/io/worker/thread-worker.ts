@@ -3,6 +3,7 @@
 // Buffers are copied, not transferred: after the first transfer, V8 recompiles the sending thread's
 // typed array code with checks for detached buffers.
 
+import { constants, setPriority } from 'node:os'
 import { parentPort, Worker as Thread } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
 import { messageOf } from '../../base/errors.ts'
@@ -70,6 +71,7 @@ export class ThreadWorker<Request, Response> implements Worker<Request, Response
 export function serveParent<Request, Response>(handler: WorkerHandler<Request, Response>): void {
   const port = parentPort
   assert(port !== null, 'this program runs in a worker thread')
+  lowerPriority()
   // Crash whatever --unhandled-rejections says, or the caller would wait forever.
   process.on('unhandledRejection', (error) => {
     throw error
@@ -77,4 +79,14 @@ export function serveParent<Request, Response>(handler: WorkerHandler<Request, R
   port.on('message', (request: Request) => {
     void handler(request).then((response) => port.postMessage(response, []))
   })
+}
+
+/** Lets the event loop preempt this thread. Only Linux has a priority for each thread. */
+function lowerPriority(): void {
+  if (process.platform !== 'linux') return
+  try {
+    setPriority(constants.priority.PRIORITY_BELOW_NORMAL)
+  } catch {
+    // The priority is lower already, or a sandbox forbids the change.
+  }
 }

@@ -7,6 +7,8 @@ import { createHash } from 'node:crypto'
 import { ENVELOPE_BYTES, type Entry, putEnvelope, type SegmentPlace } from '../../model/entry.ts'
 
 const GATHER_BYTES = 64 * 1024
+/** A request needs several turns, and would wait for a whole block's hash in each. */
+const TURN_BYTES = 128 * 1024
 
 export class EntryDigest {
   private readonly place: SegmentPlace
@@ -30,6 +32,19 @@ export class EntryDigest {
     }
     this.gathered.set(batch, this.length)
     this.length += batch.length
+  }
+
+  /** Adds the entries numbered `from` or higher, yielding to the event loop between steps. */
+  async addFrom(from: number, entries: readonly Entry[], turn: () => Promise<void>): Promise<void> {
+    let bytes = 0
+    for (const entry of entries) {
+      if (entry.entryNumber < from) continue
+      this.add(entry)
+      bytes += entry.batch.length
+      if (bytes < TURN_BYTES) continue
+      bytes = 0
+      await turn()
+    }
   }
 
   private flush(): void {

@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { utf8 } from '../../../src/base/bytes.ts'
 import type { FilterOptions } from '../../../src/broker/common/filter-messages.ts'
+import { ChunkBuffer } from '../../../src/broker/compaction/chunk-buffer.ts'
 import { PartitionCleaner } from '../../../src/broker/compaction/cleaner.ts'
 import { filterHandler } from '../../../src/broker/compaction/filter-handler.ts'
 import { seededHash } from '../../../src/broker/compaction/key-map.ts'
@@ -28,6 +29,7 @@ import { seedCount } from '../../support/seed-count.ts'
 
 type Log = readonly Uint8Array[]
 
+const buffer = new ChunkBuffer()
 const endOf = (log: Log): number => Math.max(0, ...log.map(batchEndOffset))
 const holesOf = (log: Log): number[][] =>
   log.filter(isHole).map((hole) => [baseOffset(hole), batchEndOffset(hole)])
@@ -62,7 +64,7 @@ async function pass(
     ...given,
   }
   const reads: number[] = []
-  const cleaner = new PartitionCleaner(worker, options, async (offset) => {
+  const cleaner = new PartitionCleaner(worker, buffer, options, async (offset) => {
     reads.push(offset)
     return log.filter((batch) => batchEndOffset(batch) > offset).slice(0, 2)
   })

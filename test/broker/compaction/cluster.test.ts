@@ -42,7 +42,11 @@ class Rig extends CompactionCluster {
 
   /** The last replica of the oldest segment. */
   get replica(): Machine {
-    const node = this.topic?.ranges[0]?.segments[0]?.replicas.at(-1)
+    return this.replicaOf(0)
+  }
+
+  replicaOf(segmentIndex: number): Machine {
+    const node = this.topic?.ranges[0]?.segments.at(segmentIndex)?.replicas.at(-1)
     return this.machines.find(({ nodeId }) => nodeId === node) ?? assert.fail('no replica')
   }
 }
@@ -195,6 +199,39 @@ onCluster(
     await rig.compact()
     assert.equal(await rig.isAlertFiring(), false)
     assert.equal(await rig.contents(), '1:a=2')
+  },
+)
+
+onCluster(
+  'a disk that fills during a job loses nothing, and other topics are still compacted',
+  { minCompactionLagMs: 1000 },
+  async (rig) => {
+    const admin = rig.client.admin()
+    const producer = rig.client.producer()
+    const value = 'v'.repeat(100_000)
+    for (const key of 'aabcdefgh') await producer.send({ topic: TOPIC, partition: 0, key, value })
+    const before = await rig.scan()
+    assert.equal(await rig.compact(), 'deferred')
+    // The output goes to the replicas of the open segment.
+    const replica = rig.replicaOf(-1)
+    // The job reads for 35 s and writes in the second half.
+    await rig.pause(26_000)
+    replica.fill(0)
+    await assert.rejects(rig.compact(), { message: /full/ })
+    assert.equal(await rig.isAlertFiring(), true)
+    assert.deepEqual(await rig.scan(), before)
+
+    const topic = 'other'
+    await admin.createTopic(topic, { policy: { partitions: 1, cleanupPolicy: 'compact' } })
+    await producer.sendBatch(['1', '2'].map((text) => ({ topic, key: 'a', value: text })))
+    await admin.compactTopic(topic)
+    assert.equal(await rig.contents({ topic }), '1:a=2')
+
+    replica.clearFaults()
+    await rig.pause(2000)
+    await rig.compact()
+    assert.deepEqual(await rig.scan(), before.slice(1))
+    assert.equal(await rig.isAlertFiring(), false)
   },
 )
 
