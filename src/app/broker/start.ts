@@ -97,7 +97,7 @@ const VIEW_STABLE_MS = 2000
 /** Delay before replacing a missing broker's shard replicas. Most brokers return sooner. */
 const REPLACE_MS = 60_000
 
-function membershipOf(config: ResolvedConfig): NonNullable<ServerSettings['membership']> {
+export function membershipOf(config: ResolvedConfig): NonNullable<ServerSettings['membership']> {
   return {
     port: config.clusterPort,
     seeds: config.joinSeedNodes.flatMap((seed) => parseAddress(seed, CLUSTER_PORT_DEFAULT) ?? []),

@@ -1,18 +1,18 @@
 // Renews this broker's leader leases and reports failed replicas, with one request per coordinator
-// every `lease_sync_ms`. Sends nothing if there is nothing to renew or report.
+// every `lease_sync_ms`. Leases without recent writes are renewed less often, until a renewal goes
+// unanswered. Safety does not depend on the interval, only on the lease's duration.
 
 import { LeaseTable } from '../../core/segment/lease-table.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { SegmentKey } from '../../model/segment-key.ts'
 import { shardOfTopic } from '../../model/shards.ts'
-import type { Timer } from '../../ports/clock.ts'
 import type {
   LeaseAnswer,
   SegmentMessage,
   ShardAt,
   UnfitSegment,
 } from '../../wire/peer/segments.ts'
-import { msUntilAlignedTick } from '../common/aligned-tick.ts'
+import { AdaptiveTicker } from '../common/adaptive-ticker.ts'
 import type { ControlOptions } from '../coordinator/types.ts'
 
 /** Failed replicas reported per request. The rest follow as these are resolved. */
@@ -25,7 +25,19 @@ const FIRST_SEQ_MAX = 2 ** 40
 /** Urgent rounds may run this many times more often than regular ones. */
 const URGENT_SPEEDUP = 4
 
-const EVERYTHING = (): boolean => true
+/** The longest idle interval as a share of the lease. The rest covers a coordinator election. */
+const IDLE_TTL_SHARE = 0.2
+/** The same for `replica_ack_timeout_ms`, the silence after which a leader reported dead is fenced. */
+const IDLE_ACK_SHARE = 0.6
+
+/** The renewal interval without writes: an even multiple of `leaseSyncMs`, if one fits. */
+function idleIntervalMs({ leaseSyncMs, timing }: ControlOptions): number {
+  const limitMs = Math.min(
+    timing.leaseTtlMs * IDLE_TTL_SHARE,
+    timing.replicaAckTimeoutMs * IDLE_ACK_SHARE,
+  )
+  return Math.max(1, 2 * Math.floor(limitMs / leaseSyncMs / 2)) * leaseSyncMs
+}
 
 interface RequestDraft {
   readonly shards: ShardAt[]
@@ -38,7 +50,9 @@ export class LeaseRenewer {
   private readonly table: LeaseTable
   private readonly shardsOf = new WeakMap<SegmentKey, number>()
   private seq: number
-  private timer: Timer | undefined
+  private readonly idleMs: number
+  private readonly ticker: AdaptiveTicker
+  private stopped = false
   /** A producer is blocked and the coordinator has not been notified yet. */
   private urgent = false
   private askedMs = Number.NEGATIVE_INFINITY
@@ -54,23 +68,22 @@ export class LeaseRenewer {
     this.table = new LeaseTable(options.timing.leaseTtlMs)
     this.seq = Math.floor(options.ports.random.float() * FIRST_SEQ_MAX)
     this.unlisten = options.metadata.onChange((_, shard) => this.onShardChanged(shard))
-    this.arm()
-    options.ports.clock.nextTurn(() => {
-      if (this.timer !== undefined) this.round()
+    this.idleMs = idleIntervalMs(options)
+    this.ticker = new AdaptiveTicker({
+      clock: options.ports.clock,
+      busyMs: options.leaseSyncMs,
+      idleMs: Math.min(this.idleMs, 2 * options.leaseSyncMs),
+      tick: () => this.round(),
     })
-  }
-
-  private arm(): void {
-    const { ports, leaseSyncMs } = this.options
-    this.timer = ports.clock.after(msUntilAlignedTick(ports.clock, leaseSyncMs), () => {
-      this.arm()
-      this.round()
+    this.ticker.wake()
+    options.ports.clock.nextTurn(() => {
+      if (!this.stopped) this.round()
     })
   }
 
   stop(): void {
-    this.timer?.cancel()
-    this.timer = undefined
+    this.stopped = true
+    this.ticker.stop()
     this.unlisten()
   }
 
@@ -99,6 +112,7 @@ export class LeaseRenewer {
   /** Starts a round early because a producer is blocked on a failed replica. */
   onProducerBlocked(): void {
     const { ports, leaseSyncMs } = this.options
+    this.ticker.wake()
     // Rate-limit early rounds; each one reports all blocked segments.
     if (ports.clock.monotonic() - this.askedMs < leaseSyncMs / URGENT_SPEEDUP) return
     this.urgent = true
@@ -113,13 +127,13 @@ export class LeaseRenewer {
   }
 
   private soon(): void {
-    if (this.turnIsDue || this.timer === undefined) return
+    if (this.turnIsDue || this.stopped) return
     this.turnIsDue = true
     this.options.ports.clock.nextTurn(() => {
       this.turnIsDue = false
-      if (this.timer === undefined) return
+      if (this.stopped) return
       if (this.urgent) this.round()
-      else this.sendRequests((shard) => this.fresh.has(shard))
+      else this.requestFresh()
     })
   }
 
@@ -137,25 +151,50 @@ export class LeaseRenewer {
     this.table.onAnswer(seq, shards, withheld)
   }
 
-  private round(): void {
+  /** Sends the requests that are due. Returns whether the next round must follow at the full rate. */
+  private round(): boolean {
+    const { replicas, ports, leaseSyncMs } = this.options
+    const nowMs = ports.clock.monotonic()
+    const asked = new Map<NodeId, RequestDraft>()
+    this.addUnfit(asked)
+    if (this.draining || this.options.diskFull()) this.addAll(asked)
+    let busy = asked.size > 0
+    const led = replicas.ledShards()
+    for (const at of led) {
+      // Rounded, because ticks are not exact.
+      const ageMs = Math.round((nowMs - this.table.renewedMs(at)) / leaseSyncMs) * leaseSyncMs
+      const pressing = this.urgent || ageMs > this.idleMs || replicas.isActive(at.shard)
+      busy ||= pressing
+      // The next round may be two intervals away.
+      if (pressing || ageMs + 2 * leaseSyncMs > this.idleMs) this.draftFor(asked, at.shard)
+    }
     this.urgent = false
-    this.askedMs = this.options.ports.clock.monotonic()
-    this.sendRequests(EVERYTHING)
+    this.fresh.clear()
+    if (asked.size === 0) return busy
+    // A request covers all shards of its coordinator, so that they fall due together.
+    for (const at of led) {
+      const to = this.options.shards.leaderOf(at.shard)?.node
+      if (to !== undefined) asked.get(to)?.shards.push(at)
+    }
+    this.askedMs = nowMs
+    this.sendRequests(asked)
+    return busy
   }
 
-  private sendRequests(about: (shard: number) => boolean): void {
-    const { options } = this
-    const { replicas, ports, boot } = options
-    const diskFull = options.diskFull()
+  private requestFresh(): void {
     const asked = new Map<NodeId, RequestDraft>()
-    for (const at of replicas.ledShards()) {
-      if (about(at.shard)) this.draftFor(asked, at.shard)?.shards.push(at)
+    for (const at of this.options.replicas.ledShards()) {
+      if (this.fresh.has(at.shard)) this.draftFor(asked, at.shard)?.shards.push(at)
     }
     this.fresh.clear()
-    if (about === EVERYTHING) {
-      this.addUnfit(asked)
-      if (this.draining || diskFull) this.addAll(asked)
-    }
+    if (asked.size > 0) this.ticker.wake()
+    this.sendRequests(asked)
+  }
+
+  private sendRequests(asked: ReadonlyMap<NodeId, RequestDraft>): void {
+    const { options } = this
+    const { ports, boot } = options
+    const diskFull = options.diskFull()
     if (asked.size === 0) return
     const seq = ++this.seq
     this.table.onRequestSent(seq, ports.clock.monotonic())

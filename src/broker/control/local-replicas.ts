@@ -158,6 +158,10 @@ export class LocalReplicas implements Replicas {
     return this.options.context.replicaIndex.writes.sample(elapsedMs)
   }
 
+  isActive(shard: number): boolean {
+    return this.options.context.replicaIndex.isActive(shard)
+  }
+
   ledShards(): readonly ShardAt[] {
     const { replicaIndex } = this.options.context
     return [...replicaIndex.shards].map((shard) => this.options.shardAt(shard))

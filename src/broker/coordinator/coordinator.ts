@@ -15,9 +15,8 @@ import type { ResizeRequest } from '../../model/resize.ts'
 import type { Forceable } from '../../model/segment-ends.ts'
 import { keyText, type SegmentKey } from '../../model/segment-key.ts'
 import { shardOfTopic } from '../../model/shards.ts'
-import type { Timer } from '../../ports/clock.ts'
 import type { LeaseRequest, SegmentMessage, ShardAt } from '../../wire/peer/segments.ts'
-import { msUntilAlignedTick } from '../common/aligned-tick.ts'
+import { AdaptiveTicker } from '../common/adaptive-ticker.ts'
 import { timeoutCounter } from '../common/timeouts.ts'
 import { SegmentLoad } from '../metadata/segment-load.ts'
 import { BrokerStatusTracker } from './broker-status-tracker.ts'
@@ -38,8 +37,10 @@ import {
 
 /** Range reconcilers run on every tick, all other checks on every second tick. */
 const TICKS_PER_LEASE_SYNC = 2
-/** A gap of this many ticks means that this process was paused. */
-const PAUSE_TICKS = 10
+/** An idle coordinator runs one tick in this many. */
+const IDLE_TICKS = 4
+/** A delay of this many ticks means that this process was paused. */
+const PAUSE_TICKS = 9
 /** Shards scanned for unhealthy ranges per tick. */
 const SCANS_MAX = 16
 /** A broker that leads more fenced segments than this is granted no leases. */
@@ -77,9 +78,9 @@ export class Coordinator {
   /** Brokers that report a stalled disk. */
   private readonly stuck = new Set<NodeId>()
   private readonly unlisten: () => void
-  private timer: Timer | undefined
-  private ticks = 0
-  private tickedMs: number
+  private readonly ticker: AdaptiveTicker
+  private checkedPeriod = -1
+  private hasOverdueLease = false
   /** Brokers whose replicas others should hold. */
   private gone: ReadonlySet<NodeId> = new Set()
 
@@ -88,7 +89,12 @@ export class Coordinator {
     this.options = options
     this.send = send
     this.grantor = new LeaseGrantor(timing)
-    this.tickedMs = this.now
+    this.ticker = new AdaptiveTicker({
+      clock: ports.clock,
+      busyMs: this.tickMs,
+      idleMs: this.tickMs * IDLE_TICKS,
+      tick: (lateMs) => this.tick(lateMs),
+    })
     this.brokers = new BrokerStatusTracker({
       seen: () => options.brokers(),
       nodes: () => metadata.state.nodes,
@@ -165,7 +171,7 @@ export class Coordinator {
     metrics.gauge('eastguard_ranges_in_trouble', 'Ranges with an unresolved fault', () => {
       return this.alerts().length
     })
-    this.arm()
+    this.ticker.wake()
   }
 
   private get now(): number {
@@ -200,33 +206,28 @@ export class Coordinator {
 
   stop(): void {
     this.resizer.stop()
-    this.timer?.cancel()
-    this.timer = undefined
+    this.ticker.stop()
     this.unlisten()
     for (const led of Array.from(this.led.values())) this.dropShard(led)
   }
 
   // Time.
 
-  private arm(): void {
-    const { clock } = this.options.ports
-    this.timer = clock.after(msUntilAlignedTick(clock, this.tickMs), () => {
-      this.arm()
-      this.tick()
-    })
-  }
-
   private get tickMs(): number {
     return this.options.leaseSyncMs / TICKS_PER_LEASE_SYNC
   }
 
-  private tick(): void {
-    if (this.now - this.tickedMs >= PAUSE_TICKS * this.tickMs) this.onResumed()
-    this.tickedMs = this.now
-    if (this.ticks++ % 2 === 0) this.check()
+  /** Returns whether there is work in progress, or a fail-over may be imminent. */
+  private tick(lateMs: number): boolean {
+    if (lateMs >= PAUSE_TICKS * this.tickMs) this.onResumed()
+    const period = Math.floor(Math.round(this.now / this.tickMs) / TICKS_PER_LEASE_SYNC)
+    if (period !== this.checkedPeriod) this.check()
+    this.checkedPeriod = period
     this.ranges.tick()
     this.resizer.tick()
     this.autoscaler.tick()
+    if (this.hasOverdueLease || this.options.shards.isElecting()) return true
+    return this.ranges.isBusy || this.resizer.isBusy || this.sealed.size + this.unscanned.size > 0
   }
 
   private check(): void {
@@ -234,7 +235,11 @@ export class Coordinator {
     for (let shard = 0; shard < shards.count; shard++) this.ledOf(shard)
     const changed = this.brokers.refresh(this.now)
     if (this.refreshLostBrokers() || changed) this.brokersChanged()
+    const overdueMs = this.now - timing.leaseTtlMs / 2
+    this.hasOverdueLease = false
     for (const led of this.led.values()) {
+      if (!led.hasLeases) continue
+      this.hasOverdueLease ||= led.hasLeaseOlderThan(overdueMs)
       if (!led.expireLeases(this.now, timing)) continue
       this.unscanned.add(led)
       timeoutCounter(this.options.ports.metrics)('lease')
@@ -254,6 +259,7 @@ export class Coordinator {
   }
 
   private brokersChanged(): void {
+    this.ticker.wake()
     for (const led of this.led.values()) this.unscanned.add(led)
     this.ranges.brokersChanged()
     this.sealed.brokersChanged()
@@ -307,6 +313,7 @@ export class Coordinator {
     const { topics } = this.options.metadata.state
     const led = this.ledOf(shard)
     if (led === undefined) return
+    this.ticker.wake()
     for (const topicId of changed) {
       const topic = topics.get(topicId)
       led.onTopicChanged(topicId, topic, this.now)
@@ -368,6 +375,7 @@ export class Coordinator {
       )
     }
     if (message.kind === 'partition-load') return this.autoscaler.onReport(key, message.written)
+    this.ticker.wake()
     if (this.openSegment(key) !== key.segment || this.resizer.receive(message)) return
     switch (message.kind) {
       case 'give-end': {
@@ -462,6 +470,7 @@ export class Coordinator {
     for (const { key, why, waited } of unfit) {
       const led = this.ledOfTopic(key.topicId)
       if (led === undefined || this.openSegment(key) !== key.segment) continue
+      this.ticker.wake()
       this.ranges.enqueue(led, key, waited, {
         name: `unfit ${from} ${keyText(key)}`,
         deliver: (care) => care.onReplicaUnfit(from, boot, why),

@@ -76,8 +76,20 @@ export class LedShard {
     this.metadataLag.clear()
   }
 
+  get hasLeases(): boolean {
+    return this.leading.size > 0
+  }
+
   isLeaseExpired(node: NodeId): boolean {
     return this.leading.get(node)?.lapsed ?? false
+  }
+
+  /** Whether an unexpired lease was last confirmed before `ms`. */
+  hasLeaseOlderThan(ms: number): boolean {
+    for (const [node, { lapsed }] of this.leading) {
+      if (!lapsed && this.confirmedMs(node) < ms) return true
+    }
+    return false
   }
 
   /** Checks all leases. Returns whether any has expired since the last check. */

@@ -83,6 +83,11 @@ export class RangeReconcileQueue {
     this.stagingLimiter = new StagingLimiter(options.timing)
   }
 
+  get isBusy(): boolean {
+    for (const { idleMs } of this.running.values()) if (idleMs === undefined) return true
+    return this.waiting.size > 0
+  }
+
   get size(): number {
     return this.running.size
   }

@@ -41,6 +41,8 @@ export interface ControlOptions {
   readonly metadata: MetadataLog
   readonly shards: Pick<Shards, 'count' | 'leads' | 'holdsLease' | 'copyOf'> & {
     leaderOf(shard: number): ShardLeader | undefined
+    /** Whether this broker may soon be elected in a shard. */
+    isElecting(): boolean
   }
   readonly timing: SegmentTiming
   /** Lease renewal interval. */

@@ -9,7 +9,11 @@ export class ReplicaIndex {
   private readonly shardOf: (topicId: TopicId) => number
   private readonly byShard = new Map<number, Set<RangeReplica>>()
   readonly unfit: Set<RangeReplica> = new Set()
-  readonly writes: WriteMeter = new WriteMeter()
+  readonly writes: WriteMeter = new WriteMeter(({ topicId }) => {
+    this.writtenIn.set(this.shardOf(topicId), this.writes.period)
+  })
+  /** The last sampling period with a write, by shard. */
+  private readonly writtenIn = new Map<number, number>()
 
   constructor(shardOf: (topicId: TopicId) => number) {
     this.shardOf = shardOf
@@ -17,6 +21,11 @@ export class ReplicaIndex {
 
   get shards(): IterableIterator<number> {
     return this.byShard.keys()
+  }
+
+  /** Whether a range of the shard was written in this sampling period or the previous one. */
+  isActive(shard: number): boolean {
+    return (this.writtenIn.get(shard) ?? Number.NEGATIVE_INFINITY) >= this.writes.period - 1
   }
 
   /** Records the replica's current role and status. */

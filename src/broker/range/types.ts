@@ -49,6 +49,8 @@ export interface Replicas {
   unfit(): Iterable<UnfitSegment>
   /** Shards in which this broker leads open segments, each with its applied index. */
   ledShards(): readonly ShardAt[]
+  /** Whether this broker has accepted writes for a topic of the shard in the last few seconds. */
+  isActive(shard: number): boolean
   /** Ends a sampling period and returns the write rates of the ranges led here, highest first. */
   sampleRates(elapsedMs: number): readonly RangeRate[]
 }

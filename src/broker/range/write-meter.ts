@@ -14,9 +14,19 @@ export class WriteMeter {
   /** Bytes since the last sample, by key identity because `record` runs for every batch. */
   private readonly written = new Map<SegmentKey, number>()
   private readonly rates = new Map<string, { readonly key: SegmentKey; rate: number }>()
+  private readonly onActive: ((key: SegmentKey) => void) | undefined
+  /** The number of the current sampling period. */
+  period = 0
+
+  /** `onActive` is called for a segment's first write in each sampling period. */
+  constructor(onActive?: (key: SegmentKey) => void) {
+    this.onActive = onActive
+  }
 
   record(key: SegmentKey, bytes: number): void {
-    this.written.set(key, (this.written.get(key) ?? 0) + bytes)
+    const before = this.written.get(key)
+    if (before === undefined) this.onActive?.(key)
+    this.written.set(key, (before ?? 0) + bytes)
   }
 
   /** Ends a sampling period of `elapsedMs` and returns the rates, highest first. */
@@ -28,6 +38,7 @@ export class WriteMeter {
       this.rates.set(rangeId(key), { key, rate: before + ((1 - kept) * bytes * 1000) / elapsedMs })
     }
     this.written.clear()
+    this.period++
     for (const [id, { rate }] of this.rates) if (rate < 1) this.rates.delete(id)
     return Array.from(this.rates.values(), ({ key, rate }) => ({
       key,

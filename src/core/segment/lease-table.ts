@@ -75,6 +75,13 @@ export class LeaseTable {
     return nowMs < (this.leases.get(shard)?.answers.at(-1)?.untilMs ?? nowMs)
   }
 
+  /** When the latest grant was requested. -Infinity if it withholds segments or has another index. */
+  renewedMs({ shard, index }: ShardAt): number {
+    const last = this.leases.get(shard)?.answers.at(-1)
+    if (last?.index !== index || last.withheld.size > 0) return Number.NEGATIVE_INFINITY
+    return last.untilMs - this.ttlMs
+  }
+
   /** Whether the segment's leader may accept writes, given the shard's local applied index. */
   hasLease(shard: number, key: SegmentKey, appliedIndex: number, nowMs: number): boolean {
     const lease = this.leases.get(shard)

@@ -37,6 +37,7 @@ export class Machine {
   diskFull: boolean = false
   /** The applied index that it reports while its metadata is stalled. */
   stalledAtIndex: number | undefined
+  isWriting: boolean = false
   paused: boolean = false
   /** For each staging, which are done one after the other; 0: in no time. */
   stageMs: number = 0
@@ -108,6 +109,7 @@ export class Machine {
       },
       digested: () => 0,
       unfit: () => this.unfit(),
+      isActive: () => this.isWriting,
       sampleRates: () => [],
       ledShards: () => {
         const shards = new Set(this.led().map(({ topicId }) => shardOfTopic(topicId, SHARDS)))
@@ -254,6 +256,7 @@ export class World {
           return leader?.node === nodeId ? leader.term : undefined
         },
         holdsLease: (shard) => this.leaders[shard]?.node === nodeId && !this.unsure.has(nodeId),
+        isElecting: () => false,
         copyOf: (shard) => this.copyOf(shard),
         leaderOf: (shard) => this.leaders[shard],
       },

@@ -67,6 +67,10 @@ export class Resizer {
     }
   }
 
+  get isBusy(): boolean {
+    return this.jobs.size > 0
+  }
+
   canStart(topicId: TopicId): boolean {
     return !this.jobs.has(topicId) && this.jobs.size < RUNNING_MAX
   }
