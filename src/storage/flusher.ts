@@ -30,14 +30,13 @@ import { Segment } from './segment-log.ts'
 import type { SegmentListener } from './types.ts'
 
 const JOBS_MAX = 2
-/** Full blocks written to one segment before its sync. */
+/** Maximum full blocks written to one segment before its sync. */
 const BLOCKS_PER_SYNC = 4
 const RETRY_MS_MIN = 500
 const RETRY_MS_MAX = 30_000
 
-/** What a flush job writes: only full blocks, everything, or everything followed by a sync. */
-type FlushLevel = 'blocks' | 'all' | 'synced'
-const RANK: Readonly<Record<FlushLevel, number>> = { blocks: 0, all: 1, synced: 2 }
+/** What a flush job writes: only full blocks, or everything. */
+type FlushLevel = 'blocks' | 'all'
 
 interface Waiter {
   readonly until: number
@@ -179,7 +178,7 @@ class Flusher implements SegmentEngine, FlushRequests {
   resume(segment: Segment): void {
     this.held.delete(segment)
     if (segment.retired) return
-    if (segment.writer.dirty) this.requestFlush(segment, 'synced')
+    if (segment.writer.dirty) this.requestFlush(segment, 'all')
     else {
       segment.writer.dirtySince = undefined
       this.onSynced(segment)
@@ -204,7 +203,7 @@ class Flusher implements SegmentEngine, FlushRequests {
     const below = wal.oldestFileEndLsn
     const holding = [...this.dirty].filter((segment) => (segment.lsns.at(0) ?? below) < below)
     holding.sort((a, b) => (a.lsns.at(0) ?? 0) - (b.lsns.at(0) ?? 0))
-    for (const segment of holding) this.requestFlush(segment, 'synced')
+    for (const segment of holding) this.requestFlush(segment, 'all')
     // No segment pins the oldest WAL file: its remaining records belong to deleted segments.
     if (holding.length === 0) this.release()
   }
@@ -225,7 +224,7 @@ class Flusher implements SegmentEngine, FlushRequests {
       // A caller is waiting, so skip the disk-full back-off.
       const late = this.backoffs.get(segment)
       if (late !== undefined) late.until = 0
-      this.requestFlush(segment, 'synced')
+      this.requestFlush(segment, 'all')
     })
   }
 
@@ -241,8 +240,7 @@ class Flusher implements SegmentEngine, FlushRequests {
   private requestFlush(segment: Segment, wanted: FlushLevel): void {
     if (this.closed || this.failure !== undefined || segment.retired || this.held.has(segment))
       return
-    const before = this.ready.get(segment)
-    if (before === undefined || RANK[before] < RANK[wanted]) this.ready.set(segment, wanted)
+    if (this.ready.get(segment) !== 'all') this.ready.set(segment, wanted)
     this.pump()
   }
 
@@ -287,10 +285,8 @@ class Flusher implements SegmentEngine, FlushRequests {
       if (!(await writer.writeBlock(limit))) break
       blocks++
     }
-    if (segment.retired) return
-    if (wanted === 'synced' || writer.unsyncedBytes >= BLOCKS_PER_SYNC * blockBytes) {
-      await writer.sync()
-    }
+    // Unsynced blocks of many segments would be written back in one burst, which stalls the WAL.
+    if (!segment.retired) await writer.sync()
   }
 
   private jobFailed(segment: Segment, error: unknown): void {
@@ -376,7 +372,7 @@ class Flusher implements SegmentEngine, FlushRequests {
       const ticksLeft = Math.max(1, (flushAgeMs - ageOf(segment)) / tickMs)
       share = Math.max(share, Math.ceil((i + 1) / ticksLeft))
     }
-    for (const segment of aging.slice(0, share)) this.requestFlush(segment, 'synced')
+    for (const segment of aging.slice(0, share)) this.requestFlush(segment, 'all')
   }
 }
 
