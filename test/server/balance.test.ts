@@ -213,3 +213,15 @@ clusterTest('an idle topic does not accumulate empty segments', async (cluster) 
   assert.equal(segments[0]?.segment, 1, 'the segment with the record stays')
   await cluster.writeFor(2000)
 })
+
+clusterTest('topics that are created concurrently start with even leaders', async (cluster) => {
+  await cluster.create(3)
+  const admin = cluster.client.admin()
+  const names = Array.from({ length: 90 }, (_, i) => `concurrent-${i}`)
+  await Promise.all(names.map((name) => admin.createTopic(name)))
+  const topics = await Promise.all(names.map((name) => admin.describeTopic(name)))
+  const leaders = topics.map(({ ranges }) => ranges[0]?.segments[0]?.replicas[0])
+  const led = cluster.brokers.map(({ nodeId }) => leaders.filter((one) => one === nodeId).length)
+  // Each of the three coordinators may be off by one.
+  assert.ok(Math.max(...led) - Math.min(...led) <= 3, led.join())
+})

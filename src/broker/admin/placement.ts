@@ -1,5 +1,6 @@
 // Initial replica placement for new ranges. The algorithm is in core/placement.
 
+import type { Placement } from '../../core/metadata/types.ts'
 import { placeSegment } from '../../core/placement/segment-placement.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { NodeRole } from '../../model/metadata.ts'
@@ -57,4 +58,30 @@ export function placeRanges(
     }
     return nodes
   })
+}
+
+/** Counts placements that are proposed but not committed, so that concurrent creations spread. */
+export class PendingPlacements {
+  private readonly loads = new Map<NodeId, NodeLoad>()
+
+  addTo(node: NodeId, { held, led }: NodeLoad): NodeLoad {
+    const pending = this.loads.get(node)
+    return { held: held + (pending?.held ?? 0), led: led + (pending?.led ?? 0) }
+  }
+
+  /** Counts the placements until their proposal settles. */
+  track<T>(placements: readonly Placement[], proposal: Promise<T>): Promise<T> {
+    this.count(placements, 1)
+    return proposal.finally(() => this.count(placements, -1))
+  }
+
+  private count(placements: readonly Placement[], change: number): void {
+    for (const { replicas } of placements) {
+      for (const [at, node] of replicas.entries()) {
+        const load = this.addTo(node, { held: change, led: at === 0 ? change : 0 })
+        if (load.held === 0) this.loads.delete(node)
+        else this.loads.set(node, load)
+      }
+    }
+  }
 }

@@ -18,7 +18,7 @@ import type { WallClocks } from '../common/wall-clocks.ts'
 import type { NodeLoad } from '../metadata/segment-load.ts'
 import type { MetadataLog, TopicRef } from '../metadata/types.ts'
 import type { CoordinatorClient } from '../range/types.ts'
-import { type Place, placeRanges, usablePlaces } from './placement.ts'
+import { PendingPlacements, type Place, placeRanges, usablePlaces } from './placement.ts'
 import { TopicList } from './topic-list.ts'
 
 export interface TopicServiceDeps {
@@ -47,6 +47,7 @@ export class TopicService {
   private readonly parts: TopicServiceDeps
   private readonly brokers: BrokerStatus
   private readonly sorted: TopicList
+  private readonly pending = new PendingPlacements()
   private nextProducerId = 0
   private producerIdsLeft = 0
   private allocating: Promise<void> | undefined
@@ -65,17 +66,19 @@ export class TopicService {
     const policy = this.policyOf(request.policy)
     const random = this.parts.ports.random.bytes(TOPIC_ID_RANDOM_BYTES)
     const topicId = newTopicId(request.name, random)
-    const result = await this.parts.metadata.propose({
+    const placement = this.placements(topicId, policy.ranges, policy)
+    const proposal = this.parts.metadata.propose({
       kind: 'CreateTopic',
       name: request.name,
       topicId,
       policy,
-      placement: this.placements(topicId, policy.ranges, policy),
+      placement,
       creationToken: request.creationToken,
       ifNotExists: request.ifNotExists,
       system,
       timeMs: this.parts.wallClocks.latest(),
     })
+    const result = await this.pending.track(placement, proposal)
     if (!result.ok) throw refused(result, request.ifNotExists ? OTHER_POLICY_HINT : undefined)
     return { topic: result.answer.topic, existing: result.answer.outcome === 'existing' }
   }
@@ -151,7 +154,7 @@ export class TopicService {
   }
 
   private placements(topicId: TopicId, ranges: number, policy: TopicPolicy): readonly Placement[] {
-    const load = (node: NodeId): NodeLoad => this.brokers.loadOf(node)
+    const load = (node: NodeId): NodeLoad => this.pending.addTo(node, this.brokers.loadOf(node))
     const places = this.fitPlaces(policy.minInsyncReplicas)
     const nodes = placeRanges(ranges, policy.replicationFactor, places, load, topicId)
     return nodes.map((chosen) => ({ replicas: chosen, token: '', stateDigest: '' }))
