@@ -118,7 +118,7 @@ export class Broker {
     this.control = parts.control(this.replicas)
     this.topics = new TopicService(options, parts, this.control)
     this.systemTopics = new SystemTopics(context, runtimes, this.topics)
-    this.groups = new GroupService(this.systemTopics, clock)
+    this.groups = new GroupService(this.systemTopics, parts.ports)
     this.offsets = new OffsetCoordinator({
       ...parts,
       systemTopics: this.systemTopics,

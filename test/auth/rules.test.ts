@@ -49,5 +49,5 @@ test('only calls without a resource work without a login', async () => {
       if (outcome !== 'AUTHENTICATION_REQUIRED') open.push(`${area}.${name}`)
     }
   }
-  assert.deepEqual(open, ['records.commit', 'records.setReadsPaused'])
+  assert.deepEqual(open, ['records.commit', 'records.setReadsPaused', 'records.observeFetch'])
 })

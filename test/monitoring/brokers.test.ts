@@ -7,6 +7,7 @@ import type { EastGuardClient } from '../../src/client/client.ts'
 import type { Metrics } from '../../src/ports/metrics.ts'
 import { brokerHost } from '../../src/sim/cluster/step.ts'
 import type { SimDisk } from '../../src/sim/ports/disk.ts'
+import { fetch } from '../../src/wire/native/fetch.ts'
 import { REQUIRED, SecuredCluster, topicGrant } from '../auth/support.ts'
 import { driven } from '../ports/support.ts'
 import { projectFile } from './prometheus.ts'
@@ -152,5 +153,78 @@ clusterTest(
     assert.deepEqual((await alerts(client)).slice(0, 2), critical)
     await assert.rejects(admin.createTopic('late', { timeoutMs: 20_000 }))
     assert.match(await machine(0).metrics.render(), /\{state="metadata_(read|proposal)"\} [1-9]/)
+    assert.match(await machine(0).metrics.render(), /\{state="election"\} 1\n/)
   },
 )
+
+clusterTest(
+  'a stalled drain logs its causes and ends once they are gone',
+  async (cluster, machine) => {
+    await Promise.all([0, 1, 2].map((index) => cluster.start(index, undefined)))
+    await cluster.pause(5000)
+    const client = cluster.client()
+    const admin = client.admin()
+    await admin.createTopic('orders', { policy: { replicationFactor: 3 } })
+    await produce(client, 1)
+    await cluster.broker(2).stop()
+    await admin.setBrokerRole(cluster.broker(1).nodeId, 'draining')
+    await cluster.pause(340_000)
+    assert.match(JSON.stringify(cluster.logs), /left on broker \d: \d+; broker \d was stopped/)
+    assert.match(await machine(0).metrics.render(), /\{state="drain"\} 1\n/)
+
+    await admin.setBrokerRole(cluster.broker(2).nodeId, 'removed')
+    await cluster.pause(10_000)
+    const tooFew = /min_insync_replicas 2, more than the remaining brokers \(1\)/
+    assert.match(JSON.stringify(await admin.listAlerts()), tooFew)
+    await admin.alterTopic('orders', { replicationFactor: 1, minInsyncReplicas: 1 })
+    await cluster.pause(30_000)
+    assert.deepEqual(await alerts(client), [])
+    await cluster.broker(1).stop()
+    let records = 0
+    for await (const _ of client.consumer({ topic: 'orders', stopAtEnd: true })) records++
+    assert.equal(records, 1)
+  },
+)
+
+clusterTest('a broker that waits for its seeds counts a time-out', async (cluster, machine) => {
+  const joining = cluster.start(1, undefined)
+  await cluster.pause(35_000)
+  assert.match(await machine(1).metrics.render(), /\{state="join"\} 1\n/)
+  await Promise.all([joining, cluster.start(0, undefined)])
+})
+
+clusterTest('an evicted group member is counted once', async (cluster, machine) => {
+  await cluster.start(0, undefined)
+  const client = cluster.client()
+  await client.admin().createTopic('orders')
+  const join = (instanceId: string) => {
+    const consumer = client.consumer({ group: 'billing', topic: 'orders', instanceId })
+    void consumer.run({ eachRecord: () => {} })
+    return consumer
+  }
+  const [silent, ...others] = ['a', 'b', 'c'].map(join)
+  await cluster.pause(5000)
+  await silent?.close({ leaveGroup: false })
+  await cluster.pause(10_000)
+  await Promise.all(others.map((consumer) => consumer.close()))
+  assert.match(await machine(0).metrics.render(), /\{state="group_session"\} 1\n/)
+})
+
+clusterTest('fetch latency excludes the wait for records', async (cluster, machine) => {
+  await cluster.start(0, undefined)
+  const { topicId } = await cluster.client().admin().createTopic('orders')
+  const connection = cluster.connection()
+  const fetchAt = (offset: number) => {
+    const partitions = [{ topicId, partition: 0, offset, maxBytes: 1000 }]
+    return connection.request(
+      fetch,
+      { partitions, maxWaitMs: 5000, minBytes: 1, maxBytes: 1000 },
+      9000,
+    )
+  }
+  assert.ok((await cluster.timed(() => fetchAt(0))) >= 5000)
+  await fetchAt(99)
+  const text = await machine(0).metrics.render()
+  assert.match(text, /request_duration_seconds_bucket\{request="fetch",le="1"\} 2\n/)
+  assert.match(text, /request_errors_total\{request="fetch"\} 1\n/)
+})

@@ -31,6 +31,7 @@ export class TopicTotals {
   private readonly unavailable = new IssueList('unavailable')
   private readonly underReplicated = new IssueList('under-replicated')
   private readonly held = new Map<NodeId, number>()
+  private readonly topicsByMinInsync: number[] = []
   private ranges = 0
   private segments = 0
   private livenessKey = ''
@@ -69,6 +70,11 @@ export class TopicTotals {
     return count
   }
 
+  /** The largest min_insync_replicas of any user topic as of the last read; -1 without topics. */
+  get minInsyncMax(): number {
+    return this.topicsByMinInsync.findLastIndex((topics) => topics > 0)
+  }
+
   private update(topicId: TopicId, living: Liveness, alerts: readonly RangeAlert[]): void {
     const topic = this.state.topics.get(topicId)
     const issues = topic === undefined ? [] : issuesOf(topic, living, alerts)
@@ -89,6 +95,8 @@ export class TopicTotals {
       this.held.set(node, count + sign * segmentsHeld([topic], node))
     }
     if (isSystemTopic(topic.name)) return
+    const { minInsyncReplicas: minInsync } = topic.policy
+    this.topicsByMinInsync[minInsync] = (this.topicsByMinInsync[minInsync] ?? 0) + sign
     this.ranges += sign * topic.active.length
     for (const { segments } of topic.ranges) this.segments += sign * segments.length
   }

@@ -45,7 +45,11 @@ export function startFetch(
   let fetch: Fetch
   return {
     result: new Promise((resolve) => {
-      fetch = new Fetch(clock, parts, limits, resolve)
+      fetch = new Fetch(clock, parts, limits, (partitions) => {
+        const hasError = partitions.some(({ error }) => error !== undefined)
+        records.observeFetch(clock.monotonic() - fetch.readStartMs, hasError)
+        resolve(partitions)
+      })
       fetch.start()
     }),
     resultBytesMax: maxBytes + batchBytes,

@@ -49,6 +49,8 @@ export interface RecordsApi {
   openReader(context: RequestContext, position: ReadPosition): PartitionReader | EastGuardError
   /** Back-pressure: while paused, no file read starts for this caller. */
   setReadsPaused(context: RequestContext, paused: boolean): void
+  /** Adds a fetch to the request metrics. `startFetch` calls it. */
+  observeFetch(readMs: number, hasError: boolean): void
   /** One result per query, in order. The queries share one decompression limit. */
   findOffsets(
     context: RequestContext,

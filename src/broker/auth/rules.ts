@@ -23,6 +23,7 @@ export const RECORD_RULES: Rules<RecordsApi> = {
   allocateProducerId: requires(() => []),
   openReader: openReaderRule,
   setReadsPaused: unrestricted,
+  observeFetch: unrestricted,
   findOffsets: findOffsetsRule,
 }
 

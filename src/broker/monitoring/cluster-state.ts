@@ -9,9 +9,17 @@ import type { BrokerOptions } from '../common/options.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { CoordinatorClient } from '../range/types.ts'
 
+interface Drain {
+  readonly broker: number
+  /** The shards and segments that the broker still holds. */
+  readonly remaining: number
+}
+
 export interface ClusterState extends DescribeClusterResponse {
-  /** Draining or removed brokers, with the number of shards and segments that they still hold. */
-  readonly drains: readonly { readonly broker: number; readonly remaining: number }[]
+  /** Draining or removed brokers. */
+  readonly drains: readonly Drain[]
+  /** A drain cannot finish if fewer brokers remain. */
+  readonly brokersNeeded: number
 }
 
 interface Dependencies {
@@ -36,6 +44,6 @@ export function clusterStateOf(deps: Dependencies): () => ClusterState {
         broker: nodeNumber,
         remaining: shards + totals.segmentsOn(nodeId),
       }))
-    return { ...cluster, drains }
+    return { ...cluster, drains, brokersNeeded: totals.minInsyncMax }
   }
 }

@@ -11,7 +11,7 @@ export function exportMetrics(metrics: Metrics, monitor: Monitor, showNames: boo
   const { byRequest } = monitor.requests
   metrics.family({
     name: 'eastguard_request_duration_seconds',
-    help: 'Time from accepting a request to its result; for produce, per batch',
+    help: 'Time from accepting a request to its result; produce per batch, fetch without the wait for records',
     type: 'histogram',
     read: () => [...byRequest].flatMap(([request, stats]) => stats.series(request)),
   })

@@ -53,7 +53,11 @@ class RequestStats {
 
 export class RequestMeter {
   readonly produce: RequestStats = new RequestStats()
-  readonly byRequest: Map<string, RequestStats> = new Map([['produce', this.produce]])
+  private readonly fetch = new RequestStats()
+  readonly byRequest: Map<string, RequestStats> = new Map([
+    ['produce', this.produce],
+    ['fetch', this.fetch],
+  ])
   private readonly clock: Clock
   private readonly traffic: TrafficMeter
   private readonly runtimes: TopicRuntimes
@@ -73,6 +77,10 @@ export class RequestMeter {
       records: {
         ...records,
         produce: this.timedProduce(records),
+        observeFetch: (readMs: number, hasError: boolean) => {
+          this.fetch.observe(readMs)
+          if (hasError) this.fetch.errors++
+        },
         findOffsets: this.timed('list_offsets', records.findOffsets.bind(records)),
       },
       topics: {

@@ -118,12 +118,18 @@ export function* clusterConditions(cluster: ClusterState): Generator<Condition> 
   }
   const obstacles: string[] = []
   for (const { nodeNumber, role, state, diskFull } of cluster.brokers) {
-    if (role !== 'member') continue
-    if (diskFull) obstacles.push(`the disk of broker ${nodeNumber} is full`)
+    if (role === 'removed') continue
+    if (role === 'member' && diskFull) obstacles.push(`the disk of broker ${nodeNumber} is full`)
     if (state !== 'dead' && state !== 'left') continue
     const message = `broker ${nodeNumber} ${state === 'left' ? 'was stopped' : 'is down'}`
     obstacles.push(message)
-    yield { name: 'BrokerDown', subject: String(nodeNumber), message }
+    if (role === 'member') yield { name: 'BrokerDown', subject: String(nodeNumber), message }
+  }
+  const members = cluster.brokers.filter(({ role }) => role === 'member').length
+  if (members < cluster.brokersNeeded) {
+    obstacles.push(
+      `a topic has min_insync_replicas ${cluster.brokersNeeded}, more than the remaining brokers (${members})`,
+    )
   }
   for (const { broker, remaining } of cluster.drains) {
     if (remaining === 0) continue

@@ -32,6 +32,8 @@ export interface FetchLimits {
 const NOTHING: readonly Entry[] = []
 
 export class Fetch implements Watcher {
+  /** When the latest read began. Earlier time was spent waiting for records. */
+  readStartMs = 0
   private readonly clock: Clock
   private readonly parts: readonly FetchPart[]
   private readonly limits: FetchLimits
@@ -85,6 +87,7 @@ export class Fetch implements Watcher {
     do {
       this.again = false
       this.release()
+      this.readStartMs = this.clock.monotonic()
       const read = await this.readAll()
       if (this.completed) return
       const last = this.limits.maxWaitMs === 0 || this.clock.monotonic() >= this.deadline

@@ -14,8 +14,9 @@ import { writeGroupMessage } from '../../model/group-membership-codec.ts'
 import { checkGroupName } from '../../model/group-name.ts'
 import type { GroupMember } from '../../model/offsets.ts'
 import { ASSIGNMENTS_TOPIC, groupPartition } from '../../model/system-topics.ts'
-import type { Clock } from '../../ports/clock.ts'
 import type { GroupsApi } from '../api/groups.ts'
+import type { BrokerPorts } from '../common/options.ts'
+import { timeoutCounter } from '../common/timeouts.ts'
 import type { SystemTopics } from '../system/system-topics.ts'
 
 type View<T> = (table: GroupTable, nextOffset: number) => T
@@ -26,13 +27,13 @@ export class GroupService {
     watch: (_context, request) => this.watch(request),
   }
   private readonly topics: SystemTopics
-  private readonly clock: Clock
+  private readonly ports: BrokerPorts
   /** Bounded by the listeners' limits on requests in flight. */
   private readonly watchers = new Map<string, Set<View<void>>>()
 
-  constructor(topics: SystemTopics, clock: Clock) {
+  constructor(topics: SystemTopics, ports: BrokerPorts) {
     this.topics = topics
-    this.clock = clock
+    this.ports = ports
   }
 
   /** The members whose session has not timed out. Rejects with NOT_LEADER on other brokers. */
@@ -47,7 +48,7 @@ export class GroupService {
         partitions.push(partition)
         owned.set(key, partitions)
       }
-      const nowMs = this.clock.wall()
+      const nowMs = this.ports.clock.wall()
       return [...state.members.values()]
         .filter(
           ({ heartbeatTimeMs, profile }) => nowMs - heartbeatTimeMs < profile.sessionTimeoutMs,
@@ -83,6 +84,8 @@ export class GroupService {
       const state = table.get(group)
       if (state === undefined || state.version === offset)
         for (const notify of this.watchers.get(group) ?? []) notify(table, nextOffset)
+      if (message.kind === 'evict')
+        this.reportEviction(group, offset, table.updateSince(group, offset - 1, nextOffset))
       return {
         offset,
         memberId: state?.senderOf(message)?.memberId ?? -1,
@@ -90,6 +93,16 @@ export class GroupService {
         silent: state?.silentSince(previousHeartbeat) ?? [],
       }
     })
+  }
+
+  /** Several members may evict the same peer; only the message that took effect is reported. */
+  private reportEviction(group: string, offset: number, update: GroupUpdate): void {
+    const change = 'changes' in update ? update.changes[0] : undefined
+    if (change?.offset !== offset || change.message.kind !== 'evict') return
+    for (const { memberId } of change.message.targets) {
+      timeoutCounter(this.ports.metrics)('group_session')
+      this.ports.log.warn('removed a member of a group: session timeout', { group, memberId })
+    }
   }
 
   private async watch({ group, version }: WatchRequest): Promise<GroupUpdate> {
@@ -113,7 +126,7 @@ export class GroupService {
       }
       const notify: View<void> = (table, nextOffset) =>
         finish(table.updateSince(group, version, nextOffset))
-      const timer = this.clock.after(WATCH_MS, () => finish({ changes: [] }))
+      const timer = this.ports.clock.after(WATCH_MS, () => finish({ changes: [] }))
       this.watchers.set(group, watchers.add(notify))
     })
   }

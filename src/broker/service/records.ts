@@ -24,6 +24,8 @@ export function recordsApi({ partitions, topics, store, reads }: Dependencies): 
     openReader: (context, { topicId, partition, offset }) =>
       partitions.cursor(topicId, partition, offset, context.reads),
     setReadsPaused: (context, paused) => reads.setPaused(context.reads, paused),
+    // RequestMeter replaces this for clients; the broker's own reads are not measured.
+    observeFetch: () => {},
     findOffsets(context, queries) {
       const search = partitions.timeSearch()
       return Promise.all(
