@@ -102,7 +102,9 @@ export function raised(
 }
 
 export function zeros(count: number): readonly number[] {
-  return Array.from<number>({ length: count }).fill(0)
+  const values: number[] = []
+  values.length = count
+  return values.fill(0)
 }
 
 /** Why a segment may not open on these replicas; undefined when it may. */

@@ -8,6 +8,7 @@
 //   policy    the 13 POSITIONAL_FIELDS in order; a choice is one byte, a number is an i64
 //   changes   u16 mask with bit i for field i, then the fields whose bit is set
 
+import { equalBytes } from '../../../base/bytes.ts'
 import { type ByteReader, type ByteWriter, readList, writeList } from '../../../base/cursor.ts'
 import { EastGuardError } from '../../../base/errors.ts'
 import { ACKS, RANGE_MODES, TIERS, type TopicPolicy } from '../../../model/policy.ts'
@@ -31,8 +32,19 @@ export function readChanges(r: ByteReader): Partial<TopicPolicy> {
   }
 }
 
+/** Consecutive topics usually have the same policy, which is then parsed once and shared. */
+let lastRead: { readonly bytes: Uint8Array; readonly policy: TopicPolicy } | undefined
+
 export function readPolicy(r: ByteReader): TopicPolicy {
-  return complete(readChanges(r))
+  const start = r.at
+  const end = start + (lastRead?.bytes.length ?? 0)
+  if (lastRead && end <= r.end && equalBytes(r.bytes.subarray(start, end), lastRead.bytes)) {
+    r.at = end
+    return lastRead.policy
+  }
+  const policy = Object.freeze(complete(readChanges(r)))
+  lastRead = { bytes: new Uint8Array(r.bytes.subarray(start, r.at)), policy }
+  return policy
 }
 
 function complete(policy: Partial<TopicPolicy>): TopicPolicy {
