@@ -1,4 +1,4 @@
-// npm run bench -- append|tiny|replicated|platform|overload|failover|elastic|groups|compaction|sharing|tail|catchup|metadata|sdk|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
+// npm run bench -- append|tiny|replicated|platform|overload|failover|elastic|groups|compaction|sharing|tail|catchup|metadata|creates|sdk|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
 // npm run bench -- peers [--help]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
@@ -9,7 +9,7 @@ import { compaction } from './cases/compaction.ts'
 import { elastic } from './cases/elastic.ts'
 import { failover } from './cases/failover.ts'
 import { groups } from './cases/groups.ts'
-import { metadata } from './cases/metadata.ts'
+import { creates, metadata } from './cases/metadata.ts'
 import { overload } from './cases/overload.ts'
 import { peers } from './cases/peers.ts'
 import { platform } from './cases/platform.ts'
@@ -38,6 +38,7 @@ const CASES: Readonly<
   tail,
   catchup,
   metadata,
+  creates,
   sdk,
   tls,
   walrus,
@@ -52,7 +53,7 @@ interface Options {
 }
 
 /** On one machine. */
-const BROKERS_MAX = 5
+const BROKERS_MAX = 9
 
 const program = new Command('bench')
   .addArgument(new Argument('<name>', 'the question').choices([...Object.keys(CASES), 'all']))
@@ -61,7 +62,7 @@ const program = new Command('bench')
   .addOption(
     new Option(
       '--brokers <n>',
-      'of how many brokers the cluster is, in tail, catchup, metadata, groups, tls, auth and failover',
+      'of how many brokers the cluster is, in tail, catchup, metadata, creates, groups, tls, auth and failover',
     )
       .default(1)
       .argParser(brokerCount),

@@ -15,7 +15,7 @@ import { latencies, type Result } from '../report.ts'
 import { type Measured, withBrokers } from '../workload.ts'
 
 const TOPICS = Number(process.env['BENCH_TOPICS'] ?? 10_000)
-const CALLERS = Number(process.env['BENCH_CALLERS'] ?? 64)
+const CALLERS = 64
 const SHARDS = 256
 const COMMAND_BYTES = 256
 const PROBE_SECONDS = 2
@@ -38,7 +38,7 @@ export async function metadata(dir: string, seconds: number, brokers: number): P
   ]
 }
 
-/** Only the first phase of `metadata`, for comparing cluster sizes. */
+/** The first phase of `metadata`, then again with CALLERS per broker, to compare cluster sizes. */
 export function creates(dir: string, _seconds: number, brokers: number): Promise<Result[]> {
   return withBrokers(
     dir,
@@ -46,7 +46,9 @@ export function creates(dir: string, _seconds: number, brokers: number): Promise
     async (measured) => {
       await using callers = callersOf(measured)
       await pause(SETTLE_MS)
-      return (await createAll(measured, callers)).map(({ result }) => result)
+      const fixed = await createAll(measured, callers, CALLERS, 0)
+      const scaled = await createAll(measured, callers, CALLERS * brokers, TOPICS)
+      return [...fixed, ...scaled].map(({ result }) => result)
     },
     [`--metadata-shards=${SHARDS}`],
   )
@@ -92,7 +94,12 @@ function callersOf({ brokers }: Measured): Callers {
 }
 
 /** Per-broker CPU covers the second half of the topics, because the first warms up the compiler. */
-async function createAll({ brokers }: Measured, { admin, where }: Callers): Promise<Finding[]> {
+async function createAll(
+  { brokers }: Measured,
+  { admin, where }: Callers,
+  callers: number,
+  firstTopic: number,
+): Promise<Finding[]> {
   const pids = brokers.map(({ child }) => child.pid)
   const cpuMs = (): number[] => pids.map((pid) => processorUse(pid).seconds * 1000)
   const since = (start: number[]): number[] => cpuMs().map((ms, i) => ms - (start[i] ?? 0))
@@ -100,13 +107,17 @@ async function createAll({ brokers }: Measured, { admin, where }: Callers): Prom
   const cold = cpuMs()
   let warm = cold
   const starvedBefore = pids.map(starvedSeconds)
-  const created = await load(TOPICS, (i) => {
-    if (i === TOPICS - warmCount) warm = cpuMs()
-    return admin(i).createTopic(nameOf(i), { policy: POLICY })
-  })
+  const created = await load(
+    TOPICS,
+    (i) => {
+      if (i === TOPICS - warmCount) warm = cpuMs()
+      return admin(i).createTopic(nameOf(firstTopic + i), { policy: POLICY })
+    },
+    callers,
+  )
   const perCreate = since(warm).map((ms) => (ms * 1000) / warmCount)
   const starved = pids.map((pid, i) => starvedSeconds(pid) - (starvedBefore[i] ?? 0))
-  const what = `create ${TOPICS.toLocaleString('en')} topics, ${CALLERS} callers, ${where}`
+  const what = `create ${TOPICS.toLocaleString('en')} topics, ${callers} callers, ${where}`
   return [
     { result: rate(what, 'creates/s', created), changes: true },
     figure(`processor for a create, ${where} together`, 'ms', sum(since(cold)) / TOPICS),
@@ -130,7 +141,7 @@ async function measure(measured: Measured, seconds: number): Promise<Measures> {
   const { admin, where } = clients
   const empty = await atRest(measured)
   const resident = Math.max(...pids.map(residentBytes))
-  const created = await createAll(measured, clients)
+  const created = await createAll(measured, clients, CALLERS, 0)
   const described = await loadFor(seconds, (i) => admin(i).describeTopic(nameOf(spread(i))))
   await pause(SETTLE_MS)
   const idle = pids.map(processorUse)
@@ -173,18 +184,23 @@ interface Loaded {
   readonly errors: number
 }
 
-function load(count: number, call: (i: number) => Promise<unknown>): Promise<Loaded> {
-  return closedLoop((i) => i < count, call)
+function load(
+  count: number,
+  call: (i: number) => Promise<unknown>,
+  callers = CALLERS,
+): Promise<Loaded> {
+  return closedLoop((i) => i < count, call, callers)
 }
 
 function loadFor(seconds: number, call: (i: number) => Promise<unknown>): Promise<Loaded> {
   const endMs = performance.now() + seconds * 1000
-  return closedLoop(() => performance.now() < endMs, call)
+  return closedLoop(() => performance.now() < endMs, call, CALLERS)
 }
 
 async function closedLoop(
   goesOn: (i: number) => boolean,
   call: (i: number) => Promise<unknown>,
+  callers: number,
 ): Promise<Loaded> {
   const latency = build({
     lowestDiscernibleValue: 1,
@@ -205,7 +221,7 @@ async function closedLoop(
     }
   }
   const began = performance.now()
-  await Promise.all(Array.from({ length: CALLERS }, caller))
+  await Promise.all(Array.from({ length: callers }, caller))
   const perSecond = latency.totalCount / ((performance.now() - began) / 1000)
   return { perSecond, latency, errors }
 }
