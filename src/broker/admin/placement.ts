@@ -64,9 +64,10 @@ export function placeRanges(
 export class PendingPlacements {
   private readonly loads = new Map<NodeId, NodeLoad>()
 
-  addTo(node: NodeId, { held, led }: NodeLoad): NodeLoad {
+  /** Each pending range counts `weight` times. */
+  addTo(node: NodeId, { held, led }: NodeLoad, weight: number = 1): NodeLoad {
     const pending = this.loads.get(node)
-    return { held: held + (pending?.held ?? 0), led: led + (pending?.led ?? 0) }
+    return { held: held + weight * (pending?.held ?? 0), led: led + weight * (pending?.led ?? 0) }
   }
 
   /** Counts the placements until their proposal settles. */

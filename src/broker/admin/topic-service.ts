@@ -154,8 +154,11 @@ export class TopicService {
   }
 
   private placements(topicId: TopicId, ranges: number, policy: TopicPolicy): readonly Placement[] {
-    const load = (node: NodeId): NodeLoad => this.pending.addTo(node, this.brokers.loadOf(node))
     const places = this.fitPlaces(policy.minInsyncReplicas)
+    // Every broker sees the same loads and may be making the same choice, so a pending range counts
+    // once per broker.
+    const load = (node: NodeId): NodeLoad =>
+      this.pending.addTo(node, this.brokers.loadOf(node), places.length)
     const nodes = placeRanges(ranges, policy.replicationFactor, places, load, topicId)
     return nodes.map((chosen) => ({ replicas: chosen, token: '', stateDigest: '' }))
   }

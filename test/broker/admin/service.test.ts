@@ -70,7 +70,8 @@ function cluster({ others, minInsync, unfit = [] }: Cluster) {
     isStopping: (node: NodeId) => unfit.includes(node),
     diskFull: () => false,
   }
-  return { metadata, topics: new TopicService(options, parts, brokers) }
+  const service = () => new TopicService(options, parts, brokers)
+  return { metadata, load, service, topics: service() }
 }
 
 let names = 0
@@ -173,4 +174,23 @@ test('added partitions have replicas of their own', async () => {
   const { topicId, policy } = await create(topics)
   const { active } = await topics.addPartitions({ topicId }, policy.partitions + 1)
   assert.equal(active[1]?.segments[0]?.replicas.length, 3)
+})
+
+test('concurrent creations through several brokers do not overload the least loaded one', async (t) => {
+  const unfit = [THIRD]
+  const { metadata, load, service, topics } = cluster({ others: THREE, unfit })
+  const policy = { replicationFactor: 1 }
+  for (let i = 0; i < 12; i++) await create(topics, policy)
+  unfit.pop()
+  const propose = metadata.propose.bind(metadata)
+  const later: typeof propose = (command) => Promise.resolve().then(() => propose(command))
+  t.mock.method(metadata, 'propose', later)
+  const proposers = Array.from({ length: 3 }, service)
+  await Promise.all(
+    proposers.flatMap((one) => Array.from({ length: 5 }, () => create(one, policy))),
+  )
+  assert.deepEqual(
+    [OWN, SECOND, THIRD].map((node) => load.of(node).led),
+    [9, 9, 9],
+  )
 })
