@@ -14,7 +14,8 @@ import type { PartitionBytes, ResizeRequest } from '../../model/resize.ts'
 import type { Forceable } from '../../model/segment-ends.ts'
 import type { SegmentKey } from '../../model/segment-key.ts'
 import { shardOfTopic } from '../../model/shards.ts'
-import type { PeerMessage } from '../../wire/peer/types.ts'
+import type { SegmentMessage } from '../../wire/peer/segments.ts'
+import { isHeartbeatMessage, type PeerMessage } from '../../wire/peer/types.ts'
 import { Coordinator } from '../coordinator/coordinator.ts'
 import type { ControlOptions, RangeAlert } from '../coordinator/types.ts'
 import type { NodeLoad } from '../metadata/segment-load.ts'
@@ -105,11 +106,11 @@ export class ControlPlane implements CoordinatorClient {
   receive(from: NodeId, messages: readonly PeerMessage[]): void {
     for (const message of messages) {
       if (this.stopped) return
-      if (!('shard' in message)) this.dispatch(from, message)
+      if (!('shard' in message || isHeartbeatMessage(message))) this.dispatch(from, message)
     }
   }
 
-  private dispatch(from: NodeId, message: Exclude<PeerMessage, { readonly shard: number }>): void {
+  private dispatch(from: NodeId, message: SegmentMessage): void {
     switch (message.kind) {
       case 'lease-answer':
         return this.leases.onResponse(message)

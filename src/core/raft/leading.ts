@@ -47,6 +47,9 @@ export interface RaftLeaderHost {
   stepDown(): void
 }
 
+/** Takes a periodic heartbeat in place of the outbox, so that the driver can coalesce it. */
+export type HeartbeatSink = (to: NodeId, commit: number, round: number) => void
+
 interface PendingRead {
   readonly id: string
   readonly index: number
@@ -146,7 +149,7 @@ export class RaftLeader {
 
   // Time.
 
-  tick(graceMs: number): void {
+  tick(graceMs: number, sink?: HeartbeatSink): void {
     const { now, options } = this.host
     const { electionTimeoutMs, heartbeatMs } = options
     if (this.transfer !== undefined && now >= this.transfer.due) this.transfer = undefined
@@ -156,23 +159,24 @@ export class RaftLeader {
     }
     if (now < this.heartbeatDue) return
     this.heartbeatDue = now + heartbeatMs
-    this.beginRound()
+    this.beginRound(sink)
   }
 
   get nextTick(): number {
     return this.heartbeatDue
   }
 
-  private beginRound(): void {
+  private beginRound(sink?: HeartbeatSink): void {
     const { options, term, commit, now } = this.host
     this.rounds.push([++this.round, now])
     for (const [to, progress] of this.peers) {
       // Cap the commit index at `match`, above which the follower's log may be missing or differ.
       const known = Math.min(commit, progress.match)
       const { round } = this
-      this.host.send({ kind: 'heartbeat', from: options.id, to, term, commit: known, round })
+      if (sink !== undefined) sink(to, known, round)
+      else this.host.send({ kind: 'heartbeat', from: options.id, to, term, commit: known, round })
     }
-    this.roundAnswered()
+    if (this.reads.length > 0 || this.isSoleVoter()) this.roundAnswered()
   }
 
   private isSoleVoter(): boolean {
@@ -191,6 +195,7 @@ export class RaftLeader {
       voter === options.id ? this.round : (this.peers.get(voter)?.round ?? 0),
     )
     while ((this.rounds[1]?.[0] ?? Number.POSITIVE_INFINITY) <= answered) this.rounds.shift()
+    if (this.reads.length === 0) return
     this.answerReads()
     if (answered === this.round && this.reads.some(({ round }) => round > answered)) {
       this.beginRound()
@@ -258,6 +263,17 @@ export class RaftLeader {
     this.roundAnswered()
     this.replicateTo(from, progress)
     this.transferWhenReady()
+  }
+
+  /** Handles a heartbeat response of this term if it can cause no effect. Returns whether it did. */
+  tryHeartbeatAck(from: NodeId, round: number, now: number): boolean {
+    const progress = this.peers.get(from)
+    if (progress?.state !== 'replicate' || progress.match < this.host.log.lastIndex) return false
+    if (this.reads.length > 0 || this.transfer !== undefined) return false
+    progress.answeredAt = now
+    progress.onRoundAnswered(round)
+    if (this.rounds.length > 1) this.roundAnswered()
+    return true
   }
 
   onSnapshotAnswer({ from, index, offset, round }: SnapshotAnswer): void {

@@ -19,8 +19,16 @@ function quorum(members: Members): number {
 
 /** The greatest value that a quorum of the voters has reached. */
 export function quorumValue(members: Members, valueOf: (voter: NodeId) => number): number {
-  const values = members.voters.map(valueOf).sort((a, b) => b - a)
-  return values[quorum(members) - 1] ?? 0
+  const values = members.voters.map(valueOf)
+  // With a handful of voters, counting is much faster than sorting.
+  let best = 0
+  for (const value of values) {
+    if (value <= best) continue
+    let reached = 0
+    for (const other of values) if (other >= value) reached++
+    if (reached >= quorum(members)) best = value
+  }
+  return best
 }
 
 export function hasQuorum(members: Members, holds: (voter: NodeId) => boolean): boolean {

@@ -31,10 +31,11 @@ import type {
   VoteAnswer,
   VoteRequest,
 } from '../../model/raft.ts'
-import { RaftLeader, type RaftLeaderHost } from './leading.ts'
+import { type HeartbeatSink, RaftLeader, type RaftLeaderHost } from './leading.ts'
 import { RaftLog } from './log.ts'
 import { hasQuorum, isVoter } from './members.ts'
 import { RaftOutbox } from './outbox.ts'
+import { addPart, type PartialSnapshot } from './partial-snapshot.ts'
 import type {
   Effects,
   MembersChange,
@@ -50,13 +51,6 @@ import type {
  * without delaying fail-over.
  */
 const ELECTION_SPREAD = 0.5
-
-interface PartialSnapshot {
-  readonly index: number
-  readonly term: number
-  readonly parts: Uint8Array[]
-  bytes: number
-}
 
 export class Raft implements RaftLeaderHost {
   readonly options: RaftOptions
@@ -128,9 +122,9 @@ export class Raft implements RaftLeaderHost {
   // Events.
 
   /** `graceMs` postpones elections and stepping down. It does not extend the lease. */
-  tick(now: number, graceMs: number = 0): void {
+  tick(now: number, graceMs: number = 0, sink?: HeartbeatSink): void {
     this.now = now
-    if (this.leading !== undefined) this.leading.tick(graceMs)
+    if (this.leading !== undefined) this.leading.tick(graceMs, sink)
     else if (now >= this.electionDue + graceMs) {
       if (this.mayLead()) this.campaign('pre-candidate', false)
       else {
@@ -168,6 +162,16 @@ export class Raft implements RaftLeaderHost {
         }
         return
     }
+  }
+
+  /** Accepts a heartbeat that only restarts the election timer. The caller sends the response. */
+  tryHeartbeat(from: NodeId, term: number, commit: number, now: number): boolean {
+    if (this.role !== 'follower' || term !== this.term || commit > this.commit) return false
+    if (from !== this.leader) return false
+    this.now = now
+    this.heardAt = now
+    this.resetElectionTimer()
+    return true
   }
 
   /** The index that the command has if it commits in this term. */
@@ -436,22 +440,15 @@ export class Raft implements RaftLeaderHost {
   }
 
   private onSnapshotPart(part: SnapshotPart): void {
-    const { from, index, snapshotTerm, totalBytes, offset, bytes, round } = part
+    const { from, index, snapshotTerm, totalBytes, round } = part
     // If the log matches the snapshot, keep it: later entries may have been acknowledged.
     if (this.log.term(index) === snapshotTerm) this.commitTo(index)
     if (index <= this.commit) {
       const match = this.commit
       return this.answerAfterSync(from, round, { ok: true, match })
     }
-    let { incoming } = this
-    if (incoming?.index !== index || incoming.term !== snapshotTerm || offset === 0) {
-      incoming = { index, term: snapshotTerm, parts: [], bytes: 0 }
-      this.incoming = incoming
-    }
-    if (offset === incoming.bytes) {
-      incoming.parts.push(bytes)
-      incoming.bytes += bytes.length
-    }
+    const incoming = addPart(this.incoming, part)
+    this.incoming = incoming
     if (incoming.bytes < totalBytes) {
       this.outbox.send({
         kind: 'snapshot-answer',

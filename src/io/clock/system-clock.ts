@@ -11,6 +11,8 @@ import type { Clock, Timer } from '../../ports/clock.ts'
 
 /** The longest delay that setTimeout accepts. Longer waits use several timers. */
 const TIMEOUT_MS_MAX = 0x7fff_ffff
+/** Longer waits get an extra millisecond, which is cheaper than waking twice. */
+const PADDED_FROM_MS = 40
 
 class SystemTimer implements Timer {
   private readonly due: number
@@ -26,7 +28,10 @@ class SystemTimer implements Timer {
   }
 
   private arm(ms: number): NodeJS.Timeout {
-    const wait = Math.min(Math.max(0, Math.ceil(ms)), TIMEOUT_MS_MAX)
+    const wait = Math.min(
+      Math.max(0, Math.ceil(ms >= PADDED_FROM_MS ? ms + 1 : ms)),
+      TIMEOUT_MS_MAX,
+    )
     const timeout = setTimeout(fire, wait, this)
     return this.keepAlive ? timeout : timeout.unref()
   }

@@ -31,7 +31,7 @@ export function openControl(
       count: shards.count,
       leads: (shard) => (metadata.deferred.has(shard) ? undefined : shards.leads(shard)),
       holdsLease: (shard) => shards.holdsLease(shard),
-      isElecting: () => true,
+      isElecting: () => shards.isElecting,
       copyOf: (shard) => shards.copyOf(shard),
       leaderOf: (shard) => shards.leaderOf(shard),
     },

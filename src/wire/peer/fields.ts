@@ -17,7 +17,11 @@ const GROUP = 128
 
 export function writeNumber(w: ByteWriter, value: number): void {
   if (!Number.isSafeInteger(value) || value < 0) assert(false, `${value} is a whole number`)
-  let unit = 1
+  if (value < GROUP) {
+    w.u8(value)
+    return
+  }
+  let unit = GROUP
   while (value / unit >= GROUP) unit *= GROUP
   for (; unit > 1; unit /= GROUP) w.u8(GROUP | (Math.floor(value / unit) % GROUP))
   w.u8(value % GROUP)

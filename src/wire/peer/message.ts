@@ -11,7 +11,7 @@
 //   7 feed-snapshot    number index │ number term │ members │ part
 //   8 feed-end         optional leader
 //
-// Kinds from 9 up have no shard field; see segment-codec.ts.
+// Kinds from 9 up have no shard field; see segment-codec.ts and, for the last two, heartbeats.ts.
 //
 // Bodies are self-delimiting. A new message needs a new kind and a higher PEER_VERSION.
 
@@ -32,9 +32,15 @@ import {
   writeOptional,
   writePart,
 } from './fields.ts'
+import { readHeartbeats, writeHeartbeats } from './heartbeats.ts'
 import { readRaft, writeRaft } from './raft.ts'
 import { readSegmentMessage, SEGMENT_KINDS, writeSegmentMessage } from './segment-codec.ts'
-import type { FeedRequest, PeerMessage, ShardMessage } from './types.ts'
+import {
+  type FeedRequest,
+  isHeartbeatMessage,
+  type PeerMessage,
+  type ShardMessage,
+} from './types.ts'
 
 const SHARD_KINDS = [
   'raft',
@@ -47,11 +53,17 @@ const SHARD_KINDS = [
   'feed-snapshot',
   'feed-end',
 ] as const satisfies readonly ShardMessage['kind'][]
-const KINDS: readonly PeerMessage['kind'][] = [...SHARD_KINDS, ...SEGMENT_KINDS]
+const KINDS: readonly PeerMessage['kind'][] = [
+  ...SHARD_KINDS,
+  ...SEGMENT_KINDS,
+  'heartbeats',
+  'heartbeat-acks',
+]
 
 export function writeMessage(w: ByteWriter, message: PeerMessage): void {
   writeChoice(w, KINDS, message.kind)
   if ('shard' in message) writeShardMessage(w, message)
+  else if (isHeartbeatMessage(message)) writeHeartbeats(w, message)
   else writeSegmentMessage(w, message)
 }
 
@@ -103,6 +115,7 @@ function writeShardMessage(w: ByteWriter, message: ShardMessage): void {
 /** Snapshot bytes in the result share memory with the input. */
 export function readMessage(r: ByteReader, from: NodeId, to: NodeId): PeerMessage {
   const kind = readChoice(r, KINDS)
+  if (kind === 'heartbeats' || kind === 'heartbeat-acks') return readHeartbeats(r, kind)
   return isOfShard(kind) ? readShardMessage(r, kind, from, to) : readSegmentMessage(r, kind)
 }
 

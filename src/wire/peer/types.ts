@@ -97,4 +97,22 @@ export type ShardMessage =
   | FeedSnapshot
   | FeedEnd
 
-export type PeerMessage = ShardMessage | SegmentMessage
+export interface ShardRound extends OfShard {
+  readonly term: number
+  readonly round: number
+}
+
+export interface ShardHeartbeat extends ShardRound {
+  readonly commit: number
+}
+
+/** The Raft heartbeats of many shards, or successful responses to them. */
+export type HeartbeatMessage =
+  | { readonly kind: 'heartbeats'; readonly shards: readonly ShardHeartbeat[] }
+  | { readonly kind: 'heartbeat-acks'; readonly shards: readonly ShardRound[] }
+
+export function isHeartbeatMessage(message: PeerMessage): message is HeartbeatMessage {
+  return message.kind === 'heartbeats' || message.kind === 'heartbeat-acks'
+}
+
+export type PeerMessage = ShardMessage | HeartbeatMessage | SegmentMessage

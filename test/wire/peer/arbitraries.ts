@@ -293,4 +293,12 @@ const SEGMENT: {
 export const peerMessage: fc.Arbitrary<PeerMessage> = fc.oneof<fc.Arbitrary<PeerMessage>[]>(
   ...Object.values(SHARD),
   ...Object.values(SEGMENT),
+  fc.record({
+    kind: fc.constant('heartbeats'),
+    shards: fc.array(fc.record({ shard, term: whole, round: whole, commit: whole }), few),
+  }),
+  fc.record({
+    kind: fc.constant('heartbeat-acks'),
+    shards: fc.array(fc.record({ shard, term: whole, round: whole }), few),
+  }),
 )

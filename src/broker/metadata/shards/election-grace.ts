@@ -13,12 +13,14 @@ const ELECTION_TIMEOUTS_MAX = 2
 
 export class ElectionGrace {
   private readonly lateMs = new RecentPeak(WINDOW_MS)
-  private tickedMs: number | undefined
 
-  /** Returns the grace period. Ticks must be scheduled at least once per heartbeat interval. */
-  onTick(nowMs: number, { heartbeatMs, electionTimeoutMs }: ShardsOptions): number {
-    const lateMs = nowMs - (this.tickedMs ?? nowMs) - heartbeatMs
-    this.tickedMs = nowMs
+  /** Returns the grace period. A tick may be overdue by half a heartbeat without causing one. */
+  onTick(
+    nowMs: number,
+    overdueMs: number,
+    { heartbeatMs, electionTimeoutMs }: ShardsOptions,
+  ): number {
+    const lateMs = overdueMs - heartbeatMs / 2
     const peakMs = this.lateMs.record(lateMs < LATE_MS_MIN ? 0 : lateMs, nowMs)
     return Math.min(LATE_FACTOR * peakMs, ELECTION_TIMEOUTS_MAX * electionTimeoutMs)
   }

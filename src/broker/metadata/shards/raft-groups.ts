@@ -3,7 +3,7 @@
 //   messages, proposals, reads ─> Raft ─> RaftScheduler ─> journal, peers
 //                                           └─> committed entries ─> state machine ─> FeedSource
 
-import { isMember, isVoter } from '../../../core/raft/members.ts'
+import { isVoter } from '../../../core/raft/members.ts'
 import { raftStatus } from '../../../core/raft/status.ts'
 import type { Effects, MembersChange, RaftOptions } from '../../../core/raft/types.ts'
 import { type NodeId, nodeId } from '../../../model/ids.ts'
@@ -11,6 +11,7 @@ import type { Entry, Members, Message, Refusal } from '../../../model/raft.ts'
 import type { RaftStatus } from '../../../model/raft-status.ts'
 import type { FeedRequest, Propose } from '../../../wire/peer/types.ts'
 import { Checkpoints } from './checkpoints.ts'
+import { CoalescedHeartbeats } from './coalesced-heartbeats.ts'
 import { ElectionGrace } from './election-grace.ts'
 import { FeedSource } from './feed-source.ts'
 import {
@@ -48,6 +49,9 @@ export interface RaftGroupsHost {
 
 export class RaftGroups {
   readonly scheduler: RaftScheduler
+  readonly heartbeats: CoalescedHeartbeats
+  /** Whether the last tick found a shard without a leader, or close to an election. */
+  isElecting = true
   private readonly options: ShardsOptions
   private readonly invalidMessages: InvalidMessageReporter
   private readonly host: RaftGroupsHost
@@ -70,6 +74,13 @@ export class RaftGroups {
       send: (to, messages) => options.send(to, messages),
       onEffects: (replica, effects) => this.applyEffects(replica, effects),
       failed: (error) => host.failed(error),
+    })
+    this.heartbeats = new CoalescedHeartbeats({
+      nodeId: options.nodeId,
+      shards: options.shards,
+      replicas: this.replicas,
+      send: (to, message) => this.scheduler.send(to, message),
+      deliver: (shard, message) => this.raftMessage(shard, message),
     })
     this.feedSource = new FeedSource(this.scheduler)
     this.checkpoints = new Checkpoints({
@@ -127,8 +138,7 @@ export class RaftGroups {
   }
 
   isMember(shard: number): boolean {
-    const raft = this.replicas.get(shard)?.raft
-    return raft !== undefined && isMember(raft.members, this.options.nodeId)
+    return this.replicas.get(shard)?.isMember === true
   }
 
   /**
@@ -136,7 +146,8 @@ export class RaftGroups {
    * removed while offline never learns of its removal through Raft.
    */
   isActiveMember(shard: number): boolean {
-    return this.isMember(shard) && this.replicas.get(shard)?.raft.leader !== undefined
+    const replica = this.replicas.get(shard)
+    return replica?.raft.leader !== undefined && replica.isMember
   }
 
   /** Undefined: this broker has never been a member. */
@@ -176,19 +187,26 @@ export class RaftGroups {
     return log.slice(Math.max(from, log.firstIndex), commit, Number.POSITIVE_INFINITY)
   }
 
-  tick(): void {
+  tick(lateMs: number): void {
     const { now } = this
     // Align the heartbeats of all led shards, so that each peer gets one frame.
     const beat = Math.floor(now / this.options.heartbeatMs + BEAT_EARLY)
     const leadersToo = beat !== this.beat
     this.beat = beat
-    const graceMs = this.electionGrace.onTick(now, this.options)
+    const graceMs = this.electionGrace.onTick(now, lateMs, this.options)
+    const soon = now + 2 * this.options.heartbeatMs
+    this.isElecting = false
     for (const replica of this.replicas.values()) {
-      if (replica.isWaitingForSpace || replica.raft.nextTick > now) continue
-      if (!leadersToo && replica.raft.role === 'leader') continue
-      replica.raft.tick(now, graceMs)
-      this.scheduler.mark(replica)
+      const { leader, role, nextTick } = replica.raft
+      if (leader === undefined || (role !== 'leader' && nextTick < soon)) {
+        this.isElecting ||= replica.isMember
+      }
+      if (replica.isWaitingForSpace || nextTick > now) continue
+      if (!leadersToo && role === 'leader') continue
+      this.heartbeats.tick(replica, now, graceMs)
+      if (replica.raft.hasWork) this.scheduler.mark(replica)
     }
+    this.heartbeats.flush()
     this.checkpoints.tick()
   }
 

@@ -9,6 +9,7 @@
 // Entries after the snapshot are appended to the journal again.
 
 import { EMPTY } from '../../../base/bytes.ts'
+import { isMember } from '../../../core/raft/members.ts'
 import { Raft } from '../../../core/raft/raft.ts'
 import type { Effects, RaftOptions } from '../../../core/raft/types.ts'
 import type { Entry, Members, Snapshot } from '../../../model/raft.ts'
@@ -43,6 +44,8 @@ export class RaftReplica {
   private readonly host: ReplicaHost
   private readonly journal: Journal
   private closing = false
+  private checkedMembers: Members | undefined
+  private wasMember = false
   private foundedBy: Members | undefined
   /** Serialises snapshot writes, so that an older one cannot overwrite a newer one. */
   private saving: Promise<unknown> = Promise.resolve()
@@ -63,6 +66,16 @@ export class RaftReplica {
     if (found === undefined) this.foundedBy = founder
     const members = this.foundedBy ?? restored.members
     this.raft = new Raft(options, { ...restored, members }, now)
+  }
+
+  /** Whether the log lists this broker as a member. Cached, because every tick asks. */
+  get isMember(): boolean {
+    const { members, id } = this.raft
+    if (members !== this.checkedMembers) {
+      this.checkedMembers = members
+      this.wasMember = isMember(members, id)
+    }
+    return this.wasMember
   }
 
   /** Returns whether a journal sync is needed, or a promise when installing a snapshot. */

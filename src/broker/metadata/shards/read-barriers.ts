@@ -45,6 +45,10 @@ export class ReadBarriers {
     this.last = host.asked
   }
 
+  get size(): number {
+    return this.reads.size
+  }
+
   /** Rejects with METADATA_UNAVAILABLE on timeout. */
   readBarrier(shard: number): Promise<void> {
     return new Promise((resolve, reject) => {

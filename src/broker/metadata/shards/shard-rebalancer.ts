@@ -8,6 +8,7 @@
 import type { NodeRecord } from '../../../core/metadata/types.ts'
 import { type ShardStep, shardSteps } from '../../../core/placement/shard-step.ts'
 import type { NodeId } from '../../../model/ids.ts'
+import type { Members } from '../../../model/raft.ts'
 import { type RingNode, shardPlan } from '../../../model/ring.ts'
 import { CLUSTER_SHARD } from '../../../model/shards.ts'
 import type { Clock, Timer } from '../../../ports/clock.ts'
@@ -67,6 +68,8 @@ export class ShardRebalancer {
   /** Whether the broker registry has passed a read barrier since start-up. */
   private registryLoaded: 'no' | 'asks' | 'yes' = 'no'
   private planned: readonly (readonly NodeId[])[] = []
+  /** Memberships known to match their plan, which spares ticks the comparison. */
+  private readonly placed = new WeakMap<Members, readonly NodeId[]>()
   private plannedOf = ''
   /** Steps left until the next tick. */
   private budget = 0
@@ -195,9 +198,15 @@ export class ShardRebalancer {
     const { shards, nodeId, copies } = this.options
     const view = shards.view(shard)
     if (view?.role !== 'leader' || !view.settled || wanted.length === 0) return undefined
+    const { members } = view
+    if (this.placed.get(members) === wanted) return undefined
+    const exact = members.learners.length === 0 && members.voters.length === wanted.length
+    if (exact && wanted[0] === nodeId && wanted.every((node) => members.voters.includes(node))) {
+      this.placed.set(members, wanted)
+    }
     const nodes = this.options.nodes()
     const steps = shardSteps({
-      members: view.members,
+      members,
       self: nodeId,
       wanted,
       copies,

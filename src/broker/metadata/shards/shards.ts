@@ -18,7 +18,6 @@ import type { MembersChange } from '../../../core/raft/types.ts'
 import type { NodeId, TopicId } from '../../../model/ids.ts'
 import type { Entry, Refusal } from '../../../model/raft.ts'
 import type { RaftStatus } from '../../../model/raft-status.ts'
-import type { Timer } from '../../../ports/clock.ts'
 import type {
   PeerMessage,
   Propose,
@@ -26,8 +25,8 @@ import type {
   ShardLeader,
   ShardMessage,
 } from '../../../wire/peer/types.ts'
-import { afterPendingIo } from '../../common/after-pending-io.ts'
-import { msUntilAlignedTick } from '../../common/aligned-tick.ts'
+import { isHeartbeatMessage } from '../../../wire/peer/types.ts'
+import { AdaptiveTicker } from '../../common/adaptive-ticker.ts'
 import { timeoutCounter } from '../../common/timeouts.ts'
 import { FeedFollower } from './feed-follower.ts'
 import { LeaderCache } from './leader-cache.ts'
@@ -58,7 +57,7 @@ export class Shards {
   private readonly proposer: string
   private readonly leaderless: LeaderlessMonitor
   private readonly invalidMessages: InvalidMessageReporter
-  private ticker: Timer | undefined
+  private readonly ticker: AdaptiveTicker
   private asked = 0
   private changes = 0
   private closing = false
@@ -71,6 +70,12 @@ export class Shards {
   ) {
     this.options = options
     const { clock, random } = options.ports
+    this.ticker = new AdaptiveTicker({
+      clock,
+      busyMs: options.heartbeatMs / TICKS_PER_HEARTBEAT,
+      idleMs: options.heartbeatMs,
+      tick: (lateMs) => this.tick(lateMs),
+    })
     this.proposer = toHex(random.bytes(8))
     this.leaders = new LeaderCache(options.shards, (shard) => this.leaderChanged(shard))
     this.invalidMessages = new InvalidMessageReporter(options.ports)
@@ -119,8 +124,8 @@ export class Shards {
     this.groups.restore()
     this.leaderless = this.registerMetrics()
     // Lets a sole voter become leader immediately.
-    this.groups.tick()
-    this.tick()
+    this.groups.tick(0)
+    this.ticker.wake()
   }
 
   private registerMetrics(): LeaderlessMonitor {
@@ -150,13 +155,22 @@ export class Shards {
       'Metadata proposals in flight',
       () => this.proposals.size,
     )
-    return new LeaderlessMonitor(log, withoutLeader, () => timeoutCounter(metrics)('election'))
+    return new LeaderlessMonitor(
+      log,
+      () => (this.groups.isElecting ? withoutLeader() : 0),
+      () => timeoutCounter(metrics)('election'),
+    )
   }
 
   // Public methods.
 
   get count(): number {
     return this.options.shards
+  }
+
+  /** Whether a shard of this broker has no leader, or is close to an election. */
+  get isElecting(): boolean {
+    return this.groups.isElecting
   }
 
   copyOf(shard: number): ShardStateMachine {
@@ -169,6 +183,7 @@ export class Shards {
   propose(shard: number, command: Uint8Array, term?: number): Promise<Result> {
     if (this.ended !== undefined) return Promise.reject(this.ended)
     if (this.closing) return Promise.reject(stopped())
+    this.ticker.wake()
     return this.proposals.propose(shard, command, term)
   }
 
@@ -185,6 +200,7 @@ export class Shards {
   /** Resolves when all previously acknowledged changes of the shard are applied locally. */
   readBarrier(shard: number): Promise<void> {
     if (this.ended !== undefined) return Promise.reject(this.ended)
+    this.ticker.wake()
     return this.reads.readBarrier(shard)
   }
 
@@ -290,7 +306,7 @@ export class Shards {
 
   private end(error: EastGuardError): void {
     this.ended ??= error
-    this.ticker?.cancel()
+    this.ticker.stop()
     this.groups.scheduler.stop()
     this.proposals.close(error)
     this.reads.close(error)
@@ -309,6 +325,9 @@ export class Shards {
   receive(from: NodeId, messages: readonly PeerMessage[]): void {
     for (const message of messages) {
       if (this.ended !== undefined) return
+      if (isHeartbeatMessage(message)) {
+        this.groups.heartbeats.receive(from, message, this.options.ports.clock.monotonic())
+      }
       // Ignore shard numbers that are out of range.
       if ('shard' in message && message.shard < this.options.shards) this.dispatch(from, message)
     }
@@ -353,25 +372,24 @@ export class Shards {
     }
   }
 
-  private tick(): void {
-    const { heartbeatMs, ports } = this.options
-    const tickMs = msUntilAlignedTick(ports.clock, heartbeatMs / TICKS_PER_HEARTBEAT)
-    this.ticker = afterPendingIo(ports.clock, tickMs, () => {
-      this.tick()
-      this.groups.tick()
-      for (const copy of this.stateMachines) {
-        if (this.groups.isActiveMember(copy.shard)) this.feedFollower.stop(copy.shard)
-        else this.feedFollower.tick(copy)
-      }
-      this.proposals.tick()
-      this.reads.tick()
-      this.leaderless.tick(ports.clock.monotonic())
-    })
+  /** Returns whether a retry or an election may be due before the next heartbeat. */
+  private tick(lateMs: number): boolean {
+    const { groups, proposals, reads } = this
+    groups.tick(lateMs)
+    for (const copy of this.stateMachines) {
+      if (groups.isActiveMember(copy.shard)) this.feedFollower.stop(copy.shard)
+      else this.feedFollower.tick(copy)
+    }
+    proposals.tick()
+    reads.tick()
+    this.leaderless.tick(this.options.ports.clock.monotonic())
+    return groups.isElecting || proposals.size > 0 || reads.size > 0
   }
 
   private leaderChanged(shard: number): void {
     const leader = this.leaders.get(shard)
     if (leader?.node === this.options.nodeId) this.options.onLead(shard, leader.term)
+    this.ticker.wake()
     this.proposals.onLeaderChanged(shard)
     this.reads.onLeaderChanged(shard)
     this.feedFollower.onLeaderChanged(shard)

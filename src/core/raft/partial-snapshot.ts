@@ -1,0 +1,24 @@
+// Reassembles a snapshot from the parts that a leader sends.
+
+import type { SnapshotPart } from '../../model/raft.ts'
+
+export interface PartialSnapshot {
+  readonly index: number
+  readonly term: number
+  readonly parts: Uint8Array[]
+  bytes: number
+}
+
+/** Adds the next part and ignores others. A first part or another snapshot restarts the transfer. */
+export function addPart(
+  held: PartialSnapshot | undefined,
+  { index, snapshotTerm: term, offset, bytes }: SnapshotPart,
+): PartialSnapshot {
+  const continues = held?.index === index && held.term === term && offset > 0
+  const partial: PartialSnapshot = continues ? held : { index, term, parts: [], bytes: 0 }
+  if (offset === partial.bytes) {
+    partial.parts.push(bytes)
+    partial.bytes += bytes.length
+  }
+  return partial
+}
