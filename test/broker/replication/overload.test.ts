@@ -157,7 +157,7 @@ test('brokers that all get little CPU time neither roll nor hold elections', () 
     const starve = async ({ process }: Node, i: number): Promise<void> => {
       for (let turn = 0; turn < 20; turn++) {
         process.pause()
-        await pause(world.clock, 550 + 70 * i)
+        await pause(world.clock, 550 + 200 * i)
         process.resume({ timersFirst: true })
         await pause(world.clock, 5)
       }
