@@ -1,6 +1,6 @@
 // overload: the platform workload on three brokers. Measures the sustainable rate, offers twice
 // that while other processes compete for the CPU, then returns to a low rate. No broker fails, so
-// no segment should roll.
+// only the load balancer should roll segments.
 
 import { spawn } from 'node:child_process'
 import { availableParallelism, setPriority } from 'node:os'
@@ -9,7 +9,7 @@ import { pause } from '../../test/support/time.ts'
 import { LIVE_MEMORY_FLAGS, liveBytes } from '../live-memory.ts'
 import { latencyHistogram, openLoop, recordSince } from '../open-loop.ts'
 import { residentBytes } from '../process.ts'
-import { rollsOf, UseMeter } from '../replicas.ts'
+import { UseMeter } from '../replicas.ts'
 import { latencies, type Result } from '../report.ts'
 import { Tally } from '../tally.ts'
 import { TallyReaders } from '../tally-readers.ts'
@@ -25,7 +25,7 @@ const VALUE_BYTES = 800
 const PRODUCERS = 8
 /** Concurrent senders while measuring the sustainable rate. */
 const CALLERS = 2000
-const WARMUP_MS = 2000
+const WARMUP_MS = 6000
 const CALIBRATION_MS = 3000
 /** The generator skips sends beyond this many unacknowledged records, to bound its own memory. */
 const BACKLOG_MAX = 50_000
@@ -84,6 +84,7 @@ async function measure(measured: Measured, seconds: number): Promise<Result[]> {
   const load = new Load(measured)
   const readers = new TallyReaders(client, TOPICS, load.tally, undefined, name)
   await readers.assigned(PARTITIONS)
+  const before = await rollCounts(measured)
   const idleMib = await liveMib(measured)
   await closedLoopRate(load, WARMUP_MS)
   const rate = await closedLoopRate(load, CALIBRATION_MS)
@@ -96,7 +97,7 @@ async function measure(measured: Measured, seconds: number): Promise<Result[]> {
   await Promise.all(load.producers.map((producer) => producer.close()))
   const lost = await readers.drained(PATIENCE_MS)
   await readers.close()
-  const rolls = await Promise.all(TOPICS.map((topic) => rollsOf(client, topic)))
+  const after = await rollCounts(measured)
   if (process.env['BENCH_LOGS'] !== undefined) {
     for (const broker of brokers) process.stderr.write(broker.log())
   }
@@ -113,13 +114,25 @@ async function measure(measured: Measured, seconds: number): Promise<Result[]> {
     recovery,
     {
       name,
-      case: `whole run; out of order: ${load.tally.misordered}`,
-      unit: 'rolls',
-      value: rolls.reduce((sum, topic) => sum + topic.rolls, 0),
+      case: `planned rolls: ${after.planned - before.planned}; out of order: ${load.tally.misordered}`,
+      unit: 'unplanned rolls',
+      value: after.unplanned - before.unplanned,
       errors: load.errors,
       lost,
     },
   ]
+}
+
+async function rollCounts({ brokers }: Measured): Promise<{ planned: number; unplanned: number }> {
+  const counts = { planned: 0, unplanned: 0 }
+  for (const { httpPort } of brokers) {
+    const text = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text()
+    const total = (counter: string): number =>
+      Number(new RegExp(`^eastguard_coordinator_${counter}_total (.*)$`, 'm').exec(text)?.[1])
+    counts.planned += total('rolls') - total('unplanned_rolls')
+    counts.unplanned += total('unplanned_rolls')
+  }
+  return counts
 }
 
 async function liveMib({ brokers }: Measured): Promise<number> {
