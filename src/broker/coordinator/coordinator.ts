@@ -240,6 +240,7 @@ export class Coordinator {
     for (const led of this.led.values()) {
       if (!led.hasLeases) continue
       this.hasOverdueLease ||= led.hasLeaseOlderThan(overdueMs)
+      if (!shards.holdsLease(led.shard)) this.restartLeases(led)
       if (!led.expireLeases(this.now, timing)) continue
       this.unscanned.add(led)
       timeoutCounter(this.options.ports.metrics)('lease')
@@ -251,10 +252,15 @@ export class Coordinator {
 
   /** Restarts lease timers after a process pause: missed requests are not leader failures. */
   private onResumed(): void {
-    for (const led of this.led.values()) led.onResumed(this.now)
-    for (const { reconciler: care, open } of this.ranges.all()) {
+    for (const led of this.led.values()) this.restartLeases(led)
+  }
+
+  /** Leases must not expire while this coordinator is unable to renew them. */
+  private restartLeases(shard: LedShard): void {
+    shard.onResumed(this.now)
+    for (const { reconciler, open, led } of this.ranges.all()) {
       const [leader] = open.replicas
-      if (leader !== undefined) care.onLeaseConfirmed(leader, this.now)
+      if (led === shard && leader !== undefined) reconciler.onLeaseConfirmed(leader, this.now)
     }
   }
 

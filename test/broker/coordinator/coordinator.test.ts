@@ -143,6 +143,19 @@ describe('a coordinator', () => {
     assert.equal(leased(world, 1, topicId), false)
   })
 
+  it('does not fence a leader whose lease it was unable to renew', async () => {
+    const world = new World(2)
+    const topicId = world.create('a', [2, 1])
+    await world.run(500)
+    world.unsure.add(node(1))
+    await world.run(2 * leaseGraceMs)
+    world.unsure.clear()
+    await world.run(1000)
+    assert.deepEqual(world.fenced(2), [])
+    assert.deepEqual(world.rolls, [])
+    assert.equal(leased(world, 2, topicId), true)
+  })
+
   it('gives a new leader time to ask, whenever it was elected itself', async () => {
     const world = new World(2)
     await world.run(leaseGraceMs * 2)
