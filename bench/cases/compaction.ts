@@ -67,7 +67,8 @@ async function measure(
     unit,
     value,
   })
-  const producer = client.producer()
+  // Lingering would add to both latencies and hide the difference.
+  const producer = client.producer({ lingerMs: 0 })
   const probe = async (what: string, until: Promise<unknown>): Promise<Result> => {
     const { latency, errors } = await openLoop(PER_SECOND, until, async () => {
       await producer.send({ topic: PROBE, value: VALUE })

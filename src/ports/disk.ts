@@ -75,7 +75,10 @@ export interface Disk {
   makeDir(path: string): Promise<void>
   list(path: string): Promise<readonly DirEntry[]>
   rename(from: string, to: string): Promise<void>
-  /** Removes a file or a directory tree. Succeeds if the path does not exist. */
+  /**
+   * Removes a file or a directory tree. Succeeds if the path does not exist. Close the file first:
+   * an open handle may see it shrink.
+   */
   remove(path: string): Promise<void>
   syncDir(path: string): Promise<void>
   space(): Promise<DiskSpace>

@@ -12,6 +12,7 @@ import { type NoDescriptor, withDescriptor } from './descriptors.ts'
 import { diskError, errorCode, syncError } from './faults.ts'
 import { takeLock } from './lock.ts'
 import { OpenFile, openDescriptor } from './open-file.ts'
+import { remove } from './remove.ts'
 
 const { O_CREAT, O_DSYNC, O_EXCL, O_RDONLY, O_RDWR } = constants
 
@@ -107,15 +108,6 @@ export function fileDisk(root: string, missed: NoDescriptor = () => {}): Disk {
       await attempt('create the directory', '.', makeDirs(base))
       return takeLock(inside(path), path)
     },
-  }
-}
-
-/** Tries unlink first: most paths are files, and Node's recursive removal costs an extra stat. */
-async function remove(at: string): Promise<void> {
-  try {
-    await fs.unlink(at)
-  } catch (error) {
-    if (errorCode(error) !== 'ENOENT') await fs.rm(at, { recursive: true, force: true })
   }
 }
 
