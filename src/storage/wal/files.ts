@@ -34,6 +34,9 @@ const SPARES_MAX = 8
 const RETRY_MS = 1000
 /** Preallocation writes and syncs this many bytes per step. */
 const SPACE_STEP_BYTES = 1024 * 1024
+/** After each step, preallocation pauses this many times as long, up to the maximum. */
+const PAUSE_FACTOR = 20
+const PAUSE_MS_MAX = 100
 export const TEMPORARY_NAME = 'new.tmp'
 
 export interface LogOptions {
@@ -89,6 +92,8 @@ export class LogFiles {
   private preparing: Promise<void> | undefined
   private noSpace = false
   private stopped = false
+  /** A caller is waiting for the spares. */
+  private awaited = false
   /** Where the next group goes in the current file. */
   position = 0
 
@@ -148,7 +153,10 @@ export class LogFiles {
    * and `onSpace` says when to try again.
    */
   async rotate(firstLsn: number, floorLsn: number, groupBytes: number): Promise<boolean> {
-    if (this.spares.length === 0) await this.prepareSpares()
+    if (this.spares.length === 0) {
+      void this.prepareSpares()
+      await this.settled()
+    }
     const spare = this.spares.shift()
     if (spare === undefined) return false
     const { disk, identity, generation, random } = this.options
@@ -229,8 +237,14 @@ export class LogFiles {
   private prepareSpares(): Promise<void> {
     this.preparing ??= this.prepareAll().finally(() => {
       this.preparing = undefined
+      this.awaited = false
     })
     return this.preparing
+  }
+
+  /** Stops pausing the preallocation that is under way. */
+  hurry(): void {
+    this.awaited = this.preparing !== undefined
   }
 
   private async prepareAll(): Promise<void> {
@@ -345,9 +359,11 @@ export class LogFiles {
       await file.allocate(at)
       await file.sync()
       const tookMs = clock.monotonic() - beganMs
-      const hurry = this.stopped || this.remaining < fileBytes / 2
+      // Keep on course to finish before the current file is half full.
+      const hurry = this.stopped || this.awaited || 2 * (fileBytes - this.remaining) > at
       if (hurry || tookMs === 0 || at === fileBytes) continue
-      await new Promise<void>((resolve) => void clock.after(tookMs, resolve))
+      const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * tookMs)
+      await new Promise<void>((resolve) => void clock.after(pauseMs, resolve))
     }
   }
 
@@ -357,6 +373,7 @@ export class LogFiles {
 
   /** Waits for background recycling and preallocation. */
   async settled(): Promise<void> {
+    this.hurry()
     await this.preparing
   }
 

@@ -130,6 +130,7 @@ export class GroupLog<Target, Item> {
     const reserve = Math.min(CONTROL_BYTES, fileBytes >> 4)
     const need = payloadBytes + records * FRAME_BYTES + GROUP_BYTES
     const spare = this.files.spareBytes
+    if (spare === 0 && this.queuedBytes + need > fileBytes >> 1) this.files.hurry()
     // A very large record may need a larger file. Rotation finds out if the disk has space.
     if (need > fileBytes >> 1) return spare > 0 && !this.files.blocked
     const fits = this.queuedBytes + need + reserve <= Math.max(this.files.remaining, spare)
