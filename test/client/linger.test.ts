@@ -32,8 +32,12 @@ test('by default, awaited sends take one round trip each', async () => {
   await w.until(w.client.close())
 })
 
-for (const roundTripMs of [2, 40]) {
-  test(`a stream shares requests and lingers 10 ms at most, at ${roundTripMs} ms a round trip`, async () => {
+for (const [roundTripMs, lingerMs] of [
+  [1, 3],
+  [2, 6],
+  [40, 10],
+] as const) {
+  test(`a stream shares requests and lingers ${lingerMs} ms at most, at ${roundTripMs} ms a round trip`, async () => {
     const { w, producer } = await connected(roundTripMs)
     const responseTimes = new Set<number>()
     const sends = Array.from({ length: 200 }, async (_, i) => {
@@ -41,10 +45,13 @@ for (const roundTripMs of [2, 40]) {
       const sentMs = w.clock.monotonic()
       await producer.send({ topic: 't', partition: i % 50, value: 'v' })
       responseTimes.add(w.clock.monotonic())
-      assert.ok(w.clock.monotonic() - sentMs < roundTripMs + 10.5)
+      assert.ok(w.clock.monotonic() - sentMs < roundTripMs + lingerMs + 0.5)
     })
     await w.until(Promise.all(sends))
-    assert.ok(responseTimes.size <= 9, `${responseTimes.size} requests`)
+    assert.ok(
+      responseTimes.size <= 3 + (0.31 * sends.length) / lingerMs,
+      `${responseTimes.size} requests`,
+    )
     await w.until(w.client.close())
   })
 }

@@ -3,7 +3,8 @@
 //   nothing in flight               send at the end of the event loop turn
 //   sent in reaction to a response  send once nothing is in flight: the callers await their sends,
 //                                   so waiting longer would add no records
-//   otherwise                       wait LINGER_MS_MAX, which also bounds the case above
+//   otherwise                       wait for three round trips or LINGER_MS_MAX, whichever is less;
+//                                   this also bounds the case above
 
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { ProducerBatch } from './batch.ts'
@@ -11,6 +12,7 @@ import type { Lane } from './sender.ts'
 
 /** Each round of requests costs every replica two syncs, however few records it carries. */
 const LINGER_MS_MAX = 10
+const LINGER_ROUND_TRIPS = 3
 
 export class AdaptiveLinger {
   private readonly clock: Clock
@@ -18,6 +20,9 @@ export class AdaptiveLinger {
   private lanes: Lane[] = []
   private timer: Timer | undefined
   private inFlight = 0
+  private busySinceMs = 0
+  /** The length of the last period with requests in flight. */
+  private roundTripMs = LINGER_MS_MAX
   private checkDue = false
   /** A request ended in this turn. */
   private responded = false
@@ -42,6 +47,8 @@ export class AdaptiveLinger {
       this.responded = true
       this.checkAfterTurn()
     }
+    if (this.inFlight === 0) this.busySinceMs = this.clock.monotonic()
+    else if (requests === 0) this.roundTripMs = this.clock.monotonic() - this.busySinceMs
     this.inFlight = requests
   }
 
@@ -59,8 +66,13 @@ export class AdaptiveLinger {
       this.responded = false
       if (this.lanes.length === 0) return
       if (this.sendWhenIdle && this.inFlight === 0) this.release()
-      else this.timer ??= this.clock.after(LINGER_MS_MAX, () => this.release())
+      else this.timer ??= this.clock.after(this.lingerMs(), () => this.release())
     })
+  }
+
+  private lingerMs(): number {
+    const busyMs = this.inFlight === 0 ? 0 : this.clock.monotonic() - this.busySinceMs
+    return Math.min(LINGER_MS_MAX, LINGER_ROUND_TRIPS * Math.max(this.roundTripMs, busyMs))
   }
 
   private release(): void {
