@@ -10,6 +10,7 @@
 import { xxh32 } from '../../base/checksum.ts'
 import { Deque } from '../../base/deque.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { allocTransient } from '../../base/slab.ts'
 import { BatchBuilder } from '../../model/batch/encode.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Producer, ProducerRecord, RecordPlace, SendOptions } from '../api.ts'
@@ -325,7 +326,7 @@ export class BatchingProducer implements Producer {
     const { codec, lingerMs = 0, deliveryTimeoutMs } = this.settings
     const dueMs = nowMs + lingerMs
     const batch = new ProducerBatch(
-      new BatchBuilder(lane.sizeHint),
+      new BatchBuilder(lane.sizeHint, allocTransient),
       codec,
       dueMs,
       nowMs + deliveryTimeoutMs,

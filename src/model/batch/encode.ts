@@ -45,7 +45,11 @@ export const NOT_IDEMPOTENT: BatchFinish = {
   baseSequence: -1,
 }
 
+/** The memory need not be zeroed. */
+type Allocate = (bytes: number) => Uint8Array
+
 export class BatchBuilder {
+  private readonly allocate: Allocate
   private bytes: Uint8Array
   private at = BATCH_HEADER_BYTES
   private records_ = 0
@@ -53,8 +57,12 @@ export class BatchBuilder {
   private maxTimestamp = 0
 
   /** `capacity` is a guess of the batch's size; the builder grows beyond it. */
-  constructor(capacity: number = CAPACITY_MIN) {
-    this.bytes = new Uint8Array(Math.max(capacity, BATCH_HEADER_BYTES))
+  constructor(
+    capacity: number = CAPACITY_MIN,
+    allocate: Allocate = (bytes) => new Uint8Array(bytes),
+  ) {
+    this.allocate = allocate
+    this.bytes = allocate(Math.max(capacity, BATCH_HEADER_BYTES))
   }
 
   get count(): number {
@@ -150,7 +158,7 @@ export class BatchBuilder {
   }
 
   private grow(need: number): void {
-    const larger = new Uint8Array(Math.max(need, 2 * this.bytes.length, CAPACITY_MIN))
+    const larger = this.allocate(Math.max(need, 2 * this.bytes.length, CAPACITY_MIN))
     larger.set(this.bytes.subarray(0, this.at))
     this.bytes = larger
   }
