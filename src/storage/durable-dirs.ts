@@ -36,6 +36,10 @@ export class DurableDirs {
     this.topicsDurable = true
   }
 
+  forgetDir(topicId: TopicId, dir: string): void {
+    this.byTopic.get(topicId)?.delete(dir)
+  }
+
   forget(topicId: TopicId): void {
     this.byTopic.delete(topicId)
   }

@@ -24,17 +24,11 @@ import { checkAgainstInventory, loadInventory } from './inventory/check.ts'
 import { InventoryWriter } from './inventory/writer.ts'
 import { discardsCommitted, Quarantine } from './quarantine.ts'
 import { forgetSegmentDamage, rememberDamage } from './recovery/damage-file.ts'
-import { DATA_EXTENSIONS, listOrNothing, listTopics } from './recovery/on-disk.ts'
+import { DATA_EXTENSIONS, listTopics } from './recovery/on-disk.ts'
 import { ProvisionalCatalog } from './recovery/provisional-catalog.ts'
 import { recoverSegments } from './recovery/recover-segments.ts'
-import {
-  parseSegmentFile,
-  parseTopicDir,
-  rangeDir,
-  segmentBase,
-  TOPICS_DIR,
-  topicDir,
-} from './segment/paths.ts'
+import { dirsOfTopic, filesOfSegments } from './removal.ts'
+import { rangeDir, segmentBase, TOPICS_DIR, topicDir } from './segment/paths.ts'
 import type { SegmentEngine } from './segment/types.ts'
 import { SegmentMap } from './segment-map.ts'
 import { listStaged } from './staged.ts'
@@ -59,6 +53,8 @@ import { syncObserver } from './wal/sync-metric.ts'
 import type { LogIdentity } from './wal/types.ts'
 
 export const WAL_DIR = 'wal'
+/** The segment number under which the removal of a range's directory is tracked. */
+const WHOLE_RANGE = -1
 const SPACE_POLL_MS = 1000
 /** The disk stops counting as full when free space reaches this multiple of the reserve. */
 const RESUME_RESERVE_FACTOR = 1.1
@@ -260,7 +256,9 @@ class Store implements LogStore {
   }
 
   create(key: SegmentKey, listener: SegmentListener): SegmentLog {
-    const segment = this.engine.create(key, listener, this.pendingRemovals.get(keyText(key)))
+    const ofRange = this.pendingRemovals.get(keyText({ ...key, segment: WHOLE_RANGE }))
+    const pathFree = ofRange ?? this.pendingRemovals.get(keyText(key))
+    const segment = this.engine.create(key, listener, pathFree)
     this.segments.set(segment)
     this.inventory.track(segment)
     return segment
@@ -329,6 +327,10 @@ class Store implements LogStore {
 
   loadState(key: SegmentKey, token: string): Promise<Uint8Array | undefined> {
     return this.states.load(key, token)
+  }
+
+  dropState(key: SegmentKey, token: string): Promise<void> {
+    return this.failOnDiskError(this.states.drop(key, token))
   }
 
   keepState(key: SegmentKey, token: string): Promise<void> {
@@ -404,22 +406,22 @@ class Store implements LogStore {
     const removed = keys.map((key) => this.segments.get(key))
     for (const key of keys) this.segments.delete(key)
     for (const segment of removed) await segment?.retire()
-    const byDir = new Map<string, Set<number>>()
-    for (const key of keys) {
-      const name = this.env.catalog.topicName(key.topicId)
-      if (name === undefined) continue
-      const dir = rangeDir(name, key)
-      const numbers = byDir.get(dir) ?? new Set()
-      byDir.set(dir, numbers.add(key.segment))
-    }
-    for (const [dir, numbers] of byDir) {
-      const files = await listOrNothing(this.env.disk, dir)
-      const dropped = files.filter((file) => {
-        const part = parseSegmentFile(file.name)
-        return part !== undefined && numbers.has(part.segment)
-      })
-      await this.trash.remove(dropped.map((file) => `${dir}/${file.name}`))
-    }
+    const { disk, catalog } = this.env
+    for await (const paths of filesOfSegments(disk, catalog, keys)) await this.trash.remove(paths)
+  }
+
+  dropRange(topicId: TopicId, range: number): Promise<void> {
+    const key = { topicId, range, segment: WHOLE_RANGE }
+    return this.failOnDiskError(this.removing([key], this.removeRange(key)))
+  }
+
+  private async removeRange(key: SegmentKey): Promise<void> {
+    const keys = this.keys(key.topicId).filter(({ range }) => range === key.range)
+    await Promise.all([...this.pendingRemovals.values(), this.removeSegments(keys)])
+    const name = this.env.catalog.topicName(key.topicId)
+    if (name === undefined) return
+    await this.trash.remove([rangeDir(name, key)])
+    this.durableDirs.forgetDir(key.topicId, rangeDir(name, key))
   }
 
   dropTopic(topicId: TopicId, name?: string): Promise<void> {
@@ -436,15 +438,8 @@ class Store implements LogStore {
     // Wait for staged writes, which could otherwise recreate the directory.
     await this.stagedFiles.settled(topicId)
     const dir = name === undefined ? undefined : topicDir(name, topicId)
-    await this.trash.remove(dir === undefined ? await this.dirsOf(topicId) : [dir])
+    await this.trash.remove(dir === undefined ? await dirsOfTopic(this.env.disk, topicId) : [dir])
     this.durableDirs.forget(topicId)
-  }
-
-  /** Finds a topic's directories by id alone. */
-  private async dirsOf(topicId: TopicId): Promise<readonly string[]> {
-    const dirs = await listOrNothing(this.env.disk, TOPICS_DIR)
-    const own = dirs.filter((dir) => parseTopicDir(dir.name)?.id === topicId)
-    return own.map((dir) => `${TOPICS_DIR}/${dir.name}`)
   }
 
   private fail(error: Error): void {

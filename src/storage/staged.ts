@@ -1,20 +1,21 @@
-// Lists the staged range states and tails on disk, for garbage collection.
+// Lists the staged range states, tails and range directories on disk, for garbage collection.
 
+import type { SegmentKey } from '../model/segment-key.ts'
 import type { Disk } from '../ports/disk.ts'
 import { segmentFiles } from './recovery/on-disk.ts'
 import { STATE_EXTENSION } from './states.ts'
 import { TAIL_EXTENSION } from './tails.ts'
-import type { StagedFile } from './types.ts'
+import type { LogStore, StagedFile } from './types.ts'
 
-export async function listStaged(
-  disk: Disk,
-): Promise<{ readonly states: readonly StagedFile[]; readonly tails: readonly StagedFile[] }> {
+export async function listStaged(disk: Disk): ReturnType<LogStore['staged']> {
   const states: StagedFile[] = []
   const tails: StagedFile[] = []
-  for await (const { key, extension } of segmentFiles(disk)) {
+  const ranges: Omit<SegmentKey, 'segment'>[] = []
+  const files = segmentFiles(disk, (topicId, range) => ranges.push({ topicId, range }))
+  for await (const { key, extension } of files) {
     const token = extension.slice(0, extension.lastIndexOf('.'))
     if (extension.endsWith(STATE_EXTENSION)) states.push({ key, token })
     else if (extension.endsWith(TAIL_EXTENSION)) tails.push({ key, token })
   }
-  return { states, tails }
+  return { states, tails, ranges }
 }

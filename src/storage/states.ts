@@ -37,6 +37,12 @@ export class StagedStates {
     await this.files.runRemoval(() => this.removeOthers(key, token))
   }
 
+  /** Not synced: a file that returns after a crash is collected again. */
+  async drop(key: SegmentKey, token: string): Promise<void> {
+    const { files } = this
+    await files.runRemoval(() => files.disk.remove(files.path(key, token, STATE_EXTENSION)))
+  }
+
   private async removeOthers(key: SegmentKey, token: string): Promise<void> {
     const { disk } = this.files
     const dir = this.files.dir(key)

@@ -165,6 +165,7 @@ export interface LogStore {
   loadState(key: SegmentKey, token: string): Promise<Uint8Array | undefined>
   /** Keeps the state under `token` and drops the others up to this segment. Tails are kept. */
   keepState(key: SegmentKey, token: string): Promise<void>
+  dropState(key: SegmentKey, token: string): Promise<void>
   /** The staged tail of segment `of`, possibly empty. Undefined if none. Rejects with DAMAGED. */
   loadTail(of: SegmentKey, token: string): Promise<readonly Entry[] | undefined>
   dropTail(of: SegmentKey, token: string): Promise<void>
@@ -172,6 +173,8 @@ export interface LogStore {
   staged(): Promise<{
     readonly states: readonly StagedFile[]
     readonly tails: readonly StagedFile[]
+    /** The ranges that have a directory, even an empty one. */
+    readonly ranges: readonly Omit<SegmentKey, 'segment'>[]
   }>
 
   /** How long the current WAL write and sync has been running; 0 if idle. */
@@ -182,6 +185,8 @@ export interface LogStore {
    * beyond that, its file is saved in `quarantine/`. `SegmentLog.seal` does this by itself.
    */
   quarantine(key: SegmentKey, end: number): Promise<void>
+  /** Removes the segments and the directory of a range that the metadata has dropped. */
+  dropRange(topicId: TopicId, range: number): Promise<void>
   /** Removes segments and their files. After a crash, call it again to finish. */
   dropSegments(keys: readonly SegmentKey[]): Promise<void>
   /**

@@ -9,6 +9,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { isObsolete, openOf, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import { lastSegment } from '../../core/metadata/topic.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
+import { parentOfToken } from '../../core/segment/child-token.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { keyText, type SegmentKey, storageNumber } from '../../model/segment-key.ts'
 import { DiskError } from '../../ports/disk.ts'
@@ -42,22 +43,29 @@ export class StorageGarbageCollector {
 
   /** Collects the garbage left by earlier boots. */
   async collectAtStartup(): Promise<void> {
-    const { states, tails } = await this.context.store.staged()
+    const { states, tails, ranges } = await this.context.store.staged()
     for (const { key, token } of states) note(this.states, key, token)
     for (const { key, token } of tails) note(this.tails, key, token)
     for (const topic of this.context.metadata.state.topics.values())
       this.onTopicChanged(topic, undefined)
+    for (const { topicId, range } of ranges) {
+      const topic = this.context.metadata.state.topics.get(topicId)
+      if (topic !== undefined) this.removeRangeIfDropped(topic, range)
+    }
   }
 
   /** Tracks a snapshot that was written, perhaps partly, for segment `key`. */
   onStaged(key: SegmentKey, token: string): void {
     note(this.states, key, token)
-    note(this.tails, { ...key, segment: key.segment - 1 }, token)
+    // The child of a split or merge has no tail.
+    if (parentOfToken(token) === undefined)
+      note(this.tails, { ...key, segment: key.segment - 1 }, token)
     const topic = this.context.metadata.state.topics.get(key.topicId)
     if (topic === undefined) return this.onTopicDeleted(key.topicId)
     const needed = neededState(topic, key.range)
-    if (needed === undefined || needed.segment < key.segment) return
-    // The roll committed before this write finished, so collect now.
+    const committed = needed !== undefined && needed.segment >= key.segment
+    if (!committed && !isResizeOver(topic, token)) return
+    // The outcome was decided before this write finished, so collect now.
     this.dropStates(topic)
     this.dropTails(topic)
   }
@@ -92,12 +100,14 @@ export class StorageGarbageCollector {
     const passed = new Map<number, NeededState>()
     for (const one of all) {
       const open = neededState(topic, one.key.range)
-      if (open === undefined || open.segment < one.key.segment) left.push(one)
-      else {
+      if (open !== undefined && open.segment >= one.key.segment) {
         passed.set(one.key.range, open)
         // The replica has already used the cached state or will read it from disk.
         this.context.staged.forget(one.key)
-      }
+      } else if (isResizeOver(topic, one.token)) {
+        this.context.staged.forgetToken(one.key, one.token)
+        this.logFailure(this.context.store.dropState(one.key, one.token), 'a range state')
+      } else left.push(one)
     }
     if (left.length > 0) this.states.set(topic.topicId, left)
     else this.states.delete(topic.topicId)
@@ -143,6 +153,12 @@ export class StorageGarbageCollector {
     const dropped = this.context.store.keys(topicId).filter((key) => isObsolete(topic, key))
     if (dropped.length > 0)
       this.logFailure(this.context.store.dropSegments(dropped), 'dropped segments')
+    for (const { range } of before.ranges) this.removeRangeIfDropped(topic, range)
+  }
+
+  private removeRangeIfDropped(topic: Topic, range: number): void {
+    if (range >= topic.nextRange || rangeByNumber(topic, range) !== undefined) return
+    this.logFailure(this.context.store.dropRange(topic.topicId, range), 'a range directory')
   }
 
   /** Deletes the local copy of a sealed segment that is verified on other brokers only. */
@@ -193,6 +209,16 @@ function neededState(topic: Topic, number: number): NeededState | undefined {
   if (number >= topic.nextRange) return undefined
   const range = rangeByNumber(topic, number)
   return (range && openOf(range)) ?? NO_STATE
+}
+
+/** Whether a child's token names a parent attempt that has ended, so that it cannot commit later. */
+function isResizeOver(topic: Topic, token: string): boolean {
+  const parent = parentOfToken(token)
+  if (parent === undefined || parent.range >= topic.nextRange) return false
+  const range = rangeByNumber(topic, parent.range)
+  const open = range && openOf(range)
+  if (open === undefined || open.segment > parent.segment) return true
+  return open.segment === parent.segment && open.attempt > parent.attempt
 }
 
 function note(all: Map<TopicId, Staged[]>, key: SegmentKey, token: string): void {

@@ -30,6 +30,14 @@ export class StagedSnapshots {
     return this.states.get(keyText(key))?.get(token)
   }
 
+  /** Drops the snapshot of one attempt. */
+  forgetToken(key: SegmentKey, token: string): void {
+    const tokens = this.states.get(keyText(key))
+    this.bytes -= tokens?.get(token)?.length ?? 0
+    tokens?.delete(token)
+    if (tokens?.size === 0) this.forget(key)
+  }
+
   /** Drops a segment's snapshots once its roll has committed or they are obsolete. */
   forget(key: SegmentKey): void {
     const text = keyText(key)

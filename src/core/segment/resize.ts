@@ -43,7 +43,7 @@ interface ResizeOptions {
   readonly retryMs: number
   /** The resize aborts if a step makes no progress for this long. */
   readonly timeoutMs: number
-  readonly token: () => string
+  readonly token: (parent: Parent) => string
 }
 
 interface Transfer {
@@ -158,7 +158,7 @@ export class Resize {
     const { leader: holder, attempt } = parent
     const end = this.endOf(parent)
     const plan = { holder, attempt, end, tailFrom: end, replicas: child.replicas }
-    const staging = new Staging({ ...plan, why: 'policy' }, this.options.token(), nowMs)
+    const staging = new Staging({ ...plan, why: 'policy' }, this.options.token(parent), nowMs)
     for (const node of staging.members()) {
       const boot = this.options.candidates.boot(node)
       if (boot !== undefined) staging.recordBoot(node, boot)

@@ -45,13 +45,17 @@ export interface SegmentFileOnDisk {
 }
 
 /** Yields every file in a range directory whose name starts with a segment number. */
-export async function* segmentFiles(disk: Disk): AsyncGenerator<SegmentFileOnDisk> {
+export async function* segmentFiles(
+  disk: Disk,
+  onRangeDir?: (topicId: TopicId, range: number) => void,
+): AsyncGenerator<SegmentFileOnDisk> {
   for (const topic of await listOrNothing(disk, TOPICS_DIR)) {
     const parsed = topic.kind === 'directory' ? parseTopicDir(topic.name) : undefined
     if (parsed === undefined) continue
     for (const dir of await listOrNothing(disk, `${TOPICS_DIR}/${topic.name}`)) {
       const range = dir.kind === 'directory' ? parseRangeDir(dir.name) : undefined
       if (range === undefined) continue
+      onRangeDir?.(parsed.id, range)
       for (const file of await listOrNothing(disk, `${TOPICS_DIR}/${topic.name}/${dir.name}`)) {
         const part = parseSegmentFile(file.name)
         if (part === undefined) continue

@@ -6,6 +6,7 @@ import { EastGuardClient } from '../../../src/client/client.ts'
 import { pause } from '../../../src/client/timing.ts'
 import type { RangeView } from '../../../src/model/metadata.ts'
 import type { TopicPolicy } from '../../../src/model/policy.ts'
+import type { Disk } from '../../../src/ports/disk.ts'
 import type { RunningBroker } from '../../../src/server/types.ts'
 import type { LogLine } from '../../../src/sim/ports/log.ts'
 import { simWorld, type World } from '../../../src/sim/world.ts'
@@ -17,6 +18,7 @@ const DEADLINE_MS = 300_000
 interface Rig {
   readonly world: World
   readonly brokers: readonly RunningBroker[]
+  readonly disks: readonly Disk[]
   readonly client: EastGuardClient
   readonly admin: Admin
   readonly logs: readonly LogLine[]
@@ -29,10 +31,15 @@ export async function withTopic(
   body: (rig: Rig) => Promise<void>,
 ): Promise<void> {
   const logs: LogLine[] = []
+  const disks: Disk[] = []
   const base = simWorld(1)
   const world: World = {
     ...base,
-    process: (host, disk) => base.process(host, disk, (line) => logs.push(line)),
+    process: (host, disk) => {
+      const process = base.process(host, disk, (line) => logs.push(line))
+      if (disk !== undefined) disks.push(process.disk)
+      return process
+    },
   }
   world.clock.after(DEADLINE_MS, () => assert.fail('the test ran past its virtual deadline'))
   await driven(world.clock, async () => {
@@ -46,7 +53,7 @@ export async function withTopic(
     await admin.createTopic('t', { policy: { partitions: 8, replicationFactor: 3, ...policy } })
     const active = async (): Promise<readonly RangeView[]> =>
       (await admin.describeTopic('t')).ranges.filter(({ state }) => state === 'active')
-    await body({ world, brokers, client, admin, logs, sleep, active })
+    await body({ world, brokers, disks, client, admin, logs, sleep, active })
     await client.close()
   })
 }

@@ -257,7 +257,7 @@ export class MemoryStore implements LogStore {
   }
 
   async staged(): ReturnType<LogStore['staged']> {
-    return { states: stagedFiles(this.states), tails: stagedFiles(this.tails) }
+    return { states: stagedFiles(this.states), tails: stagedFiles(this.tails), ranges: [] }
   }
 
   async clearDamageIfIntact(key: SegmentKey, end: number): Promise<boolean> {
@@ -275,6 +275,14 @@ export class MemoryStore implements LogStore {
 
   async loadState(key: SegmentKey, token: string): Promise<Uint8Array | undefined> {
     return this.states.get(`${keyText(key)}.${token}`)
+  }
+
+  async dropState(key: SegmentKey, token: string): Promise<void> {
+    this.states.delete(`${keyText(key)}.${token}`)
+  }
+
+  dropRange(topicId: TopicId, range: number): Promise<void> {
+    return this.dropSegments(this.keys(topicId).filter((key) => key.range === range))
   }
 
   async keepState(key: SegmentKey, token: string): Promise<void> {

@@ -11,6 +11,7 @@ import { toHex } from '../../../base/bytes.ts'
 import { EastGuardError, messageOf } from '../../../base/errors.ts'
 import { openOf, rangeByNumber } from '../../../core/metadata/lookup.ts'
 import type { Topic } from '../../../core/metadata/types.ts'
+import { childToken } from '../../../core/segment/child-token.ts'
 import type { Candidates } from '../../../core/segment/reconciler-types.ts'
 import { Resize, type ResizeCommit, type ResizeEffect } from '../../../core/segment/resize.ts'
 import type { Parent } from '../../../core/segment/resize-plan.ts'
@@ -160,7 +161,8 @@ export class Resizer {
     const timeoutMs = this.aborted.has(topicId)
       ? timing.stageTimeoutMs
       : 2 * timing.replicaAckTimeoutMs
-    const token = (): string => toHex(ports.random.bytes(TOKEN_BYTES))
+    const token = (parent: Parent): string =>
+      childToken(toHex(ports.random.bytes(TOKEN_BYTES)), parent)
     job.resize = new Resize(
       { plan, candidates, retryMs: timing.retryMs, timeoutMs, token },
       this.now,

@@ -1,0 +1,38 @@
+// Finds the paths to delete when segments or topics are dropped.
+
+import type { TopicId } from '../model/ids.ts'
+import type { SegmentKey } from '../model/segment-key.ts'
+import type { Disk } from '../ports/disk.ts'
+import { listOrNothing } from './recovery/on-disk.ts'
+import { parseSegmentFile, parseTopicDir, rangeDir, TOPICS_DIR } from './segment/paths.ts'
+import type { Catalog } from './types.ts'
+
+/** Yields the segments' files, one directory at a time. */
+export async function* filesOfSegments(
+  disk: Disk,
+  catalog: Catalog,
+  keys: readonly SegmentKey[],
+): AsyncGenerator<readonly string[]> {
+  const byDir = new Map<string, Set<number>>()
+  for (const key of keys) {
+    const name = catalog.topicName(key.topicId)
+    if (name === undefined) continue
+    const dir = rangeDir(name, key)
+    const numbers = byDir.get(dir) ?? new Set()
+    byDir.set(dir, numbers.add(key.segment))
+  }
+  for (const [dir, numbers] of byDir) {
+    const files = (await listOrNothing(disk, dir)).filter((file) => {
+      const part = parseSegmentFile(file.name)
+      return part !== undefined && numbers.has(part.segment)
+    })
+    yield files.map((file) => `${dir}/${file.name}`)
+  }
+}
+
+/** Finds a topic's directories by id alone. */
+export async function dirsOfTopic(disk: Disk, topicId: TopicId): Promise<readonly string[]> {
+  const dirs = await listOrNothing(disk, TOPICS_DIR)
+  const own = dirs.filter((dir) => parseTopicDir(dir.name)?.id === topicId)
+  return own.map((dir) => `${TOPICS_DIR}/${dir.name}`)
+}
