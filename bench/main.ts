@@ -1,4 +1,4 @@
-// npm run bench -- append|tiny|replicated|platform|overload|failover|elastic|groups|compaction|sharing|tail|catchup|metadata|creates|sdk|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
+// npm run bench -- append|tiny|replicated|platform|overload|failover|elastic|range-load|groups|compaction|sharing|tail|catchup|metadata|creates|sdk|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
 // npm run bench -- peers [--help]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
@@ -14,16 +14,20 @@ import { overload } from './cases/overload.ts'
 import { peers } from './cases/peers.ts'
 import { platform } from './cases/platform.ts'
 import { append, tiny } from './cases/produce.ts'
+import { rangeLoad } from './cases/range-load.ts'
 import { replicated } from './cases/replicated.ts'
 import { sdk } from './cases/sdk.ts'
 import { sharing } from './cases/sharing.ts'
 import { tail } from './cases/tail.ts'
 import { auth, tls } from './cases/tls.ts'
 import { walrus } from './cases/walrus.ts'
-import { print, type Result } from './report.ts'
+import { print, printProgress, type Result } from './report.ts'
 
 const CASES: Readonly<
-  Record<string, (dir: string, seconds: number, brokers: number) => Promise<Result[]>>
+  Record<
+    string,
+    (dir: string, seconds: number, brokers: number) => Promise<Result[]> | AsyncIterable<Result>
+  >
 > = {
   append,
   tiny,
@@ -32,6 +36,7 @@ const CASES: Readonly<
   overload,
   failover,
   elastic,
+  'range-load': rangeLoad,
   groups,
   compaction,
   sharing,
@@ -79,9 +84,14 @@ async function runCases(): Promise<void> {
   const results: Result[] = []
   for (const [name, run] of Object.entries(CASES)) {
     if (wanted !== 'all' && wanted !== name) continue
-    results.push(...(await run(options.dir, Number(options.seconds), options.brokers)))
+    const measured = await run(options.dir, Number(options.seconds), options.brokers)
+    for await (const result of measured) {
+      results.push(result)
+      if (options.json === true) print([result], true)
+      else if (!Array.isArray(measured)) printProgress(result)
+    }
   }
-  print(results, options.json === true)
+  if (options.json !== true) print(results, false)
 }
 
 function brokerCount(text: string): number {

@@ -35,6 +35,11 @@ function shown(value: number | undefined): string {
   return value >= 100 ? value.toFixed(0) : value.toFixed(2)
 }
 
+/** One line for a result that the final table repeats. */
+export function printProgress(result: Result): void {
+  process.stderr.write(`${result.name}: ${result.case}: ${shown(result.value)} ${result.unit}\n`)
+}
+
 export function print(results: readonly Result[], json: boolean): void {
   if (json) {
     for (const result of results) process.stdout.write(`${JSON.stringify(result)}\n`)

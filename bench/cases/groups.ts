@@ -12,31 +12,42 @@ import type { Result } from '../report.ts'
 const PARTITIONS = 48
 const IDLE_GROUPS = 100
 const IDLE_GROUP_SIZE = 10
-const COMMITTERS = 50
+const COMMITTERS = 100
+const RESTARTS = 3
+/** By each committer between two measured restarts. */
+const RECENT_COMMITS = 5
 /** `--seconds` scales the work of the cases that are not timed by it. */
 const BATCHES_PER_SECOND = 200
-const COMMITS_PER_SECOND = 10_000
+const COMMITS_PER_SECOND = 20_000
 const BATCH_RECORDS = 1000
 
-type Case = (cluster: LocalCluster, client: EastGuard, seconds: number) => Promise<Result[]>
-
-export async function groups(dir: string, seconds: number, brokers: number): Promise<Result[]> {
-  const results: Result[] = []
-  for (const measure of [handOver, throughput, idleMembers, restore] satisfies Case[]) {
-    const cluster = await LocalCluster.form({ parent: dir, brokers, flags: ['--log-level=warn'] })
-    try {
-      await using client = new EastGuard({ seeds: cluster.seeds, backoffMaxMs: 50 })
-      await client.admin().createTopic('t', { policy: { partitions: PARTITIONS } })
-      results.push(...(await measure(cluster, client, seconds)))
-    } finally {
-      await cluster.close()
+export async function* groups(
+  dir: string,
+  seconds: number,
+  brokers: number,
+): AsyncGenerator<Result> {
+  const cluster = await LocalCluster.form({ parent: dir, brokers, flags: ['--log-level=warn'] })
+  const connect = (): EastGuard => new EastGuard({ seeds: cluster.seeds, backoffMaxMs: 50 })
+  try {
+    for (const measure of [handOver, idleMembers, throughput]) {
+      await using owner = connect()
+      await owner.admin().createTopic('t', { policy: { partitions: PARTITIONS } })
+      const client = connect()
+      yield* await measure(cluster, client, seconds).finally(() => client.close())
+      await owner.admin().deleteTopic('t')
     }
+    yield* restore(cluster, seconds)
+  } finally {
+    await cluster.close()
   }
-  return results
 }
 
 function result(what: string, unit: string, value: number): Result {
   return { name: 'groups', case: what, unit, value }
+}
+
+function row(what: string, ms: readonly number[]): Result {
+  return { ...result(what, 'ms', median(ms)), max_ms: Math.max(...ms) }
 }
 
 function median(values: readonly number[]): number {
@@ -86,10 +97,6 @@ async function handOver(
   }
   stop.abort()
   await load
-  const row = (what: string, ms: number[]): Result => ({
-    ...result(what, 'ms', median(ms)),
-    max_ms: Math.max(...ms),
-  })
   return [
     result("the cluster's first group reads all partitions", 'ms', first),
     row('first record after joining (target 500)', times.join),
@@ -117,14 +124,14 @@ async function throughput(_: LocalCluster, client: EastGuard, seconds: number): 
   const [alone, grouped]: [number[], number[]] = [[], []]
   for (const round of numbers(5)) {
     alone.push(await rate(client.consumer({ topic: 't' })))
-    grouped.push(await rate(client.consumer({ topic: 't', group: `g${round}` })))
+    grouped.push(await rate(client.consumer({ topic: 't', group: `reader${round}` })))
   }
-  const row = result(
+  const member = result(
     'one member against a stand-alone consumer (target 90 %)',
     'records/s',
     median(grouped),
   )
-  return [{ ...row, limit: median(alone), ratio: row.value / median(alone) }]
+  return [{ ...member, limit: median(alone), ratio: member.value / median(alone) }]
 }
 
 async function idleMembers(
@@ -157,41 +164,77 @@ async function idleMembers(
   }
 }
 
-async function restore(
-  cluster: LocalCluster,
-  client: EastGuard,
-  seconds: number,
-): Promise<Result[]> {
+/**
+ * A restart replays recent writes, bounded by the WAL and the open segment. To isolate the effect
+ * of history, the same few commits precede each of the compared restarts.
+ */
+async function* restore(cluster: LocalCluster, seconds: number): AsyncGenerator<Result> {
+  await using client = new EastGuard({ seeds: cluster.seeds })
   await client.admin().createTopic('one', { policy: { partitions: 1 } })
-  const results: Result[] = []
-  let done = 0
-  for (const share of [0.01, 0.1, 0.5, 1]) {
-    const [from, to] = [done, Math.ceil((share * seconds * COMMITS_PER_SECOND) / COMMITTERS)]
-    await Promise.all(
-      numbers(COMMITTERS).map(async (group) => {
-        await using consumer = client.consumer({
-          group: `g${group}`,
-          topic: 'one',
-          autoCommit: false,
-          sessionTimeoutMs: 30_000,
-        })
-        consumer.pause()
-        void consumer.run({ eachBatch: () => undefined })
-        await until(() => consumer.assignment().length > 0)
-        for (let offset = from + 1; offset <= to; offset++)
-          await consumer.commit([{ topic: 'one', partition: 0, offset }])
-      }),
+  let offset = 0
+  const restartAfter = async (commits: number): Promise<Restart> => {
+    await commitOffsets(cluster, offset + 1, offset + commits)
+    offset += commits
+    return restart(cluster, offset)
+  }
+  // Clears the WAL of the earlier cases.
+  await restartAfter(1)
+  for (const share of [0.01, 1]) {
+    const commits = Math.ceil((share * seconds * COMMITS_PER_SECOND) / COMMITTERS)
+    const burst = await restartAfter(commits)
+    yield result(
+      `start and restore right after a burst of ${commits * COMMITTERS} commits`,
+      'ms',
+      burst.startMs + burst.restoreMs,
     )
-    done = to
-    await Promise.all(cluster.brokers.map((broker) => broker.end('SIGKILL')))
-    const ms = await timed(async () => {
-      await Promise.all(cluster.brokers.map((broker) => cluster.start(broker)))
-      const { partitions } = await client.admin().describeGroup('g0')
-      if (partitions[0]?.committed !== to) throw new Error('the last commit was not restored')
-    })
-    results.push(
-      result(`restart and restore after ${to * COMMITTERS} commits (target: no growth)`, 'ms', ms),
+    const history = `with ${offset * COMMITTERS} past commits (target: no growth)`
+    const restarts: Restart[] = []
+    while (restarts.length < RESTARTS) restarts.push(await restartAfter(RECENT_COMMITS))
+    yield row(
+      `broker start ${history}`,
+      restarts.map(({ startMs }) => startMs),
+    )
+    yield row(
+      `then offsets readable ${history}`,
+      restarts.map(({ restoreMs }) => restoreMs),
     )
   }
-  return results
+}
+
+async function commitOffsets(cluster: LocalCluster, from: number, to: number): Promise<void> {
+  await using client = new EastGuard({ seeds: cluster.seeds })
+  await Promise.all(
+    numbers(COMMITTERS).map(async (n) => {
+      const consumer = client.consumer({
+        group: `committer${n}`,
+        topic: 'one',
+        autoCommit: false,
+        sessionTimeoutMs: 30_000,
+      })
+      consumer.pause()
+      void consumer.run({ eachBatch: () => undefined })
+      await until(() => consumer.assignment().length > 0)
+      for (let offset = from; offset <= to; offset++)
+        await consumer.commit([{ topic: 'one', partition: 0, offset }])
+    }),
+  )
+}
+
+interface Restart {
+  readonly startMs: number
+  readonly restoreMs: number
+}
+
+async function restart(cluster: LocalCluster, committed: number): Promise<Restart> {
+  const { brokers, seeds } = cluster
+  await Promise.all(brokers.map((broker) => broker.end('SIGKILL')))
+  const startMs = await timed(() =>
+    Promise.all(brokers.map((broker) => cluster.start(broker).then(() => broker.ready()))),
+  )
+  await using client = new EastGuard({ seeds, backoffMs: 5, backoffMaxMs: 5 })
+  const restoreMs = await timed(async () => {
+    const { partitions } = await client.admin().describeGroup('committer0')
+    if (partitions[0]?.committed !== committed) throw new Error('the last commit was not restored')
+  })
+  return { startMs, restoreMs }
 }
