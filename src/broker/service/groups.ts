@@ -19,6 +19,9 @@ import type { BrokerPorts } from '../common/options.ts'
 import { timeoutCounter } from '../common/timeouts.ts'
 import type { SystemTopics } from '../system/system-topics.ts'
 
+/** Idle watches end at multiples of this, so that one wake-up answers many. */
+const EXPIRY_STEP_MS = 100
+
 type View<T> = (table: GroupTable, nextOffset: number) => T
 
 export class GroupService {
@@ -126,7 +129,8 @@ export class GroupService {
       }
       const notify: View<void> = (table, nextOffset) =>
         finish(table.updateSince(group, version, nextOffset))
-      const timer = this.ports.clock.after(WATCH_MS, () => finish({ changes: [] }))
+      const waitMs = WATCH_MS - ((this.ports.clock.monotonic() + WATCH_MS) % EXPIRY_STEP_MS)
+      const timer = this.ports.clock.after(waitMs, () => finish({ changes: [] }))
       this.watchers.set(group, watchers.add(notify))
     })
   }

@@ -30,6 +30,8 @@ interface SessionEvents {
 const LEAVE_MS = 3000
 /** Pause between watches per member, so that a large group handles changes in batches. */
 const WATCH_PAUSE_MS = 0.25
+/** Slots per heartbeat interval. */
+const HEARTBEAT_SLOTS = 10
 
 export class GroupSession {
   memberId = -1
@@ -136,8 +138,19 @@ export class GroupSession {
       this.events.onHeartbeat()
       const { targets, nextMs } = liveness.expired(this.state.members)
       if (targets.length > 0) await this.publish({ kind: 'evict', targets })
-      dueMs = Math.min(sentMs + liveness.heartbeatMs, nextMs)
+      dueMs = Math.min(this.nearestSlot(sentMs + liveness.heartbeatMs), nextMs)
     }
+  }
+
+  /**
+   * Rounds a monotonic time to a slot of the wall clock. The heartbeats of many members then arrive
+   * together and share the broker's wake-up and disk sync. Safety does not depend on it.
+   */
+  private nearestSlot(atMs: number): number {
+    const { clock } = this.ports
+    const slotMs = this.liveness.heartbeatMs / HEARTBEAT_SLOTS
+    const offsetMs = clock.wall() - clock.monotonic()
+    return Math.round((atMs + offsetMs) / slotMs) * slotMs - offsetMs
   }
 
   private async watch(): Promise<void> {
