@@ -32,8 +32,9 @@ export async function* groups(
     for (const measure of [handOver, idleMembers, throughput]) {
       await using owner = connect()
       await owner.admin().createTopic('t', { policy: { partitions: PARTITIONS } })
-      const client = connect()
-      yield* await measure(cluster, client, seconds).finally(() => client.close())
+      await using client = connect()
+      yield* await measure(cluster, client, seconds)
+      await client.close()
       await owner.admin().deleteTopic('t')
     }
     yield* restore(cluster, seconds)
