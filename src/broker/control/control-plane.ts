@@ -113,7 +113,8 @@ export class ControlPlane implements CoordinatorClient {
   private dispatch(from: NodeId, message: SegmentMessage): void {
     switch (message.kind) {
       case 'lease-answer':
-        return this.leases.onResponse(message)
+        this.leases.onResponse(message)
+        return this.options.replicas.resumeQueued()
       case 'load-report':
         return this.coordinator.placer.reports.receive(from, message)
       case 'move-range':

@@ -90,6 +90,10 @@ export class LocalReplicas implements Replicas {
     if (role instanceof RangeLeader) role.onRollRejected({ code, message: text })
   }
 
+  resumeQueued(): void {
+    for (const leader of this.options.context.blockedLeaders.all()) leader.resumeQueued()
+  }
+
   stage(order: Omit<StageOrder, 'kind'>): void {
     const copy = this.copyOf(order.key)
     if (copy !== undefined) this.options.stager.stage(copy, order)

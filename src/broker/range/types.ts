@@ -36,6 +36,8 @@ export interface Replicas {
   giveEndAsked(key: SegmentKey, attempt: number, why: EndReason): void
   /** The coordinator cannot roll the segment. Waiting produce requests fail with this error. */
   endRefused(key: SegmentKey, code: ErrorCode, text: string): void
+  /** Retries queued produce requests, which may have been waiting for a lease. */
+  resumeQueued(): void
   /** Starts staging. A repeated order reports progress; a new token cancels the previous order. */
   stage(order: Omit<StageOrder, 'kind'>): void
   /** Reports the state of the local copy of a sealed segment. Rejects like `fence`. */

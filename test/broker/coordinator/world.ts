@@ -85,6 +85,7 @@ export class Machine {
         const unsure = this.doubts.get(text)
         return Promise.resolve({ boot, end, highWatermark: end, unsure })
       },
+      resumeQueued: () => {},
       giveEndAsked: (key, attempt, why) => this.giveEnd(key, attempt, why),
       endRefused: () => {},
       stage: ({ key, token }) => {
