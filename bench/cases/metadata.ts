@@ -93,7 +93,7 @@ function callersOf({ brokers }: Measured): Callers {
   }
 }
 
-/** Per-broker CPU covers the second half of the topics, because the first warms up the compiler. */
+/** Per-broker CPU covers the second half of the topics, to include less compiler warm-up. */
 async function createAll(
   { brokers }: Measured,
   { admin, where }: Callers,
@@ -121,8 +121,8 @@ async function createAll(
   return [
     { result: rate(what, 'creates/s', created), changes: true },
     figure(`processor for a create, ${where} together`, 'ms', sum(since(cold)) / TOPICS),
-    figure(`CPU per create after warm-up, mean of ${where}`, 'µs', sum(perCreate) / pids.length),
-    figure(`CPU per create after warm-up, busiest of ${where}`, 'µs', Math.max(...perCreate)),
+    figure(`CPU per create, second half, mean of ${where}`, 'µs', sum(perCreate) / pids.length),
+    figure(`CPU per create, second half, busiest of ${where}`, 'µs', Math.max(...perCreate)),
     figure(
       `waiting for a processor meanwhile, the longest of ${where}`,
       '% of the time',
