@@ -1,11 +1,12 @@
 // npm run bench -- append|tiny|replicated|platform|overload|failover|elastic|range-load|groups|compaction|sharing|tail|catchup|metadata|creates|sdk|tls|auth|walrus|all [--brokers N] [--seconds N] [--dir D] [--json]
-// npm run bench -- peers [--help]
+// npm run bench -- peers|control [--help]
 //
 // Each question is measured against the limit of this machine, probed in the same run (docs/internals/performance.md).
 
 import { Argument, Command, InvalidArgumentError, Option } from 'commander'
 import { catchup } from './cases/catchup.ts'
 import { compaction } from './cases/compaction.ts'
+import { control } from './cases/control.ts'
 import { elastic } from './cases/elastic.ts'
 import { failover } from './cases/failover.ts'
 import { groups } from './cases/groups.ts'
@@ -74,8 +75,10 @@ const program = new Command('bench')
   )
   .option('--json', 'one JSON object per result')
   .addHelpText('after', '\nTo compare with other systems, see: bench peers --help')
+  .addHelpText('after', 'To count control traffic, see: bench control --help')
 
 if (process.argv[2] === 'peers') await peers(process.argv.slice(3))
+else if (process.argv[2] === 'control') await control(process.argv.slice(3))
 else await runCases()
 
 async function runCases(): Promise<void> {

@@ -17,7 +17,7 @@ export const REPLICATION_KEYS = {
     least: 5,
     most: 60_000,
     section: 'Replication',
-    what: 'The interval between leader lease renewals. Must be less than a quarter of lease_ttl_ms.',
+    what: 'The interval between leader lease renewals. Idle leaders renew less often. Must be less than a quarter of lease_ttl_ms.',
     raising: 'reduces overhead; leases tolerate fewer lost packets',
     lowering: 'tolerates more lost packets; uses more CPU and network',
   },
