@@ -35,7 +35,11 @@ function dueMs({ written, deadlineMs, writtenByMs }: Call): number {
 export class PendingCalls {
   private readonly clock: Clock
   private readonly onLate: (calls: readonly Call[]) => void
-  private readonly calls = new Map<number, Call>()
+  /**
+   * Replaced whenever it empties. V8 rehashes a long-lived Map or Set in the old generation, where
+   * the discarded tables keep finished requests and their buffers alive until a full collection.
+   */
+  private calls = new Map<number, Call>()
   private lastRequestId: number = HELLO_REQUEST_ID
   private timer: Timer | undefined
   private timerAtMs = Infinity
@@ -70,7 +74,10 @@ export class PendingCalls {
     const call = this.calls.get(requestId)
     if (call === undefined) return undefined
     this.calls.delete(requestId)
-    if (this.calls.size === 0) this.stopTimer()
+    if (this.calls.size === 0) {
+      this.calls = new Map()
+      this.stopTimer()
+    }
     return call
   }
 

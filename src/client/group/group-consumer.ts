@@ -38,7 +38,8 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
   private readonly assigned = new Map<string, OwnedPartition>()
   private readonly readers = new Map<TopicId, TopicReader>()
   /** The readers to poll, in turn. */
-  private readonly pollable = new Set<TopicReader>()
+  /** Replaced whenever it empties, for the reason given in PendingCalls. */
+  private pollable = new Set<TopicReader>()
   private reader: TopicReader | undefined
   /** The partition of the record or batch that the loop is processing. */
   private delivered: OwnedPartition | undefined
@@ -230,6 +231,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
       if (ready !== undefined) return ready
       this.pollable.delete(reader)
     }
+    this.pollable = new Set()
     return undefined
   }
 

@@ -44,7 +44,8 @@ const UNCONNECTED_MS = 250
 export class InFlightRequests {
   private readonly clock: Clock
   private readonly hooks: InFlightHooks
-  private readonly requests = new Set<InFlightRequest>()
+  /** Replaced whenever it empties, for the reason given in PendingCalls. */
+  private requests = new Set<InFlightRequest>()
   private timer: Timer | undefined
 
   constructor(clock: Clock, hooks: InFlightHooks) {
@@ -63,6 +64,7 @@ export class InFlightRequests {
     this.requests.delete(flight)
     this.hooks.onInFlight(this.requests.size)
     if (this.requests.size > 0) return
+    this.requests = new Set()
     this.timer?.cancel()
     this.timer = undefined
   }
