@@ -32,7 +32,7 @@ export async function openLoop(
   send: (n: number, intendedMs: number) => Promise<unknown>,
 ): Promise<OpenLoopResult> {
   const latency = latencyHistogram()
-  const waiting = new Set<Promise<void>>()
+  let settled = 0
   const began = performance.now()
   let errors = 0
   let lastMs = began
@@ -56,17 +56,16 @@ export async function openLoop(
     } catch {
       errors++
     }
+    settled++
   }
   let sent = 0
   while (!over) {
     const due = 1 + Math.floor(((performance.now() - began) * perSecond) / 1000)
-    for (; sent < due; sent++) {
-      const settled: Promise<void> = one(sent).finally(() => waiting.delete(settled))
-      waiting.add(settled)
-    }
+    for (; sent < due; sent++) void one(sent)
     await pause(1)
   }
-  await Promise.all(waiting)
+  const isDone = (): boolean => settled === sent
+  while (!isDone()) await pause(1)
   answered()
   return { latency, sent, errors, longestGapMs }
 }

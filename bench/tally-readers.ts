@@ -53,7 +53,7 @@ export class TallyReaders {
       for (const { key, value } of records) {
         if (value === null) throw new Error('unexpected record without a value')
         const name = key === null ? String(partition) : Buffer.from(key).toString('latin1')
-        onRead(this.tally.read(`${topic}/${name}`, value))
+        onRead(this.tally.read(topic, name, value))
       }
     }
   }

@@ -5,7 +5,9 @@
 export class Tally {
   private acknowledged = new Uint8Array(1024)
   private wasRead = new Uint8Array(1024)
-  private readonly lastOfKey = new Map<string, number>()
+  private readonly topicIndexes = new Map<string, number>()
+  /** By key, then topic. A map entry for each pair would pause the client as the map grows. */
+  private readonly lastOfKey = new Map<string, number[]>()
   private next = 0
   acks = 0
   reads = 0
@@ -19,7 +21,7 @@ export class Tally {
   ): { readonly number: number; readonly value: Uint8Array } {
     const number = this.next++
     if (number === this.wasRead.length) this.grow()
-    const value = Buffer.alloc(bytes)
+    const value = Buffer.allocUnsafe(bytes).fill(0)
     value.writeDoubleBE(intendedMs, 0)
     value.writeUInt32BE(number, 8)
     return { number, value }
@@ -31,11 +33,15 @@ export class Tally {
   }
 
   /** Returns the record's intended send time. */
-  read(key: string, value: Uint8Array): number {
+  read(topic: string, key: string, value: Uint8Array): number {
     const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength)
     const number = bytes.readUInt32BE(8)
-    if (number <= (this.lastOfKey.get(key) ?? -1)) this.misordered++
-    else this.lastOfKey.set(key, number)
+    const index = this.topicIndexes.get(topic) ?? this.topicIndexes.size
+    this.topicIndexes.set(topic, index)
+    const last = this.lastOfKey.get(key) ?? []
+    if (last.length === 0) this.lastOfKey.set(key, last)
+    if (number <= (last[index] ?? -1)) this.misordered++
+    else last[index] = number
     if (this.wasRead[number] === 0) this.reads++
     this.wasRead[number] = 1
     return bytes.readDoubleBE(0)
