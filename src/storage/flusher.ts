@@ -32,6 +32,8 @@ import type { SegmentListener } from './types.ts'
 const JOBS_MAX = 2
 /** Maximum full blocks written to one segment before its sync. */
 const BLOCKS_PER_SYNC = 4
+/** A flush that is not urgent pauses this long between steps, to leave the CPU to requests. */
+const PAUSE_MS = 5
 const RETRY_MS_MIN = 500
 const RETRY_MS_MAX = 30_000
 
@@ -134,9 +136,14 @@ class Flusher implements SegmentEngine, FlushRequests {
     const { options } = this.env
     if (segment.writer.flushableBytes >= options.blockBytes) this.requestFlush(segment, 'blocks')
     const { unflushedBytes } = this.context.budget
-    if (unflushedBytes * 2 > options.unflushedBytesMax && this.running.size < JOBS_MAX) {
+    const jobsMax = this.isMemoryShort ? JOBS_MAX : 1
+    if (unflushedBytes * 2 > options.unflushedBytesMax && this.running.size < jobsMax) {
       this.flushLargest()
     }
+  }
+
+  private get isMemoryShort(): boolean {
+    return this.unflushedBytes > 0.6 * this.env.options.unflushedBytesMax
   }
 
   onSynced(segment: Segment): void {
@@ -282,11 +289,19 @@ class Flusher implements SegmentEngine, FlushRequests {
       ) {
         break
       }
-      if (!(await writer.writeBlock(limit))) break
+      if (!(await writer.writeBlock(limit, () => this.yieldFrom(segment)))) break
       blocks++
     }
     // Unsynced blocks of many segments would be written back in one burst, which stalls the WAL.
     if (!segment.retired) await writer.sync()
+  }
+
+  private yieldFrom(segment: Segment): Promise<void> {
+    const awaited = this.closed || this.waiters.size > 0 || segment.sealed || segment.retired
+    const behind =
+      this.ready.size > JOBS_MAX || segment.writer.flushableBytes > 2 * this.env.options.blockBytes
+    if (awaited || behind || this.isMemoryShort) return this.context.turn()
+    return new Promise((resolve) => void this.env.clock.after(PAUSE_MS, resolve))
   }
 
   private jobFailed(segment: Segment, error: unknown): void {

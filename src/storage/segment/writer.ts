@@ -98,7 +98,10 @@ export class SegmentWriter {
   }
 
   /** Writes one block of entries below `limit`; false when there are none. */
-  async writeBlock(limit: number): Promise<boolean> {
+  async writeBlock(
+    limit: number,
+    turn: () => Promise<void> = this.segment.context.turn,
+  ): Promise<boolean> {
     const { segment } = this
     const from = this.writtenEnd
     const end = this.nextBlockEnd(limit)
@@ -107,7 +110,7 @@ export class SegmentWriter {
     const made = this.fileBytes === 0
     const position = made ? HEADER_PAGE_BYTES : this.fileBytes
     const { entries } = segment.tail
-    const { slabs, turn } = segment.context
+    const { slabs } = segment.context
     const block = await slabs.lend(slabBytes(entries, from, end), async (slab) => {
       const { buffers, ...headers } = await buildBlockFrom(entries, from, end, {
         position,
