@@ -289,3 +289,36 @@ test('the cache stays within budget by evicting only flushed entries, oldest fir
   budget.onFlushed(a, 5, 400)
   assert.equal(budget.bytes, 1000)
 })
+
+for (const [cause, options] of [
+  ['a full block', { blockBytes: 4096, unflushedBytesMax: 1 << 20 }],
+  ['memory use', { blockBytes: 1 << 20, unflushedBytesMax: 8192 }],
+] as const) {
+  test(`a flush caused by ${cause} leaves nothing unsynced`, async () => {
+    const r = rig(simDisk().mount(), { ...options, cacheBytes: 1 << 21 })
+    const segment = r.engine.create(KEY, LISTENER)
+    appendAll(r, segment, [new Model().make(0, 5000)])
+    await until(() => r.wal.released === r.wal.nextLsn)
+    assert.equal(segment.flushedEnd, 1)
+    await r.engine.close()
+  })
+}
+
+test('a background flush pauses between steps until a caller waits for it', async () => {
+  const options = { blockBytes: 1 << 19, cacheBytes: 1 << 24, unflushedBytesMax: 1 << 23 }
+  const r = rig(simDisk().mount(), options)
+  const segment = r.engine.create(KEY, LISTENER)
+  const model = new Model()
+  appendAll(
+    r,
+    segment,
+    Array.from({ length: 3000 }, (_, i) => model.make(i % 3, 100)),
+  )
+  for (let turn = 0; turn < 400; turn++) await settle()
+  assert.equal(segment.flushedEnd, 0)
+  const flushed = r.engine.flush()
+  r.clock.advance(5)
+  await flushed
+  assert.equal(segment.flushedEnd, 3000)
+  await r.engine.close()
+})
