@@ -26,7 +26,7 @@ test('a fetch inside lost records gets an empty batch that ends after them', asy
   const broker = {
     identity: { nodeId: 'self' },
     topics: { local: () => topic },
-    records: { openReader: () => reader },
+    records: { openReader: () => reader, observeFetch() {} },
   }
   const session = { broker, ports: { clock: new SimClock() }, delay() {} } as unknown as Session
   const request = requestFrame(FETCH, 4, {
