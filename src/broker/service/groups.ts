@@ -21,6 +21,10 @@ import type { SystemTopics } from '../system/system-topics.ts'
 
 /** Idle watches end at multiples of this, so that one wake-up answers many. */
 const EXPIRY_STEP_MS = 100
+/** How long members have to reconnect after a roll or fail-over before they count as timed out. */
+const RECONNECT_MS = 5000
+/** The longest outage that is excused in this way. */
+const OUTAGE_MS_MAX = 60_000
 
 type View<T> = (table: GroupTable, nextOffset: number) => T
 
@@ -52,10 +56,13 @@ export class GroupService {
         owned.set(key, partitions)
       }
       const nowMs = this.ports.clock.wall()
+      const openedAtMs = this.topics.openedAtMs(ASSIGNMENTS_TOPIC, groupPartition(group))
+      const isLive = (heartbeatMs: number, timeoutMs: number): boolean => {
+        const excused = heartbeatMs < openedAtMs && nowMs - openedAtMs < RECONNECT_MS
+        return nowMs - heartbeatMs < timeoutMs + (excused ? OUTAGE_MS_MAX : 0)
+      }
       return [...state.members.values()]
-        .filter(
-          ({ heartbeatTimeMs, profile }) => nowMs - heartbeatTimeMs < profile.sessionTimeoutMs,
-        )
+        .filter(({ heartbeatTimeMs, profile }) => isLive(heartbeatTimeMs, profile.sessionTimeoutMs))
         .sort((a, b) => a.memberId - b.memberId)
         .map(({ memberId, profile, topics }) => ({
           memberId: String(memberId),

@@ -74,6 +74,13 @@ export class SystemTopics {
     return this.redirect(await this.ensure(name), partition)
   }
 
+  /** The wall-clock time of the partition's last roll or fail-over, according to local metadata. */
+  openedAtMs(name: string, partition: number): number {
+    const topic = this.known(name)
+    const range = topic && activeRange(topic, partition)
+    return (range && openOf(range))?.openedAtMs ?? 0
+  }
+
   leads(name: string, partition: number): boolean {
     const topic = this.known(name)
     return (
