@@ -155,3 +155,31 @@ test('a group whose next records were deleted is told how to continue', () =>
     assert.deepEqual(app.seen, ['t:0:3', 't:0:4'])
     assert.deepEqual(await rig.uncommitted(), [])
   }))
+
+test('topics share one commit record, and a deleted topic does not stop the others', () =>
+  withGroups(async (rig) => {
+    const topics = ['a', 'b', 't']
+    for (const topic of topics) await rig.create(topic, 1, 2)
+    const app = rig.start({ topics, autoCommit: false })
+    await rig.until(() => app.seen.length === 6)
+    const stored = async (): Promise<number> => {
+      let count = 0
+      for await (const _ of rig.client.consumer({ topic: '__eastguard_offsets', stopAtEnd: true }))
+        count++
+      return count
+    }
+    const commit = (offset: number): Promise<void> =>
+      app.consumer.commit(topics.map((topic) => ({ topic, partition: 0, offset })))
+    const before = await stored()
+    await commit(1)
+    assert.equal(await stored(), before + 1)
+    app.consumer.pause()
+    await rig.pause(20)
+    await rig.client.admin().deleteTopic('a')
+    await assert.rejects(commit(2), { code: 'UNKNOWN_TOPIC' })
+    const { partitions } = await rig.client.admin().describeGroup('g')
+    assert.deepEqual(
+      partitions.map(({ committed }) => committed),
+      [null, 2, 2],
+    )
+  }))

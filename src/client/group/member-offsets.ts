@@ -18,6 +18,10 @@ export interface Commit {
   readonly offset: number
 }
 
+interface PlannedCommit extends Commit {
+  readonly seeks: number
+}
+
 /** Time for a claim or an automatic commit. Long enough for a broker fail-over. */
 const BACKGROUND_MS = 10_000
 
@@ -27,6 +31,8 @@ export class MemberOffsets {
   private readonly cluster: Cluster
   private readonly settings: GroupSettings
   private lastCommit: Promise<unknown> = Promise.resolve()
+  /** After a failure, each topic gets its own commit request until all succeed. */
+  private isolatesTopics = false
 
   constructor(cluster: Cluster, settings: GroupSettings) {
     this.cluster = cluster
@@ -62,28 +68,50 @@ export class MemberOffsets {
     }
   }
 
-  /** Commits in call order. Each topic is committed on its own; rejects with the first failure. */
+  /**
+   * Commits in call order. One topic's failure does not stop the others; rejects with the first
+   * failure.
+   */
   commit(commits: readonly Commit[], deadline: Deadline): Promise<void> {
     const planned = commits.map((commit) => ({ ...commit, seeks: commit.owned.seeks }))
     const run = async (): Promise<void> => {
       const due = planned.filter(
         ({ owned, offset, seeks }) => offset > owned.committed || seeks > owned.committedSeeks,
       )
-      const results = await Promise.allSettled(
-        groupBy(
-          due,
-          ({ owned, seeks }) =>
-            `${owned.topicId} ${owned.incarnation} ${seeks > owned.committedSeeks}`,
-        ).map(async (some) => {
-          await this.send(some, some[0].seeks > some[0].owned.committedSeeks, deadline)
-          for (const { owned, seeks } of some) owned.committedSeeks = seeks
-        }),
-      )
-      for (const result of results) if (result.status === 'rejected') throw result.reason
+      const severalTopics = due.some(({ owned }) => owned.topicId !== due[0]?.owned.topicId)
+      if (severalTopics && !this.isolatesTopics) {
+        try {
+          return await this.sendPlanned(due, false, deadline)
+        } catch {
+          // A commit request fails as a whole, so find the topic at fault.
+          this.isolatesTopics = true
+        }
+      }
+      await this.sendPlanned(due, true, deadline)
+      this.isolatesTopics = false
     }
     const done = this.lastCommit.then(run, run)
     this.lastCommit = done
     return within(this.cluster.ports.clock, deadline, 'committing offsets', done)
+  }
+
+  private async sendPlanned(
+    due: readonly PlannedCommit[],
+    byTopic: boolean,
+    deadline: Deadline,
+  ): Promise<void> {
+    const rewinds = ({ owned, seeks }: PlannedCommit): boolean => seeks > owned.committedSeeks
+    const requests = groupBy(
+      due,
+      (one) => `${byTopic && one.owned.topicId} ${one.owned.incarnation} ${rewinds(one)}`,
+    )
+    const results = await Promise.allSettled(
+      requests.map(async (some) => {
+        await this.send(some, rewinds(some[0]), deadline, byTopic)
+        for (const { owned, seeks } of some) owned.committedSeeks = seeks
+      }),
+    )
+    for (const result of results) if (result.status === 'rejected') throw result.reason
   }
 
   /** Commits finished records if `autoCommit` is on. Rejects only if retrying cannot help. */
@@ -108,6 +136,7 @@ export class MemberOffsets {
     commits: readonly Commit[],
     rewind: boolean,
     deadline: Deadline,
+    oneTopic: boolean = true,
   ): Promise<void> {
     const { group } = this.settings
     const incarnation = commits[0]?.owned.incarnation ?? 0
@@ -122,7 +151,7 @@ export class MemberOffsets {
       try {
         await commitOffsets(this.cluster, { group, incarnation, rewind, offsets }, deadline)
       } catch (error) {
-        if (isFenced(error)) for (const { owned } of some) owned.fenced = true
+        if (oneTopic && isFenced(error)) for (const { owned } of some) owned.fenced = true
         throw error
       }
       for (const { owned, offset } of some) owned.committed = offset

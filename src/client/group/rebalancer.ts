@@ -89,7 +89,9 @@ export class Rebalancer {
   async commitPeriodically(): Promise<void> {
     const { signal } = this.session
     for (;;) {
-      await pause(this.ports.clock, this.settings.autoCommitIntervalMs, signal)
+      // Jitter keeps members that joined together from committing together.
+      const share = 1 - 0.1 * this.ports.random.float()
+      await pause(this.ports.clock, share * this.settings.autoCommitIntervalMs, signal)
       const active = [...this.owned.values()].filter(({ phase }) => phase === 'active')
       await this.offsets.autoCommit(active, signal)
       if (active.some(({ fenced }) => fenced)) this.reconcile()
