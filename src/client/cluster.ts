@@ -48,6 +48,11 @@ interface Lookup {
   readonly trouble: { last: EastGuardError | undefined }
 }
 
+interface CallDeadline extends Deadline {
+  /** Limits the first attempt if there are other brokers to try. Doubles with each retry. */
+  readonly firstAttemptMs?: number
+}
+
 /** Handshake timeout when there are other brokers to try. */
 const SEED_HELLO_MS = 1000
 /** Minimum timeout of one attempt. Exceeds the 2 s that a broker spends finding a shard leader. */
@@ -124,7 +129,7 @@ export class Cluster {
     what: string,
     message: Message<Request, Response>,
     request: Request,
-    deadline: Deadline,
+    deadline: CallDeadline,
     address?: Address,
     onRetry?: (error: EastGuardError) => void,
   ): Promise<Response> {
@@ -133,12 +138,12 @@ export class Cluster {
     let to = address
     let last: EastGuardError | undefined
     let mismatches = 0
-    for (;;) {
+    for (let limitMs = deadline.firstAttemptMs ?? Infinity; ; limitMs *= 2) {
       if (deadline.signal?.aborted === true) throw aborted(deadline.signal, what)
       const leftMs = deadline.atMs - clock.monotonic()
       const asked = this.seed
       try {
-        const { answerMs, helloMs } = this.attemptTimeouts(to, Math.max(1, leftMs))
+        const { answerMs, helloMs } = this.attemptTimeouts(to, Math.max(1, leftMs), limitMs)
         return await this.at(to).request(message, request, answerMs, deadline.signal, helloMs)
       } catch (error) {
         if (!(error instanceof EastGuardError)) throw error
@@ -266,11 +271,12 @@ export class Cluster {
   private attemptTimeouts(
     to: Address | undefined,
     leftMs: number,
+    limitMs: number,
   ): { readonly answerMs: number; readonly helloMs: number } {
     if (this.settings.seeds.length + this.discovered.length < 2) {
       return { answerMs: leftMs, helloMs: leftMs }
     }
-    const answerMs = Math.min(leftMs, Math.max(leftMs / 2, SEED_ATTEMPT_MS_MIN))
+    const answerMs = Math.min(leftMs, limitMs, Math.max(leftMs / 2, SEED_ATTEMPT_MS_MIN))
     return { answerMs, helloMs: this.at(to).ready ? answerMs : SEED_HELLO_MS }
   }
 
@@ -303,9 +309,11 @@ export class Cluster {
 
   private async load(topic: string, onRetry: (error: EastGuardError) => void): Promise<TopicRoute> {
     const { clock } = this.ports
-    const deadline: Deadline = {
+    const deadline: CallDeadline = {
       atMs: clock.monotonic() + this.settings.requestTimeoutMs,
       signal: undefined,
+      // The broker that is asked may be the hung leader whose successor is wanted.
+      firstAttemptMs: SEED_ATTEMPT_MS_MIN,
     }
     const what = `looking up topic '${topic}'`
     const asked = this.seed
