@@ -126,6 +126,41 @@ scenario('a group formed in a new cluster survives a stall and then a broker kil
   assert.equal((await f.admin.describeGroup('g')).members.length, 1)
 })
 
+scenario('a producer leaves a hung leader that also serves its route lookups', async (f) => {
+  await Promise.all([0, 1, 2].map((i) => f.start(i)))
+  await f.pause(6000)
+  await f.admin.createTopic('t', { policy: { partitions: 3, ranges: 3 } })
+  const producer = f.client.producer()
+  const records = [0, 1, 2].map((partition) => ({ topic: 't', partition, value: 'v' }))
+  await producer.sendBatch(records)
+  f.brokers[0]?.process.pause()
+  const beganMs = f.world.clock.monotonic()
+  await producer.sendBatch(records)
+  const tookMs = f.world.clock.monotonic() - beganMs
+  assert.ok(tookMs < 6000, `${tookMs} ms`)
+})
+
+scenario('offsets are served although their leader lost its files', async (f) => {
+  await Promise.all([0, 1, 2].map((i) => f.start(i)))
+  await f.pause(6000)
+  await f.populate()
+  await f.admin.splitRange(OFFSETS_TOPIC, 0)
+  await f.commitAll()
+  await f.pause(3000)
+  const leader = (await f.segments()).at(-1)?.replicas[0]
+  const disk =
+    f.disks[f.brokers.findIndex(({ server }) => server.nodeId === leader)] ?? assert.fail()
+  for (const { process } of f.brokers) process.kill()
+  const files = disk
+    .paths()
+    .filter((path) => path.includes(OFFSETS_TOPIC) && /\.(log|state)$/.test(path))
+  assert.ok(files.length > 0)
+  const mount = disk.mount()
+  for (const path of files) await mount.remove(path)
+  await Promise.all([0, 1, 2].map((i) => f.start(i)))
+  await f.verify()
+})
+
 scenario('offsets follow their partition through a split and a merge', async (f) => {
   await Promise.all([0, 1, 2].map((i) => f.start(i)))
   await f.populate()
