@@ -6,6 +6,7 @@ import type { SegmentKey } from '../model/segment-key.ts'
 import { listOrNothing } from './recovery/on-disk.ts'
 import { parseSegmentFile } from './segment/paths.ts'
 import { type StagedFiles, stagedPath } from './staged-files.ts'
+import { syncAfterRemoval } from './trash.ts'
 
 export const STATE_EXTENSION = '.state'
 
@@ -55,6 +56,6 @@ export class StagedStates {
       await disk.remove(`${dir}/${file.name}`)
       removed = true
     }
-    if (removed) await disk.syncDir(dir)
+    if (removed) await syncAfterRemoval(disk, dir)
   }
 }

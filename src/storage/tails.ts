@@ -12,6 +12,7 @@ import { placeOfKey, type SegmentKey } from '../model/segment-key.ts'
 import { directoryOf } from './checked-file.ts'
 import { entriesIn } from './segment/check.ts'
 import type { StagedFiles } from './staged-files.ts'
+import { syncAfterRemoval } from './trash.ts'
 
 export const TAIL_EXTENSION = '.tail'
 
@@ -51,7 +52,7 @@ export class StagedTails {
     await this.files.runRemoval(async () => {
       const path = this.files.path(of, token, TAIL_EXTENSION)
       await this.files.disk.remove(path)
-      await this.files.disk.syncDir(directoryOf(path))
+      await syncAfterRemoval(this.files.disk, directoryOf(path))
     })
   }
 }

@@ -33,7 +33,7 @@ export class Trash {
     }
     if (moved.length === 0) return
     await this.disk.syncDir(TRASH_DIR)
-    await this.disk.syncDir(directoryOf(paths[0] as string))
+    await syncAfterRemoval(this.disk, directoryOf(paths[0] as string))
     for (const path of moved) await this.disk.remove(path)
   }
 
@@ -45,5 +45,15 @@ export class Trash {
       if (error instanceof DiskError && error.fault === 'not-found') return false
       throw error
     }
+  }
+}
+
+/** Makes removals from `dir` durable, even if its range or topic was deleted in the meantime. */
+export async function syncAfterRemoval(disk: Disk, dir: string): Promise<void> {
+  try {
+    await disk.syncDir(dir)
+  } catch (error) {
+    if (!(error instanceof DiskError) || error.fault !== 'not-found' || dir === '.') throw error
+    await syncAfterRemoval(disk, directoryOf(dir))
   }
 }
