@@ -62,13 +62,13 @@ interface Options {
 const BROKERS_MAX = 9
 
 const program = new Command('bench')
-  .addArgument(new Argument('<name>', 'the question').choices([...Object.keys(CASES), 'all']))
+  .addArgument(new Argument('<name>', 'the benchmark to run').choices([...Object.keys(CASES), 'all']))
   .option('--seconds <n>', 'how long each measurement takes', '10')
-  .option('--dir <path>', 'whose disk is measured', '.')
+  .option('--dir <path>', 'a directory on the disk to measure', '.')
   .addOption(
     new Option(
       '--brokers <n>',
-      'of how many brokers the cluster is, in tail, catchup, metadata, creates, groups, tls, auth and failover',
+      'the number of brokers, for tail, catchup, metadata, creates, groups, tls, auth and failover',
     )
       .default(1)
       .argParser(brokerCount),
