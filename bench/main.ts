@@ -62,7 +62,9 @@ interface Options {
 const BROKERS_MAX = 9
 
 const program = new Command('bench')
-  .addArgument(new Argument('<name>', 'the benchmark to run').choices([...Object.keys(CASES), 'all']))
+  .addArgument(
+    new Argument('<name>', 'the benchmark to run').choices([...Object.keys(CASES), 'all']),
+  )
   .option('--seconds <n>', 'how long each measurement takes', '10')
   .option('--dir <path>', 'a directory on the disk to measure', '.')
   .addOption(

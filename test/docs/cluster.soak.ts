@@ -116,7 +116,7 @@ test('three brokers come up, one is killed and comes back, a fourth comes and go
   )
   assert.match(
     walked.out,
-    /broker-4 │ \S+ │ alive, draining │ +0 │ +0 │[\s\S]*\(broker-4\) is removed/,
+    /broker-4 │ \S+ │ alive, draining │ +0 │ +0 │[\s\S]*\(broker-4\) is permanently removed/,
   )
 })
 
