@@ -35,8 +35,7 @@ export class TopicTable implements Table {
     this.settings = consumerSettings({ ...rest, topic })
     this.onChange = onChange
     this.onClosed = onClosed
-    // The second read fetches the newer values of keys that were compacted during the first.
-    this.ready = this.read(true).then(() => this.read(true))
+    this.ready = this.load()
     this.ready.then(() => this.read(false)).catch((error: unknown) => this.stop(error))
   }
 
@@ -79,19 +78,34 @@ export class TopicTable implements Table {
     return this.values
   }
 
-  private async read(stopAtEnd: boolean): Promise<void> {
+  /**
+   * A gap may be a record that was overwritten after the read fixed its end offsets, so its key may
+   * be missing. The table is complete once a read has seen no gap.
+   */
+  private async load(): Promise<void> {
+    while ((await this.read(true)) > 0);
+  }
+
+  /** Returns the number of offsets that had no record. */
+  private async read(stopAtEnd: boolean): Promise<number> {
     this.current()
     const { cluster, topicId, offsets } = this
     const settings = { ...this.settings, ...(topicId && { topicId }), from: { offsets }, stopAtEnd }
     const consumer = new LogConsumer(cluster, settings, () => {})
     this.consumer = consumer
+    let gaps = 0
     for await (const { records } of consumer.batches()) {
+      gaps -= records.length
       for (const { key, value } of records) if (key !== null) this.apply(key, value)
     }
     this.current()
     this.topicId ??= cluster.routeIfKnown(settings.topic)?.view.topicId
-    for (const partition of consumer.partitions())
-      offsets[partition] = consumer.position(partition) ?? 0
+    for (const partition of consumer.partitions()) {
+      const position = consumer.position(partition) ?? 0
+      gaps += position - (offsets[partition] ?? 0)
+      offsets[partition] = position
+    }
+    return gaps
   }
 
   private apply(key: Uint8Array, value: Uint8Array | null): void {

@@ -1,8 +1,9 @@
 // Compaction on whole brokers in virtual time.
 
 import assert from 'node:assert/strict'
-import { test } from 'node:test'
+import { mock, test } from 'node:test'
 import { fromUtf8 } from '../../../src/base/bytes.ts'
+import { LogConsumer } from '../../../src/client/consumer/consumer.ts'
 import { emptyState, putTopic } from '../../../src/core/metadata/machine.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../src/core/metadata/snapshot.ts'
 import type { TopicPolicy } from '../../../src/model/policy.ts'
@@ -252,6 +253,36 @@ onCluster(
     await table.close()
     assert.throws(() => table.get('d'), { code: 'CLOSED' })
     await assert.rejects(rig.client.table('absent').ready, { code: 'UNKNOWN_TOPIC' })
+  },
+)
+
+onCluster(
+  'a table is not ready while compaction has hidden a live key from it',
+  {},
+  async (rig) => {
+    await rig.put('a=1')
+    const overwrites = ['a=2', 'a=3', 'a=4']
+    // Each read fixes its end offsets, and then loses its only record to compaction.
+    async function overtake(consumer: LogConsumer, pair: string): Promise<void> {
+      consumer.pause()
+      await rig.pause(1000)
+      await rig.put(pair)
+      await rig.compact()
+      consumer.resume()
+    }
+    const batches: LogConsumer['batches'] = Reflect.get(LogConsumer.prototype, 'batches')
+    const spy = mock.method(LogConsumer.prototype, 'batches', function (this: LogConsumer) {
+      const pair = overwrites.shift()
+      if (pair !== undefined) void overtake(this, pair)
+      return batches.call(this)
+    })
+    try {
+      await using table = rig.client.table(TOPIC)
+      await table.ready
+      assert.equal(fromUtf8(table.get('a') ?? assert.fail('the key is missing')), '4')
+    } finally {
+      spy.mock.restore()
+    }
   },
 )
 
