@@ -2,7 +2,7 @@
 
 export interface TableOptions {
   /** Called after each change, including those of the initial load. Null means deleted. */
-  readonly onChange?: (key: Uint8Array, value: Uint8Array | null) => void
+  readonly onChange?: (key: Uint8Array, value: Uint8Array | null) => unknown
   /** Stops the table with ABORTED. */
   readonly signal?: AbortSignal
 }

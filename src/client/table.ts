@@ -113,6 +113,7 @@ export class TopicTable implements Table {
     if (value === null) this.current().delete(text)
     // A copy, because the value is a view of a whole response.
     else this.current().set(text, new Uint8Array(value))
-    this.onChange?.(key, value)
+    const result = this.onChange?.(key, value)
+    if (types.isPromise(result)) result.catch((error: unknown) => this.stop(error))
   }
 }

@@ -256,6 +256,14 @@ onCluster(
   },
 )
 
+onCluster('a table fails when its onChange rejects', {}, async (rig) => {
+  const table = rig.client.table(TOPIC, { onChange: () => Promise.reject(new Error('declined')) })
+  await table.ready
+  await rig.put('a=1')
+  await rig.pause(1000)
+  assert.throws(() => table.get('a'), { message: 'declined' })
+})
+
 onCluster(
   'a table is not ready while compaction has hidden a live key from it',
   {},
