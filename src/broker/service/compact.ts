@@ -5,6 +5,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { COMPACTION_PHASES } from '../../model/compaction.ts'
 import { isCompacted } from '../../model/policy.ts'
+import { isSystemTopic } from '../../model/topic-name.ts'
 import type { TopicService } from '../admin/topic-service.ts'
 import type { RecordsApi } from '../api/records.ts'
 import type { RequestContext } from '../api/request-context.ts'
@@ -25,7 +26,9 @@ export function compactionRequester(
     const { topicId, name, policy } = topic
     if (!isCompacted(policy)) {
       throw new EastGuardError('INVALID_POLICY', `the topic ${name} is not compacted`, {
-        hint: "set its cleanup_policy to 'compact' or 'compact,delete'",
+        hint: isSystemTopic(name)
+          ? 'the brokers trim system topics by themselves'
+          : "set its cleanup_policy to 'compact' or 'compact,delete'",
       })
     }
     const first = given.length === 0
