@@ -156,6 +156,19 @@ test('a group whose next records were deleted is told how to continue', () =>
     assert.deepEqual(await rig.uncommitted(), [])
   }))
 
+test('topics with prefetched batches take turns', () =>
+  withGroups(async (rig) => {
+    const topics = ['a', 'b']
+    for (const topic of topics) {
+      await rig.create(topic, 1)
+      for (let batch = 0; batch < 6; batch++) await rig.write(topic, 1, 1)
+    }
+    const app = rig.start({ topics, stopAtEnd: true }, () => rig.pause(100))
+    assert.equal(await app.ended, undefined)
+    assert.equal(app.seen.length, 12)
+    assert.doesNotMatch(app.seen.map((record) => record[0]).join(''), /aaaa|bbbb/)
+  }))
+
 test('topics share one commit record, and a deleted topic does not stop the others', () =>
   withGroups(async (rig) => {
     const topics = ['a', 'b', 't']

@@ -7,7 +7,7 @@ import { partitionsArgument, wholeArgument } from '../arguments.ts'
 import type { Cluster } from '../cluster.ts'
 import { Feed, type FeedPartition, type FetchedBatch } from './feed.ts'
 import type { ConsumerSettings } from './settings.ts'
-import { type BatchDecoder, unpack } from './unpack.ts'
+import { type BatchDecoder, type RecordFilter, unpack, unpackSmall } from './unpack.ts'
 import { reportUnreadable } from './unreadable.ts'
 
 /** A batch that is being unpacked. */
@@ -57,10 +57,33 @@ export class LogConsumer implements Consumer {
   batches(): AsyncIterable<ConsumerBatch> {
     return {
       [Symbol.asyncIterator]: () => ({
-        next: () => this.runSerially(() => this.nextBatch()),
+        next: () => this.nextBatch(),
         return: () => this.finish(),
       }),
     }
+  }
+
+  /** The next batch, if it has arrived and can be decoded synchronously. */
+  pollBatch(): ConsumerBatch | undefined {
+    const decoded = this.pollRecords()
+    return decoded === undefined ? undefined : this.deliverBatch(decoded)
+  }
+
+  /**
+   * Calls `wake` once when `pollBatch` is worth calling again. Returns false instead if the
+   * consumer has something to report that only `nextBatch` can.
+   */
+  watch(wake: () => void): boolean {
+    return this.isBetweenBatches && this.feed.watch(wake)
+  }
+
+  nextBatch(): Promise<Result<ConsumerBatch>> {
+    const value = this.pollBatch()
+    if (value !== undefined) return Promise.resolve({ done: false, value })
+    return this.runSerially(async () => {
+      const decoded = await this.unpackNext()
+      return decoded === undefined ? END : { done: false, value: this.deliverBatch(decoded) }
+    })
   }
 
   pause(partitions?: readonly number[]): void {
@@ -109,7 +132,7 @@ export class LogConsumer implements Consumer {
 
   private nextRecord(): Promise<Result<ConsumerRecord>> {
     if (!this.busy) {
-      const value = this.takeBufferedRecord()
+      const value = this.takeBufferedRecord() ?? this.pollRecord()
       if (value !== undefined) return Promise.resolve({ done: false, value })
     }
     return this.runSerially(async () => {
@@ -122,6 +145,12 @@ export class LogConsumer implements Consumer {
         this.at = 0
       }
     })
+  }
+
+  private pollRecord(): ConsumerRecord | undefined {
+    this.current = this.pollRecords()
+    this.at = 0
+    return this.takeBufferedRecord()
   }
 
   private takeBufferedRecord(): ConsumerRecord | undefined {
@@ -141,14 +170,31 @@ export class LogConsumer implements Consumer {
     return undefined
   }
 
-  private async nextBatch(): Promise<Result<ConsumerBatch>> {
-    const unpacked = await this.unpackNext()
-    if (unpacked === undefined) return END
-    const { from, epoch, records, nextOffset, highWatermark } = unpacked
+  private deliverBatch(decoded: DecodedRecords): ConsumerBatch {
+    const { from, epoch, records, nextOffset, highWatermark } = decoded
     if (from.epoch === epoch) from.position = nextOffset
     const { topic } = this.settings
-    const { partition } = from
-    return { done: false, value: { topic, partition, records, nextOffset, highWatermark } }
+    return { topic, partition: from.partition, records, nextOffset, highWatermark }
+  }
+
+  private get isBetweenBatches(): boolean {
+    return !this.busy && this.opened === undefined && this.failure === undefined
+  }
+
+  /** The common case of `unpackNext`, without its promises, which cost more than a small batch. */
+  private pollRecords(): DecodedRecords | undefined {
+    const taken = this.isBetweenBatches ? this.feed.peek() : undefined
+    if (taken?.batch === undefined) return undefined
+    const { from, epoch, highWatermark } = taken
+    const records = unpackSmall(taken.batch, this.filterOf(from))
+    if (records === undefined || records.length === 0) return undefined
+    this.feed.dequeue()
+    return { from, epoch, records, nextOffset: Math.min(taken.nextOffset, from.end), highWatermark }
+  }
+
+  private filterOf({ partition, position, end }: FeedPartition): RecordFilter {
+    const { topic, keySpan } = this.settings
+    return { topic, partition, from: position, end, keySpan }
   }
 
   /** The next records for this reader, all of one batch. */
@@ -200,13 +246,7 @@ export class LogConsumer implements Consumer {
     const { from, batch, lost } = taken
     if (lost !== undefined) return await this.skipOrFail(taken, lost)
     if (batch === undefined) return { taken, unpacking: undefined }
-    const wanted = {
-      topic: this.settings.topic,
-      partition: from.partition,
-      from: from.position,
-      end: from.end,
-      keySpan: this.settings.keySpan,
-    }
+    const wanted = this.filterOf(from)
     try {
       const unpacking = unpack(
         batch,

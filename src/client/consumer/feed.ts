@@ -96,12 +96,43 @@ export class Feed implements Abortable {
     }
     await this.starting
     for (;;) {
-      const queued = this.closed ? undefined : this.shift()
-      if (queued !== undefined) return queued
+      const queued = this.peek()
+      if (queued !== undefined) {
+        this.dequeue()
+        return queued
+      }
       if (this.failure !== undefined) throw this.failure
       if (this.closed || this.atEnd()) return undefined
       await this.waitForChange(idleAtMs)
     }
+  }
+
+  /** The batch that `take` would return at once, if any. */
+  peek(): FetchedBatch | undefined {
+    if (this.closed) return undefined
+    for (let queued = this.queue.peek(); queued !== undefined; queued = this.queue.peek()) {
+      if (queued.epoch === queued.from.epoch && queued.from.position < queued.from.end)
+        return queued
+      this.dequeue()
+    }
+    return undefined
+  }
+
+  /** Removes the batch that `peek` returned, and returns its credit. */
+  dequeue(): void {
+    const queued = this.queue.shift()
+    if (queued !== undefined) this.readers.returnCredit(queued.from, queued.batch?.length ?? 0)
+  }
+
+  /**
+   * If `take` would only wait for the brokers, arranges for one call of `wake` at the next state
+   * change and returns true. The idle timeout does not apply.
+   */
+  watch(wake: () => void): boolean {
+    const reading = this.partitions.size > 0 && !this.closed && this.failure === undefined
+    if (!reading || this.peek() !== undefined || this.atEnd()) return false
+    this.wake = wake
+    return true
   }
 
   /** Waits for a state change. Ends the feed if there is none by `idleAtMs`. */
@@ -185,15 +216,6 @@ export class Feed implements Abortable {
     const { wake } = this
     this.wake = undefined
     wake?.()
-  }
-
-  private shift(): FetchedBatch | undefined {
-    for (let queued = this.queue.shift(); queued !== undefined; queued = this.queue.shift()) {
-      this.readers.returnCredit(queued.from, queued.batch?.length ?? 0)
-      if (queued.epoch === queued.from.epoch && queued.from.position < queued.from.end)
-        return queued
-    }
-    return undefined
   }
 
   private atEnd(): boolean {

@@ -4,7 +4,7 @@ import { xxh32 } from '../../base/checksum.ts'
 import type { DecompressionBudget } from '../../base/compression/budget.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { RecordReader, recordsSection } from '../../model/batch/decode.ts'
-import { baseOffset, batchCodec, batchCrcMatches } from '../../model/batch/header.ts'
+import { baseOffset, batchCodec, batchCrcMatches, recordCount } from '../../model/batch/header.ts'
 import type { Compute } from '../../ports/compute.ts'
 import type { ConsumerRecord, KeySpan } from '../api.ts'
 
@@ -65,8 +65,8 @@ export function unpack(
   budget: DecompressionBudget,
 ): BatchDecoder | Promise<BatchDecoder> {
   const codec = batchCodec(batch)
-  const where = `'${wanted.topic}', partition ${wanted.partition}, batch at offset ${baseOffset(batch)}`
   if (codec === undefined || !batchCrcMatches(batch)) {
+    const where = `'${wanted.topic}', partition ${wanted.partition}, batch at offset ${baseOffset(batch)}`
     const why = codec === undefined ? 'its codec is not known' : 'its checksum does not match'
     throw new EastGuardError('DECODE_FAILED', `${where}: ${why}`)
   }
@@ -74,6 +74,20 @@ export function unpack(
   return budget
     .run((maxBytes) => compute.decompress(codec, recordsSection(batch), maxBytes))
     .then((records) => new BatchDecoder(new RecordReader(batch, records), wanted))
+}
+
+/**
+ * Decodes a whole batch synchronously. Returns undefined if it is compressed, large or damaged;
+ * `unpack` handles those, and reports the damage.
+ */
+export function unpackSmall(batch: Uint8Array, wanted: RecordFilter): ConsumerRecord[] | undefined {
+  if (batchCodec(batch) !== 'none' || recordCount(batch) > PART_RECORDS_MAX) return undefined
+  if (!batchCrcMatches(batch)) return undefined
+  try {
+    return new BatchDecoder(new RecordReader(batch), wanted).next()
+  } catch {
+    return undefined
+  }
 }
 
 function within(span: KeySpan, hash: number): boolean {

@@ -37,8 +37,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
   /** By `nameOf`. */
   private readonly assigned = new Map<string, OwnedPartition>()
   private readonly readers = new Map<TopicId, TopicReader>()
-  /** The readers to poll, in turn. */
-  /** Replaced whenever it empties, for the reason given in PendingCalls. */
+  /** The readers to poll, in turn. Replaced whenever it empties, for the reason in PendingCalls. */
   private pollable = new Set<TopicReader>()
   private reader: TopicReader | undefined
   /** The partition of the record or batch that the loop is processing. */
@@ -228,8 +227,11 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
     for (const reader of this.pollable) {
       this.reader = reader
       const ready = reader.poll()
-      if (ready !== undefined) return ready
       this.pollable.delete(reader)
+      if (ready === undefined) continue
+      // To the back, so that a busy topic cannot starve the others.
+      this.pollable.add(reader)
+      return ready
     }
     this.pollable = new Set()
     return undefined

@@ -58,10 +58,30 @@ export class TopicReader {
   poll(): ReadyBatch | undefined {
     if (this.current !== undefined || this.waiting) return this.current
     this.ready = undefined
+    const consumer = (this.consumer ??= this.open())
+    for (let batch = consumer?.pollBatch(); batch !== undefined; batch = consumer?.pollBatch()) {
+      this.ready = this.readyBatchOf(batch)
+      if (this.ready !== undefined) return this.ready
+    }
     this.waiting = true
-    this.consumer ??= this.open()
-    if (this.consumer !== undefined) void this.fetch(this.consumer)
+    if (consumer === undefined) return undefined
+    // A limited wait must notice a suspension of the process, which only `fetch` measures.
+    if (this.isLimited || !consumer.watch(this.onChange)) void this.fetch(consumer)
     return undefined
+  }
+
+  private readonly onChange = (): void => {
+    this.waiting = false
+    this.host.onReady(this)
+  }
+
+  private get isLimited(): boolean {
+    return this.settings.reading.unavailableTimeoutMs !== Infinity
+  }
+
+  private readyBatchOf(batch: ConsumerBatch): ReadyBatch | undefined {
+    const owned = this.partitions.get(batch.partition)
+    return owned === undefined ? undefined : { owned, batch, at: 0 }
   }
 
   /** Discards prefetched records and stops reading until the next `poll`. */
@@ -99,15 +119,13 @@ export class TopicReader {
   }
 
   private async fetch(consumer: LogConsumer): Promise<void> {
-    const limited = this.settings.reading.unavailableTimeoutMs !== Infinity
-    const meter = limited ? new SuspensionMeter(this.cluster.ports.clock) : undefined
+    const meter = this.isLimited ? new SuspensionMeter(this.cluster.ports.clock) : undefined
     try {
-      const next = await consumer.batches()[Symbol.asyncIterator]().next()
+      const next = await consumer.nextBatch()
       if (this.consumer !== consumer) return
       if (next.done === true) this.onEnd(consumer)
       else {
-        const owned = this.partitions.get(next.value.partition)
-        if (owned !== undefined) this.ready = { owned, batch: next.value, at: 0 }
+        this.ready = this.readyBatchOf(next.value)
         this.waiting = false
       }
       this.host.onReady(this)
