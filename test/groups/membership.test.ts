@@ -142,3 +142,18 @@ test('stopAtEnd waits for the partitions of a member that crashed earlier', () =
     await rig.write('t', 1, 1)
     assert.deepEqual(await rig.uncommitted(), ['t:0:0'])
   }))
+
+test('a consumer that closes while it joins leaves no member behind', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 2)
+    const other = rig.start()
+    await rig.until(() => owned(other).length === 2)
+    for (let ms = 0; ms < 30; ms += 0.25) {
+      const app = rig.start({ sessionTimeoutMs: 60_000 })
+      await rig.pause(ms)
+      await app.consumer.close()
+      await rig.pause(100)
+      const { members } = await rig.client.admin().describeGroup('g')
+      assert.equal(members.length, 1, `closed after ${ms} ms`)
+    }
+  }))

@@ -15,7 +15,7 @@ import {
 import { groupPublish, groupWatch } from '../../wire/native/group-log.ts'
 import type { ClientPorts } from '../ports.ts'
 import { withRunningTime } from '../suspension.ts'
-import { type Deadline, deadlineIn, pause } from '../timing.ts'
+import { type Deadline, deadlineIn, pause, within } from '../timing.ts'
 import type { GroupChannel } from './channel.ts'
 import type { GroupSettings } from './settings.ts'
 
@@ -45,6 +45,7 @@ export class GroupSession {
   private readonly joinMessage: JoinMessage
   private readonly events: SessionEvents
   private readonly stopped = new AbortController()
+  private joined: Promise<void> = Promise.resolve()
 
   constructor(
     ports: ClientPorts,
@@ -65,7 +66,12 @@ export class GroupSession {
     return this.stopped.signal
   }
 
-  async join(timeoutMs: number): Promise<void> {
+  join(timeoutMs: number): Promise<void> {
+    this.joined = this.sendJoin(timeoutMs)
+    return this.joined
+  }
+
+  private async sendJoin(timeoutMs: number): Promise<void> {
     const { response, sentMs } = await this.limited(
       (deadline) => this.send(this.joinMessage, deadline),
       timeoutMs,
@@ -101,6 +107,10 @@ export class GroupSession {
 
   /** Stops and frees the member's partitions. With `stay`, it keeps its place on the ring. */
   async leave(stay: boolean): Promise<void> {
+    const { clock } = this.ports
+    const deadline = deadlineIn(clock, LEAVE_MS)
+    // A join in flight may succeed, and the member can leave only with the id in its response.
+    if (this.memberId < 0) await within(clock, deadline, 'joining', this.joined).catch(() => {})
     this.stop()
     const { memberId } = this
     if (memberId < 0) return
@@ -108,7 +118,7 @@ export class GroupSession {
     const message: GroupMessage = stay
       ? { kind: 'release', memberId, partitions }
       : { kind: 'leave', memberId }
-    await this.send(message, deadlineIn(this.ports.clock, LEAVE_MS)).catch((err: unknown) =>
+    await this.send(message, deadline).catch((err: unknown) =>
       this.ports.log.debug('could not leave the group', { group: this.settings.group, err }),
     )
   }
