@@ -157,3 +157,25 @@ test('a consumer that closes while it joins leaves no member behind', () =>
       assert.equal(members.length, 1, `closed after ${ms} ms`)
     }
   }))
+
+test('an evicted member gets the callbacks of a partition one at a time', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 2)
+    rig.start()
+    const calls: string[] = []
+    const slow = async (name: string): Promise<void> => {
+      calls.push(name)
+      await rig.pause(10_000)
+      calls.push('done')
+    }
+    const app = rig.start({
+      onAssigned: () => slow('assigned'),
+      onRevoked: (_, reason) => slow(reason),
+    })
+    await rig.until(() => calls.length > 0)
+    app.process.pause()
+    await rig.pause(6000)
+    app.process.resume()
+    await rig.until(() => calls.length >= 5, 30_000)
+    assert.deepEqual(calls, ['assigned', 'done', 'lost', 'done', 'assigned'])
+  }))

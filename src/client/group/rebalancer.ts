@@ -40,7 +40,10 @@ export class Rebalancer {
   private readonly revocations = new Set<Promise<void>>()
   private acquiring = false
   private closing = false
-  private callbacks = 0
+  /** Unlike `callbacks`, includes a callback that has not yet returned its promise. */
+  private callbackCount = 0
+  /** The running callbacks and their partitions. */
+  private readonly callbacks = new Map<Promise<void>, readonly OwnedPartition[]>()
 
   constructor(
     ports: ClientPorts,
@@ -63,7 +66,7 @@ export class Rebalancer {
   }
 
   get inCallback(): boolean {
-    return this.callbacks > 0
+    return this.callbackCount > 0
   }
 
   reconcile(): void {
@@ -111,7 +114,15 @@ export class Rebalancer {
   async abandon(): Promise<void> {
     const all = [...this.owned.values()]
     this.end(all)
-    await this.waitForApplication(this.announceRevoked(all, 'lost'), undefined)
+    const busy = new Set([...this.callbacks.values()].flat())
+    const announce = (partitions: readonly OwnedPartition[]): Promise<void> =>
+      this.waitForApplication(this.announceRevoked(partitions, 'lost'), undefined)
+    // A partition's running callback ends before its next one, here or in the next session.
+    const callbacksEnded = this.waitForApplication(Promise.all(this.callbacks.keys()), undefined)
+    await Promise.all([
+      announce(all.filter((owned) => !busy.has(owned))),
+      callbacksEnded.then(() => announce([...busy])),
+    ])
   }
 
   private updateTarget(): void {
@@ -164,7 +175,7 @@ export class Rebalancer {
       this.announced.add(owned)
     }
     this.events.onPartitions(claimed)
-    await this.callBack(() =>
+    await this.callBack(claimed, () =>
       this.settings.onAssigned?.(
         claimed.map(({ topic, topicId, partition, epoch, position }) => ({
           topic,
@@ -241,7 +252,7 @@ export class Rebalancer {
   ): Promise<void> {
     const known = partitions.filter((owned) => this.announced.delete(owned))
     if (known.length === 0) return
-    await this.callBack(() =>
+    await this.callBack(known, () =>
       this.settings.onRevoked?.(
         known.map(({ topic, partition }) => ({ topic, partition })),
         reason,
@@ -249,15 +260,23 @@ export class Rebalancer {
     )
   }
 
-  private async callBack(callback: () => unknown): Promise<void> {
-    this.callbacks++
+  private callBack(partitions: readonly OwnedPartition[], callback: () => unknown): Promise<void> {
+    const running = this.invoke(callback)
+    this.callbacks.set(running, partitions)
+    void running.then(() => this.callbacks.delete(running))
+    return running
+  }
+
+  /** Never rejects. */
+  private async invoke(callback: () => unknown): Promise<void> {
+    this.callbackCount++
     try {
       const result = callback()
       if (result !== undefined) await Promise.resolve(result)
     } catch (error) {
       this.events.onError(error)
     } finally {
-      this.callbacks--
+      this.callbackCount--
     }
   }
 
