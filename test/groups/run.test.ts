@@ -197,3 +197,11 @@ test('synchronous handler calls in a row let other work run', () =>
     await client.pipeline({ input: GROUP, output: { topic: 'out' }, transform }).run()
     assert.deepEqual(seen, numbers(10))
   }))
+
+test('a system topic is refused as the dead-letter topic before any record fails', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1, 1)
+    await rig.uncommitted()
+    const options = { eachRecord: () => undefined, deadLetterTopic: '__eastguard_offsets' }
+    await assert.rejects(rig.client.consumer(GROUP).run(options), { code: 'TOPIC_PROTECTED' })
+  }))

@@ -2,7 +2,7 @@
 
 import * as z from 'zod'
 import { EastGuardError } from '../../base/errors.ts'
-import { checkTopicName } from '../../model/topic-name.ts'
+import { checkTopicName, isSystemTopic } from '../../model/topic-name.ts'
 import { callback, checkOptions, milliseconds, text, whole } from '../options.ts'
 import type { RetryOptions, RunOptions } from './api.ts'
 
@@ -47,7 +47,7 @@ export function retrySettings(given: unknown): RetrySettings {
   return { ...retry, backoffMaxMs: Math.max(retry.backoffMs, retry.backoffMaxMs), isRetriable }
 }
 
-/** Throws INVALID_ARGUMENT or INVALID_TOPIC_NAME. */
+/** Throws INVALID_ARGUMENT, INVALID_TOPIC_NAME or TOPIC_PROTECTED. */
 export function runSettings(
   options: unknown,
   subscription: readonly string[] | RegExp,
@@ -69,6 +69,8 @@ export function checkDestination(
   subscription: readonly string[] | RegExp,
 ): void {
   checkTopicName(topic)
+  if (isSystemTopic(topic))
+    throw new EastGuardError('TOPIC_PROTECTED', `${option} '${topic}' is a system topic`)
   if (
     subscription instanceof RegExp ? topic.search(subscription) >= 0 : subscription.includes(topic)
   )
