@@ -205,3 +205,12 @@ test('a system topic is refused as the dead-letter topic before any record fails
     const options = { eachRecord: () => undefined, deadLetterTopic: '__eastguard_offsets' }
     await assert.rejects(rig.client.consumer(GROUP).run(options), { code: 'TOPIC_PROTECTED' })
   }))
+
+test('a thrown value without a string form still makes a dead letter', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1, 1)
+    await rig.create('dead', 1)
+    const eachRecord = (): Promise<never> => Promise.reject(Object.create(null))
+    await rig.client.consumer(GROUP).run({ eachRecord, deadLetterTopic: 'dead' })
+    assert.equal((await readText(rig.client, 'dead')).length, 1)
+  }))

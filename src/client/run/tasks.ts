@@ -87,7 +87,7 @@ export class HandlerTasks {
     if (deadLetterTopic === undefined || signal.aborted) throw err
     const { topic, partition, offset, timestamp, key, value } = record
     const origin = { group: this.group.group, topic, partition, offset, timestamp }
-    const added = Object.entries({ ...origin, error: String(err).slice(0, ERROR_CHARS_MAX) })
+    const added = Object.entries({ ...origin, error: errorText(err) })
     const headers = [
       ...record.headers.filter((header) => !header.key.startsWith(HEADER_PREFIX)),
       ...added.map(([name, field]) => ({ key: HEADER_PREFIX + name, value: String(field) })),
@@ -111,6 +111,14 @@ export class HandlerTasks {
 export function batchTask({ topic, partition, records }: ConsumerBatch, run: Task['run']): Task {
   const bytes = records.reduce((sum, record) => sum + bytesOf(record), 0)
   return { key: `${topic}:${partition}`, bytes, run }
+}
+
+function errorText(thrown: unknown): string {
+  try {
+    return String(thrown).slice(0, ERROR_CHARS_MAX)
+  } catch {
+    return 'the handler threw a value that cannot be converted to a string'
+  }
 }
 
 function bytesOf({ key, value, headers }: ConsumerRecord): number {
