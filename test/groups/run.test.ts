@@ -214,3 +214,15 @@ test('a thrown value without a string form still makes a dead letter', () =>
     await rig.client.consumer(GROUP).run({ eachRecord, deadLetterTopic: 'dead' })
     assert.equal((await readText(rig.client, 'dead')).length, 1)
   }))
+
+test('with manual commits, a handler commits earlier records and onRevoked commits the rest', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1, 3)
+    const manual = { ...GROUP, autoCommit: false }
+    const first = rig.client.consumer(manual)
+    await first.run({ eachRecord: () => first.commit() })
+    assert.deepEqual(await rig.uncommitted(), ['t:0:2'])
+    const second = rig.client.consumer({ ...manual, onRevoked: (): unknown => second.commit() })
+    await second.run({ eachRecord: () => undefined })
+    assert.deepEqual(await rig.uncommitted(), [])
+  }))
