@@ -9,6 +9,7 @@ import { startServer } from '../../src/server/server.ts'
 import type { RunningBroker, ServerSettings } from '../../src/server/types.ts'
 import { brokerHost } from '../../src/sim/cluster/step.ts'
 import { membershipOf } from '../../src/sim/membership/brokers.ts'
+import type { SimProcess } from '../../src/sim/process.ts'
 import { brokerSettings } from '../../src/sim/storage/machine.ts'
 import { simWorld } from '../../src/sim/world.ts'
 import { driven } from '../ports/support.ts'
@@ -20,6 +21,7 @@ const DEADLINE_MS = 600_000
 class Cluster {
   readonly world = simWorld(1)
   readonly brokers: RunningBroker[] = []
+  readonly processes: SimProcess[] = []
   readonly client: EastGuardClient
   settings: Partial<ServerSettings> = {}
   private readonly disks = [0, 1, 2, 3].map(() => this.world.disk({ latencyMs: 1 }))
@@ -37,7 +39,9 @@ class Cluster {
 
   async start(index: number): Promise<void> {
     const host = brokerHost(index)
-    const { ports, disk } = this.world.process(host, this.disks[index] ?? assert.fail())
+    const process = this.world.process(host, this.disks[index] ?? assert.fail())
+    this.processes[index] = process
+    const { ports, disk } = process
     this.brokers[index] = await startServer({
       ports: { ...ports, disk },
       settings: {
@@ -151,6 +155,20 @@ clusterTest('leaders are even within a minute of a rolling restart', async (clus
   await cluster.writeFor(30_000)
   assert.deepEqual(await cluster.shares(1), [4, 4, 4])
   await cluster.assertNoRolls()
+})
+
+clusterTest('leaders become even while one of three brokers is down', async (cluster) => {
+  await cluster.create(12)
+  await cluster.restartAll(() => cluster.writeFor(6000))
+  cluster.processes[1]?.kill()
+  await cluster.writeFor(6000)
+  assert.notDeepEqual(await cluster.shares(1), [6, 0, 6])
+  await cluster.writeFor(40_000)
+  assert.deepEqual(await cluster.shares(1), [6, 0, 6])
+  await cluster.assertNoRolls()
+  await cluster.start(1)
+  await cluster.writeFor(50_000)
+  assert.deepEqual(await cluster.shares(1), [4, 4, 4])
 })
 
 clusterTest(

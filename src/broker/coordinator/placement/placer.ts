@@ -103,7 +103,9 @@ export class Placer {
     for (const node of without) this.avoidedUntilMs.set(node, now + AVOID_MS)
     const usable = this.eligible(current).filter(({ node }) => !without.has(node))
     const reserved = load.reservation(id)
-    if (reserved?.length === count && isSubset(reserved, usable)) return reserved
+    // With too few brokers for the replication factor, the balancer can still move the leader.
+    const possible = Math.min(count, usable.length)
+    if (reserved?.length === possible && isSubset(reserved, usable)) return reserved
     load.release(id)
     const range = load.table.get(id)
     if (range === undefined) return []
