@@ -117,3 +117,20 @@ test('a hot partition is reported once and causes no split', () =>
       [5],
     )
   }))
+
+test('a busy topic with one partition is told to add partitions, and then splits', () =>
+  withTopic({ ...AUTO, partitions: 1 }, async ({ client, admin, active, sleep, logs }) => {
+    const producer = client.producer()
+    const writeTo = async (partitions: number): Promise<void> => {
+      for (let n = 0; n < 40; n++) {
+        await producer.send({ topic: 't', partition: n % partitions, value: new Uint8Array(5000) })
+        await sleep(200)
+      }
+    }
+    await writeTo(1)
+    const report = logs.find(({ message }) => message.startsWith('one partition has most'))
+    assert.match(report?.message ?? '', /add partitions/)
+    await admin.addPartitions('t', 2)
+    await writeTo(2)
+    assert.equal((await active()).length, 2)
+  }))

@@ -20,7 +20,8 @@ const WARN_INTERVAL_MS = 10 * 60_000
 const MESSAGES: Readonly<Record<ScalingDecision['kind'], string>> = {
   split: 'splitting a busy range',
   merge: 'merging two cold ranges',
-  'hot-partition': 'one partition has most of the load of a busy range; spread its keys',
+  'hot-partition':
+    'one partition has most of the load of a busy range; spread its keys or add partitions',
   'at-limit': 'a busy range cannot split; raise max_ranges',
 }
 
