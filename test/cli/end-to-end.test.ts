@@ -162,6 +162,25 @@ test('delete-records trims a topic once it is confirmed and unambiguous', async 
   })
 })
 
+test('split-range and merge-ranges print the new ranges, or say why they cannot', async () => {
+  await eg(['create-topic', 'resize', '--partitions', '8'])
+  const split = await eg(['split-range', 'resize', '0', '--at', '3'])
+  assert.equal(
+    split.out.toString(),
+    'split range 0 of resize into\n  range 1: partitions 0-2\n  range 2: partitions 3-7\n',
+  )
+  const merged = await eg(['merge-ranges', 'resize', '1', '2', '--json'])
+  assert.deepEqual(JSON.parse(merged.out.toString()), {
+    topic: 'resize',
+    parents: [1, 2],
+    ranges: [{ range: 3, first_partition: 0, end_partition: 8 }],
+  })
+  const refused = await eg(['split-range', 'resize', '1'])
+  assert.equal(refused.code, 1)
+  assert.match(refused.err, /RANGE_FIXED.*replaced by 3/)
+  assert.equal((await eg(['split-range', 'resize', 'first'])).code, 2)
+})
+
 test('compact leaves the keys that no tombstone has deleted', async () => {
   await eg([
     'create-topic',

@@ -67,6 +67,32 @@ for (const release of releases()) {
       await admin.setBrokerRole(member.nodeId, 'member')
     })
 
+    await t.test(
+      'a running producer and consumer carry on across a split and a merge',
+      async () => {
+        await using current = new EastGuard({ seeds: [broker.address] })
+        const topic = 'resized'
+        await admin.createTopic(topic, { policy: POLICY })
+        await using producer = client.producer()
+        await using consumer = client.consumer({ topic, from: 'earliest' })
+        const records = consumer[Symbol.asyncIterator]()
+        const steps = [
+          () => Promise.resolve(),
+          () => current.admin().splitRange(topic, 0),
+          () => current.admin().mergeRanges(topic, 1, 2),
+        ]
+        for (const [offset, step] of steps.entries()) {
+          await step()
+          for (const partition of [0, 1]) {
+            assert.equal((await producer.send({ topic, partition, value: 'v' })).offset, offset)
+            const next = await records.next()
+            assert.ok(next.done !== true)
+            assert.deepEqual([next.value.partition, next.value.offset], [partition, offset])
+          }
+        }
+      },
+    )
+
     await t.test('errors keep their codes', async () => {
       await assert.rejects(admin.createTopic('t'), { code: 'TOPIC_EXISTS' })
       await assert.rejects(admin.describeTopic('none'), { code: 'UNKNOWN_TOPIC' })
