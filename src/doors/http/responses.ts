@@ -26,7 +26,11 @@ const STATUS: Partial<Record<ErrorCode, number>> = {
   DISK_FAILED: 500,
 }
 
-const LOGIN_HINT = 'send "Authorization: Bearer TOKEN", or Basic credentials over TLS'
+/** Replaces hints that name options of the command line. */
+const HINTS: Partial<Record<ErrorCode, string>> = {
+  AUTHENTICATION_REQUIRED: 'send "Authorization: Bearer TOKEN", or Basic credentials over TLS',
+  TOPIC_EXISTS: 'use another name; the API accepts an equal policy with "ifNotExists": true',
+}
 
 /** An error of the HTTP layer itself. */
 export class HttpError extends EastGuardError {
@@ -47,7 +51,7 @@ export function json(status: number, value: unknown): HttpResponse {
 }
 
 export function errorBody({ code, message, hint, retriable }: EastGuardError): ApiError {
-  return { code, message, hint: code === 'AUTHENTICATION_REQUIRED' ? LOGIN_HINT : hint, retriable }
+  return { code, message, hint: HINTS[code] ?? hint, retriable }
 }
 
 export function errorResponse(error: EastGuardError): HttpResponse {

@@ -96,7 +96,9 @@ async function readJson(request: HttpRequest): Promise<unknown> {
 /** A query parameter in decimal digits. */
 export function wholeNumber(min: number, max: number = Number.MAX_SAFE_INTEGER): z.ZodType<number> {
   const toNumber = (text: unknown): unknown => (/^-?\d+$/.test(String(text)) ? Number(text) : text)
-  return z.preprocess(toNumber, z.number('expected a whole number').int().min(min).max(max))
+  const bounds = max === Number.MAX_SAFE_INTEGER ? `of at least ${min}` : `from ${min} to ${max}`
+  const number = z.number(`expected a whole number ${bounds}`)
+  return z.preprocess(toNumber, number.int().min(min).max(max))
 }
 
 /** Checks the length first, so that an oversized array is not validated item by item. */

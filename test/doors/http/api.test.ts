@@ -184,6 +184,8 @@ test('bad input names its cause and stores nothing', () =>
       [WRITE, second({ value: 'x'.repeat(3000) }), 413, /record 1 exceeds/],
       [WRITE, { records: Array.from({ length: 1001 }) }, 400, /at most 1000/],
       [`${READ}?limit=ten`, '', 400, /limit.*whole number/],
+      [`${READ}?limit=20000`, '', 400, /limit: expected a whole number from 1 to 10000$/],
+      [`${READ}?last=0`, '', 400, /last: expected a whole number of at least 1$/],
       [`${READ}?offset=1`, '', 400, /needs a partition/],
       [`${READ}?partition=0&offset=99`, '', 400, /99/],
       [`${READ}?last=1&from=latest`, '', 400, /only one/],
@@ -201,6 +203,13 @@ test('bad input names its cause and stores nothing', () =>
       assert.equal(reply.status, status, String(message))
     }
     assert.equal(valuesOf(await http.ok(READ)).length, 5)
+  }))
+
+test('the hint for an existing topic names the field of the request', () =>
+  withRecords(async (http) => {
+    const { status, body } = await http.send('POST /v1/topics', { name: 't' })
+    assert.equal(status, 409)
+    assert.match(body.error?.hint ?? '', /ifNotExists/)
   }))
 
 test('foreign host names, foreign origins and form posts are refused', () =>
