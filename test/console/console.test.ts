@@ -5,6 +5,7 @@ import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
 import { EastGuard } from '../../src/index.ts'
+import type { ApiRecordPage } from '../../src/model/http-api.ts'
 import { startBroker, startCluster } from '../../src/testing.ts'
 import { inTempDir } from '../ports/support.ts'
 import { issue, writeCertificate } from '../support/certificates.ts'
@@ -157,6 +158,30 @@ test('the console', NEEDS_CHROMIUM, async (t) => {
     await stat('Total lag162')
     assert.equal(await page.locator('main b').count(), 0)
     await screenshot(page, 'group')
+  })
+
+  await t.test('the confirmation shows the partition and headers that are stored', async () => {
+    await page.getByRole('link', { name: topic, exact: true }).first().press('Enter')
+    await press('Publish record')
+    await page.locator('dialog [name=headers]').fill('source: web\nurl=http://shop/?a=1\nflag')
+    await page.locator('dialog [name=partition]').fill('3')
+    await press('Review')
+    await see('This cannot be undone')
+    assert.match(
+      await page.locator('dialog').innerText(),
+      /partition 3 of orders.*Header source: web/s,
+    )
+    await press('Confirm')
+    await see('Stored in partition 3')
+    await press('Close')
+    const path = `/v1/topics/${topic}/records?partition=3&last=1`
+    const response = await fetch(new URL(path, page.url()))
+    const { records } = (await response.json()) as ApiRecordPage
+    assert.deepEqual(records[0]?.headers, [
+      { key: 'source', value: 'web' },
+      { key: 'url', value: 'http://shop/?a=1' },
+      { key: 'flag', value: '' },
+    ])
   })
 
   await t.test('the topic list is paged and searched', async () => {

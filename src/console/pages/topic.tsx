@@ -18,8 +18,9 @@ function planRecord(name: string, field: Fields): Plan {
     .split('\n')
     .filter((line) => line.trim() !== '')
     .map((line) => {
-      const [key, ...value] = line.split('=')
-      return { key, value: value.join('=') }
+      // The name ends at the first '=' or ':', as in `eg-cli -H`.
+      const [typed = ''] = line.split(/[=:]/)
+      return { key: typed.trim(), value: line.slice(typed.length + 1).trim() }
     })
   const record = {
     key: field('key') || null,
@@ -31,10 +32,16 @@ function planRecord(name: string, field: Fields): Plan {
     summary: (
       <>
         <p>
-          Publish this record to <strong>{name}</strong>{' '}
-          {record.key ? `with key ${record.key}` : 'without a key'}? This cannot be undone.
+          Publish this record to {field('partition') && `partition ${field('partition')} of `}
+          <strong>{name}</strong> {record.key ? `with key ${record.key}` : 'without a key'}? This
+          cannot be undone.
         </p>
         <pre>{record.value}</pre>
+        {headers.map(({ key, value }, i) => (
+          <p key={i}>
+            <span class="muted">Header {key}:</span> <code>{value}</code>
+          </p>
+        ))}
       </>
     ),
     async apply() {
