@@ -159,4 +159,5 @@ test('the bash script completes commands, options and choices', async () => {
   assert.equal(complete('--json consu'), 'consume')
   assert.equal(complete('consume produce --unt'), '--until')
   assert.equal(complete('perf produce t --codec z'), 'zstd')
+  assert.equal(complete("consume t -p ''"), complete("consume t --partition ''"))
 })

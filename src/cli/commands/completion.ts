@@ -34,8 +34,10 @@ function rulesOf(program: Command): (readonly [pattern: string, words: string])[
   const values = all.flatMap(([path, { options }]) =>
     options
       .filter(({ required }) => required)
-      .map(
-        ({ long, argChoices = [] }) => [`${path || '*'}:${long}`, argChoices.join(' ')] as const,
+      .flatMap(({ long, short, argChoices = [] }) =>
+        [long, short]
+          .filter((flag) => flag !== undefined)
+          .map((flag) => [`${path || '*'}:${flag}`, argChoices.join(' ')] as const),
       ),
   )
   const words = all.map(([path, command]) => {
