@@ -6,6 +6,7 @@ import { readFileSync } from 'node:fs'
 const TICKS_PER_SECOND = 100
 const USER_TICKS = 11
 const SYSTEM_TICKS = 12
+const STEAL_TICKS = 8
 
 export interface ProcessorUse {
   readonly pid: number | undefined
@@ -24,6 +25,11 @@ export function processorUse(pid: number | undefined): ProcessorUse {
 /** Time that the main thread spent waiting for a CPU. When it is high, rates are unreliable. */
 export function starvedSeconds(pid: number | undefined): number {
   return Number(readFileSync(`/proc/${pid}/schedstat`, 'utf8').split(' ')[1]) / 1e9
+}
+
+/** Time that the hypervisor withheld from this machine, summed over its cores. */
+export function stolenSeconds(): number {
+  return Number(readFileSync('/proc/stat', 'utf8').split(/\s+/, 9)[STEAL_TICKS]) / TICKS_PER_SECOND
 }
 
 /** CPU use since the earlier sample, in percent of one core. */

@@ -2,7 +2,7 @@
 
 import type { Admin, EastGuard, TopicView } from '../src/index.ts'
 import type { BrokerProcess } from '../test/support/broker-process.ts'
-import { processorUse, starvedSeconds } from './process.ts'
+import { processorUse, starvedSeconds, stolenSeconds } from './process.ts'
 import type { Measured } from './workload.ts'
 
 /** All replicas of the topic's first active range, the leader first. */
@@ -60,6 +60,9 @@ export interface Used {
 /** Measures each broker's resource use from `begin` to `end`. */
 export class UseMeter {
   used: readonly Used[] = []
+  /** CPU time lost to the hypervisor, in percent of one core. */
+  stealPercent = 0
+  private stolenBefore = 0
   private readonly brokers: readonly BrokerProcess[]
   private before: readonly Use[] = []
   private beganMs = 0
@@ -70,11 +73,13 @@ export class UseMeter {
 
   begin(): void {
     this.beganMs = performance.now()
+    this.stolenBefore = stolenSeconds()
     this.before = this.brokers.map(useOf)
   }
 
   end(): void {
     const tookSeconds = (performance.now() - this.beganMs) / 1000
+    this.stealPercent = (100 * (stolenSeconds() - this.stolenBefore)) / tookSeconds
     this.used = this.brokers.map(useOf).map(({ seconds, starved }, i) => ({
       seconds: seconds - (this.before[i]?.seconds ?? 0),
       starvedPart: (starved - (this.before[i]?.starved ?? 0)) / tookSeconds,

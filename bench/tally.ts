@@ -8,20 +8,22 @@ export class Tally {
   private readonly topicIndexes = new Map<string, number>()
   /** By key, then topic. A map entry for each pair would pause the client as the map grows. */
   private readonly lastOfKey = new Map<string, number[]>()
+  private buffer = Buffer.alloc(0)
   private next = 0
   acks = 0
   reads = 0
   /** Records that were duplicated or out of order. */
   misordered = 0
 
-  /** Numbers the next record and returns its value. */
+  /** Numbers the next record and returns its value, which is valid until the next call. */
   value(
     bytes: number,
     intendedMs: number,
   ): { readonly number: number; readonly value: Uint8Array } {
     const number = this.next++
     if (number === this.wasRead.length) this.grow()
-    const value = Buffer.allocUnsafe(bytes).fill(0)
+    if (this.buffer.length !== bytes) this.buffer = Buffer.alloc(bytes)
+    const value = this.buffer
     value.writeDoubleBE(intendedMs, 0)
     value.writeUInt32BE(number, 8)
     return { number, value }

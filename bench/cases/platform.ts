@@ -22,7 +22,8 @@ const VALUE_BYTES = 800
 const RATES = (process.env['BENCH_RATES'] ?? '500,3500,10500').split(',').map(Number)
 const RANGE_PER_PARTITION = process.env['BENCH_RANGES'] === 'partition'
 const WARMUP_PER_SECOND = 3500
-const WARMUP_MS = 8000
+/** As for Kafka. The caches fill, and V8 finishes compiling the four processes. */
+const WARMUP_SECONDS = Number(process.env['BENCH_WARMUP_SECONDS'] ?? 120)
 const PATIENCE_MS = 30_000
 const SETTLE_MS = 3000
 const REST_MS = 10_000
@@ -51,9 +52,17 @@ async function measure(measured: Measured, dir: string, seconds: number): Promis
     await producer.send({ topic, key: `key-${(n * 7919) % KEYS}`, value })
     tally.acked(number)
   }
-  // Connections are made, routes found and code compiled before anything counts.
-  await openLoop(WARMUP_PER_SECOND, pause(WARMUP_MS), send)
-  const results: Result[] = []
+  const cold = await openLoop(WARMUP_PER_SECOND, pause(WARMUP_SECONDS * 1000), send)
+  const results: Result[] = [
+    {
+      name: 'platform',
+      case: `warm-up: the first ${WARMUP_SECONDS} s after a start`,
+      unit: 'acks',
+      value: cold.latency.totalCount,
+      ...latencies(cold.latency),
+      errors: cold.errors,
+    },
+  ]
   const writes = (): number => brokers.reduce((sum, { child }) => sum + writeCalls(child.pid), 0)
   for (const rate of RATES) {
     await readers.drained(PATIENCE_MS)
@@ -68,7 +77,7 @@ async function measure(measured: Measured, dir: string, seconds: number): Promis
     const writesPerRecord = (writes() - writesBefore) / sent
     const disk = await stopProbe()
     const lost = await readers.drained(PATIENCE_MS)
-    const what = `${rate.toLocaleString('en')}/s; brokers waited for a processor ${meter.starvedPercent.toFixed(0)} %`
+    const what = `${rate.toLocaleString('en')}/s; brokers waited for a processor ${meter.starvedPercent.toFixed(0)} %, steal ${meter.stealPercent.toFixed(1)} %`
     results.push(
       {
         name: 'platform',
