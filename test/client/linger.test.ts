@@ -35,7 +35,7 @@ test('by default, awaited sends take one round trip each', async () => {
 for (const [roundTripMs, lingerMs] of [
   [1, 3],
   [2, 6],
-  [40, 10],
+  [40, 15],
 ] as const) {
   test(`a stream shares requests and lingers ${lingerMs} ms at most, at ${roundTripMs} ms a round trip`, async () => {
     const { w, producer } = await connected(roundTripMs)

@@ -11,7 +11,7 @@ import type { ProducerBatch } from './batch.ts'
 import type { Lane } from './sender.ts'
 
 /** Each round of requests costs every replica two syncs, however few records it carries. */
-const LINGER_MS_MAX = 10
+const LINGER_MS_MAX = 15
 const LINGER_ROUND_TRIPS = 3
 
 export class AdaptiveLinger {
