@@ -35,15 +35,31 @@ export interface FeedPartition extends ReadPartition {
   epoch: number
 }
 
-export interface FetchedBatch {
+/** A class for the same reason as the producer's Part. */
+export class FetchedBatch {
   readonly from: FeedPartition
   readonly epoch: number
   /** Undefined if only the position advances: after key span filtering or an offset reset. */
   readonly batch: Uint8Array | undefined
-  /** Set when the records before `nextOffset` were lost. */
-  readonly lost?: EastGuardError
   readonly nextOffset: number
   readonly highWatermark: number
+  /** Set when the records before `nextOffset` were lost. */
+  readonly lost: EastGuardError | undefined
+
+  constructor(
+    from: FeedPartition,
+    batch: Uint8Array | undefined,
+    nextOffset: number,
+    highWatermark: number,
+    lost?: EastGuardError,
+  ) {
+    this.from = from
+    this.epoch = from.epoch
+    this.batch = batch
+    this.nextOffset = nextOffset
+    this.highWatermark = highWatermark
+    this.lost = lost
+  }
 }
 
 function unbounded(): Deque<FetchedBatch> {
@@ -259,26 +275,17 @@ export class Feed implements Abortable {
     for (const [i, batch] of batches.entries()) {
       const last = i === batches.length - 1
       const nextOffset = last ? data.nextOffset : batchEndOffset(batch)
-      this.enqueue(state, batch, nextOffset, data.highWatermark)
+      this.queue.push(new FetchedBatch(state, batch, nextOffset, data.highWatermark))
     }
-    if (batches.length === 0) this.enqueue(state, undefined, data.nextOffset, data.highWatermark)
+    if (batches.length === 0)
+      this.queue.push(new FetchedBatch(state, undefined, data.nextOffset, data.highWatermark))
     state.fetchOffset = data.nextOffset
     this.wakeUp()
   }
 
-  private enqueue(
-    from: FeedPartition,
-    batch: Uint8Array | undefined,
-    nextOffset: number,
-    highWatermark: number,
-  ): void {
-    this.queue.push({ from, epoch: from.epoch, batch, nextOffset, highWatermark })
-  }
-
   /** Queues the hole like a batch, so that it is reported in offset order, and fetches past it. */
   private onRecordsLost(from: FeedPartition, nextOffset: number, lost: EastGuardError): void {
-    const { epoch } = from
-    this.queue.push({ from, epoch, batch: undefined, lost, nextOffset, highWatermark: nextOffset })
+    this.queue.push(new FetchedBatch(from, undefined, nextOffset, nextOffset, lost))
     from.fetchOffset = nextOffset
     this.wakeUp()
     this.readers.restart(from)
@@ -300,7 +307,7 @@ export class Feed implements Abortable {
       to,
     })
     state.fetchOffset = to
-    this.enqueue(state, undefined, to, to)
+    this.queue.push(new FetchedBatch(state, undefined, to, to))
     this.wakeUp()
     this.readers.restart(state)
   }

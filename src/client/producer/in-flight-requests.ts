@@ -11,13 +11,23 @@ import type { ProducerBatch } from './batch.ts'
 import type { Lane, ProducerTopic } from './sender.ts'
 import { hasMoved, targetOf } from './target.ts'
 
-export interface Part {
+/**
+ * A class, because V8 allocates an object literal in the old generation once a backlog has kept most
+ * of its instances alive. Each finished one would then retain its batch until a full collection.
+ */
+export class Part {
   readonly lane: Lane
   readonly batch: ProducerBatch
   /** The segment to whose leader the batch was sent. */
   readonly segment: number
   /** The batch was rerouted, so this request's outcome is ignored for it. */
-  moved: boolean
+  moved = false
+
+  constructor(lane: Lane, batch: ProducerBatch, segment: number) {
+    this.lane = lane
+    this.batch = batch
+    this.segment = segment
+  }
 }
 
 export interface InFlightRequest {

@@ -404,6 +404,8 @@ export class BatchingProducer implements Producer {
     this.reservedBytes -= batch.reservedBytes
     for (const { generation } of batch.completions) this.generations.settle(generation, 1)
     this.countDown(batch.count)
+    // See Part.
+    batch.completions.length = 0
     this.takeWaiting()
   }
 

@@ -23,9 +23,10 @@ import { routeTo, type TopicRoute } from '../route.ts'
 import type { StallReporter } from '../stall-reporter.ts'
 import { deadlineIn } from '../timing.ts'
 import type { ProducerBatch, ProducerIdentity } from './batch.ts'
-import { type InFlightRequest, InFlightRequests, type Part } from './in-flight-requests.ts'
+import { type InFlightRequest, InFlightRequests, Part } from './in-flight-requests.ts'
 import type { PartitionQueue } from './partition-queue.ts'
 import { ProducerName } from './producer-name.ts'
+import { RequestBuffers } from './request-buffers.ts'
 import { follow, hasMoved, type Redirected, type Target, targetOf } from './target.ts'
 
 /** The sender's state for one topic. */
@@ -77,6 +78,7 @@ interface Draft extends InFlightRequest {
   readonly acks: Acks
   readonly parts: Part[]
   bytes: number
+  buffer: Uint8Array | undefined
 }
 
 export class Sender {
@@ -87,6 +89,7 @@ export class Sender {
   private identity: Promise<ProducerIdentity> | undefined
   /** The last error of the producer id request. */
   private producerIdError: EastGuardError | undefined
+  private readonly buffers = new RequestBuffers()
   private readonly flights: InFlightRequests
   private readonly name: ProducerName | undefined
 
@@ -156,10 +159,18 @@ export class Sender {
         d.parts.length < REQUEST_PARTITIONS_MAX,
     )
     if (draft === undefined) {
-      draft = { connection, acks, parts: [], bytes: 0, requestId: 0, sentAtMs: 0 }
+      draft = {
+        connection,
+        acks,
+        parts: [],
+        bytes: 0,
+        buffer: undefined,
+        requestId: 0,
+        sentAtMs: 0,
+      }
       drafts.push(draft)
     }
-    draft.parts.push({ lane, batch, segment, moved: false })
+    draft.parts.push(new Part(lane, batch, segment))
     draft.bytes += size
   }
 
@@ -190,7 +201,8 @@ export class Sender {
       batch: queue.bytesOf(batch),
     }))
     const acks = draft.acks === 'all' ? ACKS_ALL : Number(draft.acks)
-    const frame = produceFrame(VERSION_MAX, 0, acks, requestTimeoutMs, slots)
+    const allocate = (bytes: number): Uint8Array => (draft.buffer = this.buffers.take(bytes))
+    const frame = produceFrame(VERSION_MAX, 0, acks, requestTimeoutMs, slots, allocate)
     const reply = {
       onResponse: (payload: Uint8Array) => this.onResponse(draft, payload),
       onFailure: (error: EastGuardError, maybeArrived: boolean) =>
@@ -225,11 +237,15 @@ export class Sender {
       for (const part of draft.parts) this.onRejected(draft, part, error)
       return
     }
+    // Only a response proves that the socket has finished with the request.
+    if (draft.buffer !== undefined) this.buffers.release(draft.buffer)
     for (const [i, result] of results.entries()) {
       const part = draft.parts[i] as Part
       if (result.error === undefined) this.onStored(part, result.baseOffset)
       else this.onRejected(draft, part, errorOf(result))
     }
+    // See Part.
+    draft.parts.length = 0
   }
 
   private onStored({ lane, batch, moved }: Part, baseOffset: number): void {

@@ -44,7 +44,7 @@ const COPIED_BYTES_MAX = 4096
 
 /**
  * The parts of a PRODUCE frame, to be written one after another. Larger batches go by reference: they must not change
- * before they are sent.
+ * before they are sent. `allocate` need not zero its memory: every byte is overwritten.
  */
 export function produceFrame(
   version: number,
@@ -52,6 +52,7 @@ export function produceFrame(
   acks: number,
   timeoutMs: number,
   slots: readonly ProduceSlot[],
+  allocate: (bytes: number) => Uint8Array = (bytes) => Buffer.allocUnsafe(bytes),
 ): Uint8Array[] {
   assert(slots.length <= REQUEST_PARTITIONS_MAX, 'a PRODUCE request is within the batch limit')
   let length = REQUEST_HEADER_BYTES - LENGTH_BYTES + HEAD_BYTES
@@ -60,8 +61,7 @@ export function produceFrame(
     length += SLOT_HEAD_BYTES + batch.length
     if (batch.length <= COPIED_BYTES_MAX) copied += batch.length
   }
-  // Pooled, uninitialised memory is safe: every byte is overwritten and the frame is short-lived.
-  const heads = Buffer.allocUnsafe(
+  const heads = allocate(
     REQUEST_HEADER_BYTES + HEAD_BYTES + slots.length * SLOT_HEAD_BYTES + copied,
   )
   putU32(heads, 0, length)
