@@ -124,7 +124,7 @@ function foldName(name: string): string {
 /** A policy value with its unit; `key` is the camelCase name. */
 export function showPolicyValue(key: string, value: unknown): string {
   if (typeof value !== 'number') return typeof value === 'string' ? value : 'default'
-  if (value === -1) return 'no limit'
+  if (value === -1) return key.startsWith('retention') ? 'no limit' : 'never'
   if (key.endsWith('Ms')) return showDuration(value)
   if (key.endsWith('Bytes')) return showBytesCount(value)
   if (key.endsWith('BytesPerSecond')) return `${showBytesCount(value)}/s`
