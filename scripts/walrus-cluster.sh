@@ -42,7 +42,7 @@ up() {
   for n in $stopped; do
     flags=(--node-id "$n" --data-dir "$dir" --raft-port $((raft_port + n - 1)) --client-port $((client_port + n - 1)))
     if ((n > 1)); then flags+=(--join "127.0.0.1:$raft_port"); fi
-    nohup node "$program" "${flags[@]}" </dev/null >>"$dir/node_$n.log" 2>&1 &
+    nohup node --no-memory-reducer "$program" "${flags[@]}" </dev/null >>"$dir/node_$n.log" 2>&1 &
     echo "$!" >"$dir/node_$n.pid"
     echo "started node $n on 127.0.0.1:$((client_port + n - 1)); its log is $dir/node_$n.log"
   done

@@ -1,4 +1,3 @@
-#!/usr/bin/env node
 // Entry point of `eastguard`: the server, config, inspect and repair commands.
 
 import { CommanderError } from 'commander'

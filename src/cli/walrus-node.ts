@@ -1,4 +1,3 @@
-#!/usr/bin/env node
 // Entry point of `walrus-node`: a broker that is configured with Walrus's flags and variables.
 
 import { Command } from 'commander'

@@ -73,6 +73,7 @@ export async function spawnBroker(
     command,
     [
       ...words,
+      '--no-memory-reducer',
       ...(options.nodeFlags ?? []),
       ...(options.program === undefined
         ? [PROGRAM]

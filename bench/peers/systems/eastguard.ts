@@ -15,8 +15,7 @@ export const startEastGuard: StartSystem = async (servers, nodes, variant) => {
   const ports = await servers.ports(nodes, 'client', 'cluster', 'data', 'http', 'kafka')
   const launch = async ({ kafka, ...own }: (typeof ports)[number]): Promise<void> => {
     const founder = ports[0]?.cluster
-    servers.launch(process.execPath, [
-      `${BIN}eastguard.js`,
+    servers.launch(`${BIN}eastguard.js`, [
       'server',
       `--data-dir=${own.client}`,
       `--host=${HOST}`,

@@ -4,6 +4,9 @@
 //
 // This fixes the growth factor at 4, the largest that V8 would choose itself. A higher factor means
 // fewer collections but more memory held by dead buffers.
+//
+// V8's memory reducer also collects every few minutes under load, and discards most optimised code.
+// It can only be turned off on Node's command line, which scripts/bundle.mjs arranges.
 
 import { setFlagsFromString } from 'node:v8'
 
