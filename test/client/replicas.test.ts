@@ -314,3 +314,28 @@ test('data from lost streams counts towards the buffer limit of a reader that sw
   assert.ok(pushed <= 5000 + 6 * 1100, `${pushed} bytes`)
   await w.until(w.client.close())
 })
+
+test('a partition that leaves a stream does not take its credit from the others', async () => {
+  const w = await clusterWorld({ brokers: 2, partitions: 2, replicationFactor: 1 })
+  const place = (partition: number, broker: number): void => {
+    w.cluster.move(partition, [broker])
+    w.cluster.spread()
+  }
+  place(0, 0)
+  place(1, 0)
+  const consumer = w.client.consumer({ topic: 't', prefetchBytes: 5000 })
+  const partitions: number[] = []
+  void (async () => {
+    for await (const { partition } of consumer) {
+      partitions.push(partition)
+      await w.sleep(1000)
+    }
+  })()
+  await w.pass(100)
+  await fill(w, ...Array.from({ length: 5 }, () => 'x'.repeat(1000)))
+  place(0, 1)
+  await w.until(w.client.producer().send({ topic: 't', partition: 1, value: 'other' }))
+  await w.pass(10_000)
+  assert.deepEqual(partitions, [0, 0, 0, 0, 0, 1])
+  await w.until(w.client.close())
+})

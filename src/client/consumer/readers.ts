@@ -245,7 +245,7 @@ export class Fetcher<P extends ReadPartition> {
   ): void {
     if (reading === undefined || this.closed) return
     const { nowMs } = this
-    reading.session?.leave(reading.state.partition)
+    reading.session?.leave(reading.state.partition, reading.queuedBytes)
     reading.session = undefined
     if (nowMs - reading.openedAtMs >= STEADY_MS) {
       this.clearRetryState(reading)

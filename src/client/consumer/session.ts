@@ -131,10 +131,14 @@ export class Session implements StreamHandler {
     this.connection.sendOneWay(requestFrame(consumeCredit, VERSION_MAX, this.requestId, grant))
   }
 
-  /** Removes a partition, and closes the stream if it was the last. */
-  leave(partition: number): void {
+  /**
+   * Removes a partition, and closes the stream if it was the last. The partition's queued bytes
+   * count against its next stream, so this one gets their credit back now.
+   */
+  leave(partition: number, queuedBytes: number): void {
     this.live.delete(partition)
     if (this.live.size === 0) this.close()
+    else this.returnCredit(queuedBytes)
   }
 
   close(): void {
