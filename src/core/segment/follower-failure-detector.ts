@@ -6,9 +6,9 @@
 import { RecentPeak } from '../../base/recent-peak.ts'
 import type { NodeId } from '../../model/ids.ts'
 
-/** The time-out is at least this multiple of the longest recent local delay. */
-const LOCAL_DELAY_FACTOR = 4
-const LOCAL_DELAY_WINDOW_MS = 2000
+/** The time-out is at least this multiple of the longest recent delay, local or of another peer. */
+const DELAY_FACTOR = 4
+const DELAY_WINDOW_MS = 2000
 /** Limit of the stretched time-out, as a multiple of the configured one. */
 const STRETCH_MAX = 8
 /** The share of the time-out allowed for reopening a closed connection. */
@@ -30,15 +30,23 @@ export class FollowerFailureDetector {
   private readonly closedAtMs = new Map<NodeId, number>()
   private lastTimeout: { readonly node: NodeId; readonly atMs: number } | undefined
   private nextBusyRollMs = Number.NEGATIVE_INFINITY
-  private readonly localDelays = new RecentPeak(LOCAL_DELAY_WINDOW_MS)
+  private readonly localDelays = new RecentPeak(DELAY_WINDOW_MS)
+  /** Silences that ended with an acknowledgement, if long enough to stretch a time-out. */
+  private readonly peerDelays = new Map<NodeId, RecentPeak>()
   private localDelayMs = 0
 
   constructor(timeoutMs: number) {
     this.baseTimeoutMs = timeoutMs
   }
 
-  /** The peer has made more entries of any segment durable. */
-  onAck(node: NodeId, nowMs: number): void {
+  /** The peer has made more entries of a segment durable, which had waited `waitedMs` for it. */
+  onAck(node: NodeId, waitedMs: number, nowMs: number): void {
+    const silentMs = this.silentMs(node, waitedMs, nowMs)
+    if (DELAY_FACTOR * silentMs > this.baseTimeoutMs) {
+      const delays = this.peerDelays.get(node) ?? new RecentPeak(DELAY_WINDOW_MS)
+      this.peerDelays.set(node, delays)
+      delays.record(silentMs, nowMs)
+    }
     this.ackedAtMs.set(node, nowMs - this.stalledMs)
   }
 
@@ -58,16 +66,16 @@ export class FollowerFailureDetector {
    * for it, and `allLate` whether that segment's other followers are late too.
    */
   check(node: NodeId, waitedMs: number, allLate: boolean, nowMs: number): string | undefined {
-    const { timeoutMs, lastTimeout } = this
+    const { lastTimeout } = this
     const atMs = nowMs - this.stalledMs
     const closedMs = atMs - (this.closedAtMs.get(node) ?? atMs)
     if (Math.min(waitedMs, closedMs) >= this.baseTimeoutMs * RECONNECT_SHARE) {
       return 'its connection is closed'
     }
-    if (waitedMs < timeoutMs) return undefined
+    if (waitedMs < this.baseTimeoutMs) return undefined
 
-    const ackedAtMs = this.ackedAtMs.get(node) ?? Number.NEGATIVE_INFINITY
-    const silentMs = Math.min(waitedMs, atMs - ackedAtMs)
+    const timeoutMs = this.timeoutMs(node, nowMs)
+    const silentMs = this.silentMs(node, waitedMs, nowMs)
     const followsAnother =
       lastTimeout !== undefined &&
       lastTimeout.node !== node &&
@@ -82,9 +90,18 @@ export class FollowerFailureDetector {
     return `it has acknowledged only other segments for ${Math.round(waitedMs)} ms`
   }
 
-  /** A broker that is slow itself allows its followers to be similarly slow. */
-  private get timeoutMs(): number {
-    const stretchedMs = LOCAL_DELAY_FACTOR * this.localDelayMs
+  private silentMs(node: NodeId, waitedMs: number, nowMs: number): number {
+    const ackedAtMs = this.ackedAtMs.get(node) ?? Number.NEGATIVE_INFINITY
+    return Math.min(waitedMs, nowMs - this.stalledMs - ackedAtMs)
+  }
+
+  /** A follower may be as slow as this broker or the other peers are. */
+  private timeoutMs(node: NodeId, nowMs: number): number {
+    let delayMs = this.localDelayMs
+    for (const [other, delays] of this.peerDelays) {
+      if (other !== node) delayMs = Math.max(delayMs, delays.record(0, nowMs))
+    }
+    const stretchedMs = DELAY_FACTOR * delayMs
     return Math.min(STRETCH_MAX * this.baseTimeoutMs, Math.max(this.baseTimeoutMs, stretchedMs))
   }
 }

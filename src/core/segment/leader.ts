@@ -120,8 +120,8 @@ export class SegmentLeader {
       return this.onFollowerFailed(node, why)
     }
     follower.acked = end
+    this.detector.onAck(node, nowMs - follower.behindSinceMs, nowMs)
     follower.behindSinceMs = nowMs
-    this.detector.onAck(node, nowMs)
     this.advance()
   }
 

@@ -53,6 +53,19 @@ test('segments of a silent peer roll without a rate limit', () => {
   )
 })
 
+test("a late acknowledgement stretches the time-outs of other peers, but not the sender's", () => {
+  for (const [late, expectedMs] of [
+    [B, 750],
+    [C, 1600],
+  ] as const) {
+    const leaders = new Leaders()
+    const segment = leaders.waitingFor([late])
+    leaders.now += 400
+    segment.onAck(late, 1, leaders.now)
+    assert.equal(leaders.failsAfter(leaders.waitingFor([B])), expectedMs)
+  }
+})
+
 test('the time-out doubles when all followers are late', () => {
   const leaders = new Leaders()
   const segment = leaders.waitingFor([B, C])
