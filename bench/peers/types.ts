@@ -42,3 +42,6 @@ export type StartSystem = (
   nodes: number,
   variant: string | undefined,
 ) => Promise<System>
+
+/** On two cores, the JVM and V8 both need about two minutes of the platform workload. */
+export const JIT_WARMUP = 14

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { EastGuard } from '../../../src/index.ts'
 import { HOST } from '../servers.ts'
-import type { StartSystem, System } from '../types.ts'
+import { JIT_WARMUP, type StartSystem, type System } from '../types.ts'
 import { kafkaClient } from './kafka-client.ts'
 
 const BIN = fileURLToPath(new URL('../../../bin/', import.meta.url))
@@ -39,6 +39,7 @@ export const startEastGuard: StartSystem = async (servers, nodes, variant) => {
           ports.map(({ kafka }) => kafka),
         )
       : sdkClient(seeds, variant === 'ranges')),
+    warmup: JIT_WARMUP,
     settle: () => promisify(execFile)(process.execPath, wait),
     // No broker fails here, so each of these rolls replaced a follower that was only late.
     counts: () => ({

@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs'
 import { promisify } from 'node:util'
 import { peerPath } from '../install.ts'
 import { HOST } from '../servers.ts'
-import type { StartSystem } from '../types.ts'
+import { JIT_WARMUP, type StartSystem } from '../types.ts'
 import { kafkaClient } from './kafka-client.ts'
 
 const CLASSES = ['-cp', peerPath('kafka', 'lib', '*')]
@@ -19,8 +19,6 @@ const JVM = [
   '-XX:MaxInlineLevel=15',
 ]
 const CLUSTER_ID = 'YmVuY2gtcGVlcnMtMDAwMQ'
-/** On two cores, the JIT compiler needs about two minutes of the platform workload. */
-const WARMUP = 14
 
 export const startKafka: StartSystem = async (servers, nodes, variant) => {
   const ports = await servers.ports(nodes, 'client', 'controller')
@@ -52,5 +50,5 @@ export const startKafka: StartSystem = async (servers, nodes, variant) => {
   })
   await Promise.all(launches)
   const clientPorts = ports.map(({ client }) => client)
-  return { ...kafkaClient(servers, clientPorts), warmup: WARMUP }
+  return { ...kafkaClient(servers, clientPorts), warmup: JIT_WARMUP }
 }
