@@ -33,7 +33,7 @@ kafka_port="${saved_kafka_port:-$kafka_port}"
 walrus_port="${saved_walrus_port:-$walrus_port}"
 # Older ports files have no data port.
 if [[ -z "$http_port" ]]; then http_port="$data_port" data_port=$((client_port + 2)); fi
-# Brokers reject unknown EASTGUARD_ variables, and only this script uses this one.
+# Brokers warn about unknown EASTGUARD_ variables, and only this script uses this one.
 unset EASTGUARD_TEST_CLUSTER
 server="$root/build/bin/eastguard.js"
 cli="$root/build/bin/eg-cli.js"

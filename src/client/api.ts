@@ -125,7 +125,7 @@ export interface ProducerOptions {
   readonly maxBatchRecords?: number
   /**
    * How long a batch waits for more records; 0 waits one event loop turn. Default: one turn if no
-   * request is in flight, otherwise up to 10 ms.
+   * request is in flight, otherwise up to 15 ms.
    */
   readonly lingerMs?: number
   /** Retries neither duplicate nor reorder records. Default: true when acks is 'all'. */

@@ -45,7 +45,7 @@ export const TOPIC_DEFAULT_KEYS = {
     least: 1000,
     unlimited: true,
     section: 'Defaults of new topics',
-    what: 'A sealed segment is deleted when its newest record is older than this. -1 means no limit.',
+    what: 'A segment is deleted this long after it was sealed. -1 means no limit.',
     raising: 'keeps history longer; takes more disk',
     lowering: 'frees disk sooner; slow consumers may miss records',
   },
