@@ -15,7 +15,7 @@ const common = {
 
 // Brokers run without V8's memory reducer (src/cli/server/heap.ts). The second line is a command for
 // the shell, and a string and a comment for Node. `env -S` would be simpler, but BusyBox lacks it.
-const brokerLauncher = `#!/bin/sh\n':' //; exec node --no-memory-reducer "$0" "$@"\n`
+const brokerLauncher = `#!/usr/bin/env sh\n':' //; exec node --no-memory-reducer "$0" "$@"\n`
 const programs = (...names) => ({ entryPoints: names.map((name) => `build/src/cli/${name}.js`), outdir: 'build/bin' })
 
 const licences = ['preact', 'uplot'].map((name) => `/*! ${name}\n${readFileSync(`node_modules/${name}/LICENSE`, 'utf8')}*/`)
