@@ -114,7 +114,7 @@ async function measure(measured: Measured, seconds: number): Promise<Result[]> {
     recovery,
     {
       name,
-      case: `planned rolls: ${after.planned - before.planned}; out of order: ${load.tally.misordered}`,
+      case: `planned rolls: ${after.planned - before.planned}; repeated or out of order: ${load.tally.misordered}`,
       unit: 'unplanned rolls',
       value: after.unplanned - before.unplanned,
       errors: load.errors,
