@@ -17,7 +17,9 @@ export function deliveryTimeout(
 ): EastGuardError {
   const within = `within deliveryTimeoutMs (${deliveryTimeoutMs} ms)`
   const detail = { maybeStored: false }
-  const asking = cluster.lookupError(topic)
+  const lookup = cluster.lookupError(topic)
+  // With a known leader, its silence says more than that of the broker that was asked for a route.
+  const asking = lane !== undefined && lookup?.code === 'TIMEOUT' ? undefined : lookup
   const last = trouble === undefined ? asking : mostInformative(asking, trouble)
   if (last === undefined) {
     const address = lane === undefined ? undefined : targetOf(lane).address
