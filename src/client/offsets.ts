@@ -47,6 +47,8 @@ export async function logRange(
   return { earliest, latest }
 }
 
+export const OFFSET_RESET = 'the consumer offset was out of range and has been reset'
+
 /** Builds an OFFSET_OUT_OF_RANGE error that includes the valid range. */
 export function outOfRange(
   topic: string,

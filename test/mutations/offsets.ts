@@ -4,6 +4,8 @@ import type { JudgedMutation } from './storage.ts'
 
 const RULES = 'src/core/offsets/rules.js'
 const COORDINATOR = 'src/broker/offsets/offset-coordinator.js'
+const GROUP_START = 'src/client/group/group-start.js'
+const START_TESTS = 'test/groups/start.test.js'
 const STORE_TESTS = 'test/core/offsets/offset-store.test.js'
 
 export const OFFSETS_MUTATIONS: readonly JudgedMutation[] = [
@@ -35,5 +37,26 @@ export const OFFSETS_MUTATIONS: readonly JudgedMutation[] = [
     find: 'function positionKey({ topicId, partition }) {',
     replace: 'function positionKey({ partition }, topicId) {',
     judge: { file: STORE_TESTS, test: 'another topic id' },
+  },
+  {
+    name: "start added partitions at 'latest'",
+    file: GROUP_START,
+    find: '!started || metadata === NOT_STARTED',
+    replace: 'true',
+    judge: { file: START_TESTS, test: 'while the group is down' },
+  },
+  {
+    name: "commit only one partition's start for the group",
+    file: GROUP_START,
+    find: 'rewind: false, offsets }',
+    replace: 'rewind: false, offsets: offsets.slice(0, 1) }',
+    judge: { file: START_TESTS, test: 'start together' },
+  },
+  {
+    name: 'forget a position that moved without a delivery',
+    file: 'src/client/consumer/feed.js',
+    find: 'this.settings.onMoved?.(from.partition, position, isReset);',
+    replace: '',
+    judge: { file: 'test/groups/positions.test.js', test: 'survives a crash' },
   },
 ]

@@ -109,6 +109,11 @@ export class LogConsumer implements Consumer {
     return [...this.feed.partitions.keys()]
   }
 
+  /** Reports offset resets that are still queued to `onMoved`. Call it just before `close`. */
+  applyResets(): void {
+    this.feed.applyResets()
+  }
+
   /** An error for the first partition not read to its end; undefined if there is none. */
   unread(): EastGuardError | undefined {
     return this.feed.unread()
@@ -225,7 +230,7 @@ export class LogConsumer implements Consumer {
         unpacking === undefined ? taken.nextOffset : Math.min(taken.nextOffset, from.end)
       const nextOffset = whole || last === undefined ? batchEnd : last.offset + 1
       if (records.length > 0) return { from, epoch, records, nextOffset, highWatermark }
-      if (whole) from.position = nextOffset
+      if (whole) this.feed.skip(taken, nextOffset)
     }
   }
 

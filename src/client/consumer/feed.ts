@@ -18,7 +18,7 @@ import { batchEndOffset, batchesIn } from '../../model/batch/decode.ts'
 import type { ConsumeData } from '../../wire/native/consume-data.ts'
 import { type Abortable, unwatchAbort, watchAbort } from '../aborts.ts'
 import type { Cluster } from '../cluster.ts'
-import { type LogRange, outOfRange } from '../offsets.ts'
+import { type LogRange, OFFSET_RESET, outOfRange } from '../offsets.ts'
 import { aborted, deadlineIn } from '../timing.ts'
 import { type ReadPartition } from './fetch-state.ts'
 import { asError, Fetcher } from './readers.ts'
@@ -33,6 +33,8 @@ export interface FeedPartition extends ReadPartition {
   paused: boolean
   /** Incremented to invalidate batches received earlier. */
   epoch: number
+  /** The queued batch of an offset reset that the position has not reached yet. */
+  reset: FetchedBatch | undefined
 }
 
 /** A class for the same reason as the producer's Part. */
@@ -175,6 +177,20 @@ export class Feed implements Abortable {
     return this.readers.unread()
   }
 
+  /** Moves the position past a batch that has no records for the application. */
+  skip(batch: FetchedBatch, position: number): void {
+    const { from } = batch
+    const isReset = from.reset === batch
+    if (isReset) from.reset = undefined
+    from.position = position
+    this.settings.onMoved?.(from.partition, position, isReset)
+  }
+
+  /** Moves the positions to their pending offset resets, before the queue is discarded. */
+  applyResets(): void {
+    for (const state of this.partitions.values()) if (state.reset !== undefined) this.restart(state)
+  }
+
   seek(partition: number, offset: number): void {
     const state = this.partitions.get(partition)
     if (state === undefined) {
@@ -182,6 +198,7 @@ export class Feed implements Abortable {
       return
     }
     state.position = offset
+    state.reset = undefined
     this.restart(state)
     this.readers.reopen()
   }
@@ -249,7 +266,7 @@ export class Feed implements Abortable {
       ? cluster.freshRoute(topic, deadline)
       : pinnedRoute(cluster, topic, topicId, partitions, deadline))
     const starts = await startOffsets(cluster, route, settings, deadline, this.seeks)
-    for (const { partition, offset, end } of starts) {
+    for (const { partition, offset, end, isReset } of starts) {
       // Check again: `seek` may have been called during the lookup.
       const position = this.seeks.get(partition) ?? offset
       this.partitions.set(partition, {
@@ -259,13 +276,17 @@ export class Feed implements Abortable {
         end,
         paused: this.pausedAll || this.pauses.has(partition),
         epoch: 0,
+        reset: undefined,
       })
+      if (isReset) settings.onMoved?.(partition, position, true)
     }
     if (!this.closed) this.readers.start(route, this.partitions.values())
   }
 
   /** Invalidates the partition's prefetched batches and rewinds fetching to its position. */
   private restart(state: FeedPartition): void {
+    // Resolving 'latest' again would skip the records written since.
+    if (state.reset !== undefined) this.skip(state.reset, state.reset.nextOffset)
     state.epoch++
     state.fetchOffset = state.position
   }
@@ -300,14 +321,10 @@ export class Feed implements Abortable {
       return
     }
     const to = range[onOffsetOutOfRange]
-    this.cluster.ports.log.warn('the consumer offset was out of range and has been reset', {
-      topic,
-      partition,
-      offset: fetchOffset,
-      to,
-    })
+    this.cluster.ports.log.warn(OFFSET_RESET, { topic, partition, offset: fetchOffset, to })
     state.fetchOffset = to
-    this.queue.push(new FetchedBatch(state, undefined, to, to))
+    state.reset = new FetchedBatch(state, undefined, to, to)
+    this.queue.push(state.reset)
     this.wakeUp()
     this.readers.restart(state)
   }

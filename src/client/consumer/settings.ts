@@ -11,6 +11,8 @@ export interface ConsumerSettings extends AnyDeserializers {
   readonly topic: string
   /** Set by a group consumer, whose offsets must not be applied to a recreated topic. */
   readonly topicId?: TopicId
+  /** Set by a group consumer. The position has moved without a delivery. */
+  readonly onMoved?: (partition: number, position: number, isReset: boolean) => void
   readonly partitions?: readonly number[] | undefined
   readonly from: ConsumeFrom
   readonly stopAtEnd: boolean

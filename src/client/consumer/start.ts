@@ -14,6 +14,8 @@ export interface Start {
   readonly offset: number
   /** The offset to stop at; Infinity without `stopAtEnd`. */
   readonly end: number
+  /** `onOffsetOutOfRange` has replaced the requested offset. */
+  readonly isReset?: boolean
 }
 
 /** A route that has this topic id and these partitions. Rejects with UNKNOWN_TOPIC if recreated. */
@@ -80,7 +82,7 @@ export async function startOffsets(
       throw outOfRange(settings.topic, partition, offset, range)
     }
     const [place] = await list([partition], onOffsetOutOfRange)
-    return { partition, offset: Math.min(place?.offset ?? end, end), end }
+    return { partition, offset: Math.min(place?.offset ?? end, end), end, isReset: true }
   }
 }
 

@@ -35,7 +35,10 @@ export interface GroupConsumerOptions extends SharedOptions {
   readonly topics?: readonly string[]
   /** Subscribes to all topics with a matching name, including those created later. */
   readonly pattern?: RegExp
-  /** Where to start in a partition that has no committed offset. Default 'earliest'. */
+  /**
+   * Where to start in a partition that has no committed offset. Default 'earliest'. With 'latest',
+   * partitions that are added later start at their beginning.
+   */
   readonly from?: OffsetAt
   /** Commit finished records periodically, on revocation and on close. Default true. */
   readonly autoCommit?: boolean

@@ -60,6 +60,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
       this.pollable.add(reader)
       this.wake?.()
     },
+    onResetToLatest: (owned) => this.member.commitSoon(owned),
     onError: (error) => this.fail(error),
   }
 

@@ -1,15 +1,15 @@
 // A member's use of the offset store: claims partitions, finds their start offsets and commits.
 
 import { EastGuardError } from '../../base/errors.ts'
-import type { SubscribedTopic } from '../../model/group-membership.ts'
 import { NO_OFFSET } from '../../model/offsets.ts'
 import type { OffsetAt } from '../api.ts'
 import type { Cluster } from '../cluster.ts'
 import { pinnedRoute } from '../consumer/start.ts'
 import { claimOffsets, commitOffsets } from '../group-offsets.ts'
-import { offsetsAt } from '../offsets.ts'
+import { OFFSET_RESET, offsetsAt } from '../offsets.ts'
 import { inRequests } from '../route.ts'
 import { type Deadline, deadlineIn, within } from '../timing.ts'
+import type { GroupStart } from './group-start.ts'
 import { groupBy, type OwnedPartition } from './owned-partition.ts'
 import type { GroupSettings } from './settings.ts'
 
@@ -24,10 +24,9 @@ interface PlannedCommit extends Commit {
 
 /** Time for a claim or an automatic commit. Long enough for a broker fail-over. */
 const BACKGROUND_MS = 10_000
+const RANGE_CHECK_MS = 2000
 
 export class MemberOffsets {
-  /** The subscribed topics when the consumer started. */
-  initialTopics: readonly SubscribedTopic[] = []
   private readonly cluster: Cluster
   private readonly settings: GroupSettings
   private lastCommit: Promise<unknown> = Promise.resolve()
@@ -40,31 +39,47 @@ export class MemberOffsets {
   }
 
   /** Fences the previous owners of partitions of one topic, then sets the start positions. */
-  async claim(all: readonly OwnedPartition[], signal: AbortSignal): Promise<void> {
+  async claim(
+    all: readonly OwnedPartition[],
+    start: GroupStart,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { cluster } = this
+    const { group, from, commitMetadata, reading } = this.settings
     for (const partitions of inRequests(all)) {
+      const [first] = partitions
+      if (first === undefined) continue
       const deadline = deadlineIn(cluster.ports.clock, BACKGROUND_MS, signal)
-      const claimed = await claimOffsets(
-        cluster,
-        { group: this.settings.group, partitions },
+      const startOf = await start.prepare(first.topicId, deadline)
+      const claimed = await claimOffsets(cluster, { group, partitions }, deadline)
+      const unread: { owned: OwnedPartition; at: OffsetAt }[] = []
+      for (const [i, owned] of partitions.entries()) {
+        const { offset = NO_OFFSET, metadata = '' } = claimed.offsets[i] ?? {}
+        owned.incarnation = claimed.incarnation
+        owned.committed = offset
+        owned.position = offset
+        owned.metadata = commitMetadata?.(owned, metadata) ?? ''
+        if (offset === NO_OFFSET) unread.push({ owned, at: startOf(owned.partition, metadata) })
+      }
+      for (const [one, ...others] of groupBy(unread, ({ at }) => JSON.stringify(at))) {
+        const some = [one.owned, ...others.map(({ owned }) => owned)] as const
+        const found = await this.findOffsets(some, one.at, deadline)
+        for (const [i, owned] of some.entries()) owned.position = found[i] ?? 0
+      }
+      const [resumed, ...more] = partitions.filter(({ committed }) => committed !== NO_OFFSET)
+      if (resumed !== undefined && reading.onOffsetOutOfRange === 'latest')
+        await this.resetOutOfRange([resumed, ...more], signal)
+      // Otherwise the next owner would look the start up again, and skip the records in between.
+      const isDue = ({ committed, position }: OwnedPartition): boolean =>
+        commitMetadata !== undefined ||
+        (committed === NO_OFFSET ? from !== 'earliest' : position !== committed)
+      await this.sendPlanned(
+        partitions
+          .filter(isDue)
+          .map((owned) => ({ owned, offset: owned.position, seeks: owned.seeks })),
+        true,
         deadline,
       )
-      for (const [i, owned] of partitions.entries()) {
-        owned.incarnation = claimed.incarnation
-        owned.committed = claimed.offsets[i]?.offset ?? NO_OFFSET
-        owned.position = owned.committed
-        owned.metadata =
-          this.settings.commitMetadata?.(owned, claimed.offsets[i]?.metadata ?? '') ?? ''
-      }
-      const unread = partitions.filter(({ committed }) => committed === NO_OFFSET)
-      for (const some of groupBy(unread, (owned) => JSON.stringify(this.startOf(owned))))
-        await this.findStart(some, deadline)
-      if (this.settings.commitMetadata !== undefined)
-        await this.send(
-          partitions.map((owned) => ({ owned, offset: owned.position })),
-          false,
-          deadline,
-        )
     }
   }
 
@@ -114,13 +129,19 @@ export class MemberOffsets {
     for (const result of results) if (result.status === 'rejected') throw result.reason
   }
 
-  /** Commits finished records if `autoCommit` is on. Rejects only if retrying cannot help. */
+  /**
+   * Commits finished records, or with `autoCommit` off only resets to 'latest'. Rejects only if
+   * retrying cannot help.
+   */
   async autoCommit(partitions: readonly OwnedPartition[], signal: AbortSignal): Promise<void> {
-    if (!this.settings.autoCommit) return
     const { clock, log } = this.cluster.ports
     const commits = partitions
       .filter((owned) => owned.assigned && !owned.fenced)
-      .map((owned) => ({ owned, offset: owned.finished }))
+      .flatMap((owned) => {
+        const offset = this.settings.autoCommit ? owned.finished : owned.uncommittedReset
+        return offset === undefined ? [] : { owned, offset }
+      })
+    if (!this.settings.autoCommit && commits.length === 0) return
     try {
       await this.commit(commits, deadlineIn(clock, BACKGROUND_MS, signal))
     } catch (err) {
@@ -158,31 +179,43 @@ export class MemberOffsets {
     }
   }
 
-  /** 'latest' would skip the first records of a partition created after the consumer started. */
-  private startOf({ topicId, partition }: OwnedPartition): OffsetAt {
-    const { from } = this.settings
-    const existed = this.initialTopics.some(
-      (topic) => topic.topicId === topicId && partition < topic.partitions,
-    )
-    return from === 'latest' && !existed ? 'earliest' : from
+  private async findOffsets(
+    partitions: readonly [OwnedPartition, ...OwnedPartition[]],
+    at: OffsetAt,
+    deadline: Deadline,
+  ): Promise<number[]> {
+    const [{ topic, topicId }] = partitions
+    const numbers = partitions.map(({ partition }) => partition)
+    const route = await pinnedRoute(this.cluster, topic, topicId, numbers, deadline)
+    return (await offsetsAt(this.cluster, route, numbers, at, deadline)).map(({ offset }) => offset)
   }
 
-  private async findStart(
+  /**
+   * Applies `onOffsetOutOfRange: 'latest'` now. A partition that starts paused would otherwise be
+   * reset when it resumes, and skip the records in between.
+   */
+  private async resetOutOfRange(
     partitions: readonly [OwnedPartition, ...OwnedPartition[]],
-    deadline: Deadline,
+    signal: AbortSignal,
   ): Promise<void> {
-    const [first] = partitions
-    const numbers = partitions.map(({ partition }) => partition)
-    const route = await pinnedRoute(this.cluster, first.topic, first.topicId, numbers, deadline)
-    const found = await offsetsAt(this.cluster, route, numbers, this.startOf(first), deadline)
-    for (const [i, owned] of partitions.entries()) owned.position = found[i]?.offset ?? 0
-    // Otherwise the next owner would resolve `from` again, and skip the records in between.
-    if (this.settings.from !== 'earliest')
-      await this.send(
-        partitions.map((owned) => ({ owned, offset: owned.position })),
-        false,
-        deadline,
-      )
+    const { clock, log } = this.cluster.ports
+    const deadline = deadlineIn(clock, RANGE_CHECK_MS, signal)
+    try {
+      const [starts, ends] = await Promise.all([
+        this.findOffsets(partitions, 'earliest', deadline),
+        this.findOffsets(partitions, 'latest', deadline),
+      ])
+      for (const [i, owned] of partitions.entries()) {
+        const { topic, partition, position: offset } = owned
+        const to = ends[i] ?? offset
+        if (offset >= (starts[i] ?? 0) && offset <= to) continue
+        log.warn(OFFSET_RESET, { topic, partition, offset, to })
+        owned.moveTo(to)
+      }
+    } catch (error) {
+      // An unavailable partition must not hold up the others. Its reader checks the offset.
+      if (!isTransient(error)) throw error
+    }
   }
 }
 

@@ -11,7 +11,9 @@ import type { Cluster } from '../cluster.ts'
 import { withRunningTime } from '../suspension.ts'
 import { type Deadline, deadlineIn, pause } from '../timing.ts'
 import { GroupChannel } from './channel.ts'
+import { GroupStart } from './group-start.ts'
 import { isTransient, MemberOffsets } from './member-offsets.ts'
+import type { OwnedPartition } from './owned-partition.ts'
 import { type RebalanceEvents, Rebalancer } from './rebalancer.ts'
 import { GroupSession } from './session.ts'
 import type { GroupSettings } from './settings.ts'
@@ -39,6 +41,8 @@ export class Member {
   private readonly profile: MemberProfile
   private readonly closed = new AbortController()
   private topics: readonly SubscribedTopic[] = []
+  /** The subscribed topics when the consumer started. */
+  private initialTopics: readonly SubscribedTopic[] = []
   private evictions = 0
 
   constructor(cluster: Cluster, settings: GroupSettings, events: MemberEvents) {
@@ -65,6 +69,12 @@ export class Member {
 
   start(): void {
     this.background(this.firstJoin())
+  }
+
+  /** Makes the partition's next automatic commit now. */
+  commitSoon(owned: OwnedPartition): void {
+    const { session } = this
+    session?.background(this.offsets.autoCommit([owned], session.signal))
   }
 
   /** Never rejects. */
@@ -94,7 +104,7 @@ export class Member {
         this.topics = await findTopics(cluster, settings.subscription, true, deadline)
       },
     )
-    this.offsets.initialTopics = this.topics
+    this.initialTopics = this.topics
     this.join(false, requestTimeoutMs)
   }
 
@@ -109,6 +119,7 @@ export class Member {
       this.channel,
       { kind: 'join', profile, topics, rejoin },
       {
+        onJoined: (state) => start.onJoined(state),
         onChange: () => {
           rebalancer.reconcile()
           events.onProgress()
@@ -118,7 +129,15 @@ export class Member {
           this.background(this.recover(rebalancer, error, ports.clock.monotonic() - startMs)),
       },
     )
-    const rebalancer: Rebalancer = new Rebalancer(ports, settings, session, this.offsets, events)
+    const start: GroupStart = new GroupStart(this.cluster, settings, session, this.initialTopics)
+    const rebalancer: Rebalancer = new Rebalancer(
+      ports,
+      settings,
+      session,
+      start,
+      this.offsets,
+      events,
+    )
     this.session = session
     this.rebalancer = rebalancer
     session.background(session.join(timeoutMs).then(() => this.followTopics(session)))

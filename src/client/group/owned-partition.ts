@@ -27,6 +27,8 @@ export class OwnedPartition implements PartitionEpoch {
   committedSeeks = 0
   /** The offset store refused a commit, so the partition must be acquired again. */
   fenced = false
+  /** The target of the latest reset to 'latest' since the latest seek. */
+  private resetTo: number | undefined
   /** Whether the application's loop is processing a record or batch of this partition. */
   private processing = false
   /** The first offset of that record or batch; Infinity if it does not hold back commits. */
@@ -55,9 +57,25 @@ export class OwnedPartition implements PartitionEpoch {
     return Math.min(this.position, this.processingFrom, first?.offset ?? Infinity)
   }
 
-  deliver(offset: number, nextOffset: number): void {
-    // `onOffsetOutOfRange` has moved the reader back.
+  /** The target of a reset to 'latest', if it can be committed and has not been. */
+  get uncommittedReset(): number | undefined {
+    const { resetTo } = this
+    if (resetTo === undefined || this.finished < resetTo) return undefined
+    return resetTo > this.committed || this.seeks > this.committedSeeks ? resetTo : undefined
+  }
+
+  /** Moves the position without a delivery. Unfinished records still hold back commits. */
+  moveTo(offset: number): void {
     if (offset < this.position) this.seek(offset)
+    else this.position = offset
+  }
+
+  resetToLatest(offset: number): void {
+    this.moveTo(offset)
+    this.resetTo = offset
+  }
+
+  deliver(offset: number, nextOffset: number): void {
     this.processing = true
     this.processingFrom = offset
     this.position = nextOffset
@@ -109,6 +127,7 @@ export class OwnedPartition implements PartitionEpoch {
   seek(offset: number): void {
     this.position = offset
     this.seeks++
+    this.resetTo = undefined
     this.acknowledge()
     this.deferred = new Set()
     const { interrupted } = this

@@ -10,6 +10,7 @@ import type { ClientPorts } from '../ports.ts'
 import { withRunningTime } from '../suspension.ts'
 import { type Deadline, deadlineIn, pause, within } from '../timing.ts'
 import type { RevokeReason } from './api.ts'
+import type { GroupStart } from './group-start.ts'
 import { isTransient, type MemberOffsets } from './member-offsets.ts'
 import { groupBy, OwnedPartition } from './owned-partition.ts'
 import type { GroupSession } from './session.ts'
@@ -29,6 +30,7 @@ export class Rebalancer {
   private readonly ports: ClientPorts
   private readonly settings: GroupSettings
   private readonly session: GroupSession
+  private readonly groupStart: GroupStart
   private readonly offsets: MemberOffsets
   private readonly events: RebalanceEvents
   /** By `partitionKey`. A partition stays here until its release is acknowledged. */
@@ -49,12 +51,14 @@ export class Rebalancer {
     ports: ClientPorts,
     settings: GroupSettings,
     session: GroupSession,
+    groupStart: GroupStart,
     offsets: MemberOffsets,
     events: RebalanceEvents,
   ) {
     this.ports = ports
     this.settings = settings
     this.session = session
+    this.groupStart = groupStart
     this.offsets = offsets
     this.events = events
   }
@@ -200,7 +204,7 @@ export class Rebalancer {
     for (let warnedMs = clock.monotonic(); ; await pause(clock, CLAIM_RETRY_MS, signal)) {
       const wanted = gained.filter(isClaiming)
       try {
-        await this.offsets.claim(wanted, signal)
+        await this.offsets.claim(wanted, this.groupStart, signal)
         return wanted
       } catch (err) {
         const nowMs = clock.monotonic()

@@ -20,6 +20,8 @@ import type { GroupChannel } from './channel.ts'
 import type { GroupSettings } from './settings.ts'
 
 interface SessionEvents {
+  /** The first state of the session, before its `onChange`. */
+  onJoined(state: GroupState): void
   onChange(): void
   onHeartbeat(): void
   /** The session is over. UNKNOWN_MEMBER means eviction. */
@@ -184,6 +186,7 @@ export class GroupSession {
     if (self === undefined) throw new EastGuardError('UNKNOWN_MEMBER', 'the member was evicted')
     if (self.replaced) throw instanceFenced(self.profile.instanceId)
     this.peersConfirmed ||= this.state.members.size === 1
+    if (before < 0) this.events.onJoined(this.state)
     if (this.state.version !== before) this.events.onChange()
   }
 

@@ -17,6 +17,7 @@ export interface ReaderHost {
   prefetchBytes(): number
   /** `poll` may now make progress. */
   onReady(reader: TopicReader): void
+  onResetToLatest(owned: OwnedPartition): void
   onError(error: unknown): void
 }
 
@@ -86,6 +87,7 @@ export class TopicReader {
 
   /** Discards prefetched records and stops reading until the next `poll`. */
   reset(): void {
+    this.consumer?.applyResets()
     void this.consumer?.close()
     this.retry?.cancel()
     this.consumer = undefined
@@ -103,6 +105,19 @@ export class TopicReader {
     const wanted = [...this.partitions.values()].filter((owned) => !this.host.isPaused(owned))
     const [first] = wanted
     if (first === undefined) return undefined
+    const opened = new Map(wanted.map((owned) => [owned.partition, { owned, seeks: owned.seeks }]))
+    const onMoved = (partition: number, position: number, isReset: boolean): void => {
+      const reading = opened.get(partition)
+      if (this.consumer !== consumer || reading === undefined) return
+      const { owned } = reading
+      // The application's seek takes precedence.
+      if (reading.seeks !== owned.seeks) return
+      if (isReset && this.settings.reading.onOffsetOutOfRange === 'latest') {
+        owned.resetToLatest(position)
+        this.host.onResetToLatest(owned)
+      } else if (isReset || position > owned.position) owned.moveTo(position)
+      reading.seeks = owned.seeks
+    }
     const settings = {
       ...this.settings.reading,
       topic: first.topic,
@@ -114,8 +129,10 @@ export class TopicReader {
       prefetchBytes: this.host.prefetchBytes(),
       idleTimeoutMs: Infinity,
       signal: undefined,
+      onMoved,
     }
-    return new LogConsumer(this.cluster, settings, () => {})
+    const consumer: LogConsumer = new LogConsumer(this.cluster, settings, () => {})
+    return consumer
   }
 
   private async fetch(consumer: LogConsumer): Promise<void> {
@@ -123,7 +140,7 @@ export class TopicReader {
     try {
       const next = await consumer.nextBatch()
       if (this.consumer !== consumer) return
-      if (next.done === true) this.onEnd(consumer)
+      if (next.done === true) this.atEnd = consumer.partitions().length === this.partitions.size
       else {
         this.ready = this.readyBatchOf(next.value)
         this.waiting = false
@@ -134,13 +151,6 @@ export class TopicReader {
     } finally {
       meter?.stop()
     }
-  }
-
-  private onEnd(consumer: LogConsumer): void {
-    // Skipped records at the end of a partition count as delivered.
-    for (const owned of this.partitions.values())
-      owned.position = Math.max(owned.position, consumer.position(owned.partition) ?? 0)
-    this.atEnd = consumer.partitions().length === this.partitions.size
   }
 
   /** `limited`: the stand-alone consumer has applied `unavailableTimeoutMs` without a suspension. */

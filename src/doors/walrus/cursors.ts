@@ -82,11 +82,20 @@ async function runRound(
   try {
     const count = waiters.reduce((sum, waiter) => sum + waiter.count, 0)
     const position = await fetchPosition(session, topic, deadline)
-    const records = await readFrom(session, topic.topicId, position.offset, count, deadline)
+    const { records, nextOffset } = await readFrom(
+      session,
+      topic.topicId,
+      position.offset,
+      count,
+      deadline,
+    )
     const last = records.at(-1)
     if (last !== undefined) {
       if (dropExpired(waiters, queue)) return false
-      if (!(await advance(session, topic, position, last.offset + 1, deadline))) return false
+      if (!(await advance(session, topic, position, nextOffset, deadline))) return false
+    } else if (nextOffset > Math.max(0, position.offset)) {
+      // Only the cursor's lag depends on this commit, and the next GET repeats it if it fails.
+      await advance(session, topic, position, nextOffset, deadline).catch(() => false)
     }
     let next = 0
     for (const waiter of waiters) {

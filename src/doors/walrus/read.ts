@@ -17,14 +17,21 @@ const RECORDS_PER_STEP = 20_000
 const CATCH_UP_MS = 5
 const LEADER = 'the leader of the topic'
 
-/** Up to `count` records, skipping deleted ones. Empty only at the end of the log. */
+interface Read {
+  /** Empty only at the end of the log. */
+  readonly records: readonly StoredRecord[]
+  /** The offset after the records, or after the deleted ones if there are none. */
+  readonly nextOffset: number
+}
+
+/** Up to `count` records, skipping deleted ones. */
 export async function readFrom(
   session: Session,
   topicId: TopicId,
   from: number,
   count: number,
   deadline: Deadline,
-): Promise<StoredRecord[]> {
+): Promise<Read> {
   const { broker, context, ports } = session
   const maxBytes = Math.min(READ_BYTES_MAX, count * READ_BYTES_PER_RECORD)
   let offset = from
@@ -44,12 +51,14 @@ export async function readFrom(
     }
     if (entries.length === 0) {
       // A follower may not know of the latest commits, so only the leader can confirm the end.
-      if ((await deadline.retry(LEADER, () => logEnd(session, topicId))) <= offset) return []
+      if ((await deadline.retry(LEADER, () => logEnd(session, topicId))) <= offset)
+        return { records: [], nextOffset: offset }
       await sleep(ports.clock, CATCH_UP_MS)
       continue
     }
     const records = await decode(session, entries, offset, count)
-    if (records.length > 0) return records
+    const last = records.at(-1)
+    if (last !== undefined) return { records, nextOffset: last.offset + 1 }
     reader.advance(entries)
     offset = reader.offset
   }

@@ -112,3 +112,16 @@ test('a node number cannot be shared or changed', () =>
     cluster.kill(1)
     await assert.rejects(cluster.start(1, 9), /already has the node number 8/)
   }))
+
+test('a cursor passes deleted records at the end of the log, so that its lag reaches 0', () =>
+  simulated(async (cluster) => {
+    await cluster.startAll()
+    const admin = cluster.sdk.admin()
+    const client = await cluster.connect(0)
+    await pipeline(client, ['REGISTER t', ...numbered('PUT t ', 5), 'GET t'])
+    await admin.deleteRecords('t', 5)
+    await cluster.pause(1000)
+    assert.equal(await client.request('GET t'), 'EMPTY')
+    assert.equal((await admin.describeGroup('walrus.t')).lag, 0)
+    assert.deepEqual(await pipeline(client, ['PUT t next', 'GET t']), ['OK', 'OK next'])
+  }))
