@@ -17,6 +17,8 @@ export interface SegmentView {
   readonly endEntry?: number
   /** Digest of all entries. Empty or absent until verified on the replicas (settled). */
   readonly digest?: string
+  /** Set if compaction wrote the segment. It is not sent to clients. */
+  readonly generation?: number
   /** Until the segment is settled, entries from here on may exist only on other brokers. */
   readonly tail?: { readonly from: number } | undefined
   /** Size of the responding broker's local copy. */

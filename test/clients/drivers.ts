@@ -114,6 +114,13 @@ const JAVA: Driver = {
   },
 }
 
+export const KAFKA_GO: Pick<Driver, 'name' | 'install' | 'consume'> = lineDriver(
+  'kafka-go',
+  go,
+  undefined,
+  (brokers, group) => `consume-kafka-go ${brokers} ${TOPIC} ${group}`,
+)
+
 export const DRIVERS: readonly Driver[] = [
   // -E keeps kcat running when a broker connection fails.
   lineDriver(

@@ -2,8 +2,9 @@
 
 import { test } from 'node:test'
 import { Argument, Command } from 'commander'
+import { compacted } from './compacted.ts'
 import { connect } from './connect.ts'
-import { DRIVERS } from './drivers.ts'
+import { DRIVERS, KAFKA_GO } from './drivers.ts'
 import { failover } from './failover.ts'
 import { Harness } from './harness.ts'
 import { java } from './install.ts'
@@ -30,6 +31,12 @@ if (drivers.length > 0) {
   test(`${names}: no loss or duplicates across a crash, joins, splits and a merge`, () => {
     for (const driver of drivers) driver.install()
     return Harness.run((harness) => failover(harness, drivers))
+  })
+}
+for (const driver of wanted.has('go') ? [...drivers, KAFKA_GO] : drivers) {
+  test(`${driver.name}: groups read a compacted topic to its end and commit it`, () => {
+    driver.install()
+    return Harness.run((harness) => compacted(harness, driver))
   })
 }
 for (const [name, title, body] of JAVA_PARTS) {

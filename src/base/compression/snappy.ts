@@ -6,7 +6,7 @@
 //
 // The length prefixes give the decompressed size before any memory is allocated.
 
-import { getU32, putU32 } from '../bytes.ts'
+import { concatBytes, getU32, putU32 } from '../bytes.ts'
 import { CompressionRefused, outputLimitError } from './refusal.ts'
 
 /** snappy-java's default block size. Its readers expect no larger blocks. */
@@ -30,16 +30,26 @@ export function xerialFrame(blocks: readonly Uint8Array[]): Uint8Array {
   return frame
 }
 
+/** Joins the blocks of a frame into one raw block. Copies are relative, so they stay valid. */
+export function unframeSnappy(frame: Uint8Array): Uint8Array {
+  const blocks = frameBlocks(frame)
+  const prefix: number[] = []
+  let length = blocks.reduce((sum, block) => sum + rawLength(block), 0)
+  for (; length >= 0x80; length >>>= 7) prefix.push((length & 0x7f) | 0x80)
+  const bodies = blocks.map((block) => block.subarray(block.findIndex((byte) => byte < 0x80) + 1))
+  return concatBytes([Uint8Array.of(...prefix, length), ...bodies])
+}
+
 /** Splits framed or unframed input into raw blocks. Throws if they expand beyond `maxBytes`. */
 export function snappyBlocks(bytes: Uint8Array, maxBytes: number): readonly Uint8Array[] {
-  const blocks = isFrame(bytes) ? frameBlocks(bytes) : [bytes]
+  const blocks = isXerialFrame(bytes) ? frameBlocks(bytes) : [bytes]
   let total = 0
   for (const block of blocks) total += rawLength(block)
   if (total > maxBytes) throw outputLimitError(total, maxBytes)
   return blocks
 }
 
-function isFrame(bytes: Uint8Array): boolean {
+export function isXerialFrame(bytes: Uint8Array): boolean {
   if (bytes.length < HEADER.length) return false
   for (let i = 0; i < MAGIC_BYTES; i++) if (bytes[i] !== HEADER[i]) return false
   return true

@@ -41,6 +41,7 @@ export function startFetch(
     maxWaitMs: Math.min(query.maxWaitMs, WAIT_MS_MAX),
     minBytes: Math.min(query.minBytes, maxBytes),
     maxBytes,
+    skipsGaps: query.skipsGaps ?? false,
   }
   let fetch: Fetch
   return {

@@ -90,6 +90,10 @@ export class GuardedReader implements PartitionReader {
     this.reader.cancelRead()
   }
 
+  get partition(): number {
+    return this.reader.partition
+  }
+
   get offset(): number {
     return this.reader.offset
   }

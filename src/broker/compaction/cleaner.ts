@@ -18,8 +18,6 @@ export type FilterWorker = Worker<FilterRequest, FilterResponse>
 type ReadBatches = (offset: number) => Promise<readonly Uint8Array[]>
 
 export interface BatchSink {
-  /** The leader epoch of the batches. */
-  readonly epoch: number
   add(partition: number, batch: Uint8Array): Promise<void>
 }
 
@@ -60,12 +58,12 @@ export class PartitionCleaner {
   }
 
   /** Writes batches that cover exactly [from, end). Both are segment boundaries. */
-  async copy(from: number, end: number, sink: BatchSink): Promise<void> {
+  async copy(from: number, end: number, lastEpoch: number, sink: BatchSink): Promise<void> {
     const { partition, logStart } = this.options
     const write = async (request: FilterRequest): Promise<void> => {
       for (const batch of await this.call(request)) await sink.add(partition, batch)
     }
-    await this.call({ kind: 'openOutput', from, epoch: sink.epoch })
+    await this.call({ kind: 'openOutput', from, epoch: lastEpoch })
     let offset = this.skipOverwritten(Math.max(from, logStart))
     while (offset < end) {
       const { batches, endOffset } = await this.chunkAt(offset)

@@ -2,6 +2,7 @@
 
 import type { Codec } from '../../base/codec.ts'
 import { DECOMPRESSED_BYTES_MAX } from '../../base/compression/budget.ts'
+import { isXerialFrame, unframeSnappy } from '../../base/compression/snappy.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import {
   batchEndOffset,
@@ -10,13 +11,22 @@ import {
   recordsSection,
   type StoredRecord,
 } from '../../model/batch/decode.ts'
-import { attributes, baseOffset, batchCodec, placeBatch } from '../../model/batch/header.ts'
+import {
+  attributes,
+  baseOffset,
+  batchCodec,
+  leaderEpoch,
+  placeBatch,
+} from '../../model/batch/header.ts'
 import { isHole } from '../../model/batch/hole.ts'
 import { BATCH_OFFSETS_MAX, SparseBatchBuilder } from '../../model/batch/sparse.ts'
 import { VarintReader } from '../../model/batch/varint.ts'
 import type { Compute } from '../../ports/compute.ts'
 import type { FilterOptions, FilterState } from '../common/filter-messages.ts'
 import type { KeyMap } from './key-map.ts'
+
+/** Clients differ in the codecs and snappy framings that they can read, so records keep theirs. */
+type Encoding = Codec | 'unframed snappy'
 
 export class RecordFilter implements FilterState {
   cleanOffset: number
@@ -28,7 +38,8 @@ export class RecordFilter implements FilterState {
   private readonly keys: KeyMap
   private readonly compute: Compute
   private builder = new SparseBatchBuilder(0)
-  private codec: Codec = 'none'
+  private encoding: Encoding = 'none'
+  /** Never lower than the epoch of an input, which readers may have seen. */
   private epoch = 0
 
   constructor(options: FilterOptions, keys: KeyMap, compute: Compute) {
@@ -71,12 +82,13 @@ export class RecordFilter implements FilterState {
 
   openOutput(from: number, epoch: number): void {
     this.builder = new SparseBatchBuilder(from)
-    this.epoch = epoch
+    this.epoch = Math.max(this.epoch, epoch)
   }
 
   /** Holes stay, so a loss is still reported. */
   async copy(batches: readonly Uint8Array[]): Promise<void> {
     for (const batch of batches) {
+      this.epoch = Math.max(this.epoch, leaderEpoch(batch))
       if (isHole(batch)) {
         await this.flush(baseOffset(batch))
         const hole = new Uint8Array(batch)
@@ -88,7 +100,7 @@ export class RecordFilter implements FilterState {
   }
 
   private async copyBatch(batch: Uint8Array): Promise<void> {
-    const { next, records, codec } = await this.open(batch)
+    const { next, records, encoding } = await this.open(batch)
     const logAppendTime = (attributes(batch) & LOG_APPEND_TIME) !== 0
     const raw = new VarintReader(records, 0, records.length)
     for (let record = next(); record !== undefined; record = next()) {
@@ -96,37 +108,39 @@ export class RecordFilter implements FilterState {
       if (!this.survives(record)) continue
       const { offset, timestamp } = record
       const copied = { offset, timestamp, logAppendTime, fields }
+      if (encoding !== this.encoding) await this.flush(this.builder.endOffset)
       while (!this.builder.append(copied, this.options.batchBytes)) {
         // A gap goes before the next record, so that a fetch inside it returns a record.
         await this.flush(this.builder.count > 0 ? this.builder.endOffset : offset)
       }
-      if (codec !== 'none') this.codec = codec
+      this.encoding = encoding
     }
   }
 
   private survives({ key, value, offset }: StoredRecord): boolean {
-    const { logStart, tombstoneHorizon } = this.options
+    const { logStart, tombstoneHorizon, dirtyEnd } = this.options
     if (offset < logStart) return false
     // A record without a key predates the topic's cleanup policy.
     if (key === null || offset >= this.cleanOffset) return true
     if (this.keys.get(key) > offset) return false
     if (value !== null) return true
-    if (offset < tombstoneHorizon) return false
+    // The last record stays, because many clients commit only the offsets of records that they get.
+    if (offset < tombstoneHorizon) return offset === dirtyEnd - 1
     this.keptTombstone = true
     return true
   }
 
   /** Finishes batches that cover the offsets below `endOffset`. */
   async flush(endOffset: number): Promise<void> {
-    const { compute } = this
     while (this.builder.baseOffset < endOffset) {
-      const { builder, codec } = this
+      const { builder } = this
+      const encoding = builder.count === 0 ? 'none' : this.encoding
+      const codec = encoding === 'unframed snappy' ? 'snappy' : encoding
       const end = Math.min(endOffset, builder.baseOffset + BATCH_OFFSETS_MAX)
-      const plain = builder.records()
-      const records = codec === 'none' ? plain : await compute.compress(codec, plain)
+      const compressed = await this.compute.compress(codec, builder.records())
+      const records = encoding === 'unframed snappy' ? unframeSnappy(compressed) : compressed
       this.output.push(builder.finish(end, this.epoch, codec, records))
       this.builder = new SparseBatchBuilder(end)
-      this.codec = 'none'
     }
   }
 
@@ -146,7 +160,8 @@ export class RecordFilter implements FilterState {
           throw undecodable(partition, batch, error)
         }
       }
-      return { codec, records, next }
+      const encoding = codec === 'snappy' && !isXerialFrame(stored) ? 'unframed snappy' : codec
+      return { encoding, records, next }
     } catch (error) {
       throw undecodable(partition, batch, error)
     }
@@ -154,7 +169,7 @@ export class RecordFilter implements FilterState {
 }
 
 interface OpenBatch {
-  readonly codec: Codec
+  readonly encoding: Encoding
   readonly records: Uint8Array
   readonly next: () => StoredRecord | undefined
 }

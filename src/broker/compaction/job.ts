@@ -139,7 +139,7 @@ export class Job {
       return {
         fields,
         belowSegment,
-        writer: new OutputWriter(this.deps.calls, key, segment, openReplicasOf(topic, range)),
+        writer: new OutputWriter(this.deps.calls, key, openReplicasOf(topic, range)),
       }
     })
     for (const partition of partitionsOf(range)) {
@@ -153,7 +153,8 @@ export class Job {
         fields.firstOffsets.push(firstOffset)
         // Retention takes this as the time when the previous output was sealed.
         fields.openedAtMs = Math.max(fields.openedAtMs, segment.openedAtMs)
-        await cleaner.copy(firstOffset, firstFrom(chain, belowSegment).firstOffset, writer)
+        const next = firstFrom(chain, belowSegment)
+        await cleaner.copy(firstOffset, next.firstOffset, next.segment.segment - 1, writer)
       }
       this.cleaned.set(partition, cleaner.state)
     }

@@ -17,7 +17,6 @@ import { CALL_MS, CHUNK_BYTES, SEAL_OUTPUT, WRITE_OUTPUT } from './methods.ts'
 const VERIFY_BYTES_PER_MS = 2048
 
 export class OutputWriter implements BatchSink {
-  readonly epoch: number
   private readonly calls: PeerCalls
   private readonly key: SegmentKey
   private readonly replicas: readonly NodeId[]
@@ -27,10 +26,9 @@ export class OutputWriter implements BatchSink {
   private bytes = 0
   private endEntry = 0
 
-  constructor(calls: PeerCalls, key: SegmentKey, epoch: number, replicas: readonly NodeId[]) {
+  constructor(calls: PeerCalls, key: SegmentKey, replicas: readonly NodeId[]) {
     this.calls = calls
     this.key = key
-    this.epoch = epoch
     this.replicas = replicas
     this.digest = new EntryDigest(placeOfKey(key))
   }

@@ -2,7 +2,9 @@
 // deadline and reads again. An error in one partition does not affect the others.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { batchEndOffset } from '../../model/batch/decode.ts'
 import { recordCount } from '../../model/batch/header.ts'
+import { emptyBatch } from '../../model/batch/sparse.ts'
 import type { Entry } from '../../model/entry.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import { toEastGuardError } from '../common/errors.ts'
@@ -27,6 +29,11 @@ export interface FetchLimits {
   readonly minBytes: number
   readonly maxBytes: number
   readonly maxWaitMs: number
+  /**
+   * Treats lost records as a batch without records, and reports an error that follows such batches
+   * instead of returning them.
+   */
+  readonly skipsGaps?: boolean
 }
 
 const NOTHING: readonly Entry[] = []
@@ -143,7 +150,7 @@ export class Fetch implements Watcher {
         blocked ||= more.blocked
       }
       // Empty batches do not end the wait, or a client that ignores them would poll in a loop.
-      if (one.entries.some(({ batch }) => recordCount(batch) > 0)) bytes += bytesOf(one.entries)
+      if (hasRecords(one)) bytes += bytesOf(one.entries)
       if (one.error !== undefined) blocked = true
       partitions.push(one)
     }
@@ -176,7 +183,10 @@ export class Fetch implements Watcher {
       const held = bytesOf(partition.entries)
       const needsRecord = mayLackRecords(partition.entries, offset)
       cursor.advance(partition.entries)
-      const { entries, error } = await this.readOne(cursor, needsRecord ? 1 : maxBytes - held)
+      const next = await this.readOne(cursor, needsRecord ? 1 : maxBytes - held)
+      const { entries, error } = next
+      if (error !== undefined && this.limits.skipsGaps === true && !hasRecords(partition))
+        partition = next
       const total = held + bytesOf(entries)
       blocked = error !== undefined || otherBytes + total > this.limits.maxBytes
       if (entries.length === 0 || (total > maxBytes && !needsRecord)) break
@@ -192,8 +202,9 @@ export class Fetch implements Watcher {
     maxBytes: number,
   ): Promise<FetchedPartition> {
     if (cursor instanceof EastGuardError) return failure(cursor, -1, -1)
+    let highWatermark = -1
     try {
-      const highWatermark = await cursor.highWatermark()
+      highWatermark = await cursor.highWatermark()
       if (maxBytes <= 0) {
         return { error: undefined, highWatermark, logStart: cursor.logStart, entries: NOTHING }
       }
@@ -201,7 +212,10 @@ export class Fetch implements Watcher {
       return withEntries(cursor, highWatermark, entries)
     } catch (error) {
       const known = toEastGuardError(error)
-      const end = known.detail['end']
+      const { end, nextOffset } = known.detail
+      const isSkipped = known.code === 'RECORDS_LOST' && this.limits.skipsGaps === true
+      if (isSkipped && typeof nextOffset === 'number')
+        return withEntries(cursor, highWatermark, [gapEntry(cursor, nextOffset)])
       return failure(known, typeof end === 'number' ? end : -1, cursor.logStart)
     }
   }
@@ -214,6 +228,25 @@ function withEntries(
   entries: readonly Entry[],
 ): FetchedPartition {
   return { error: undefined, highWatermark: Math.max(knownEnd, endOf(entries)), logStart, entries }
+}
+
+function gapEntry({ partition, offset }: PartitionReader, nextOffset: number): Entry {
+  const batch = emptyBatch(offset, nextOffset)
+  return {
+    entryNumber: 0,
+    partition,
+    baseOffset: offset,
+    recordCount: batchEndOffset(batch) - offset,
+    logTimeMs: 0,
+    highWatermark: 0,
+    leastKeyHash: 0,
+    greatestKeyHash: 0,
+    batch,
+  }
+}
+
+function hasRecords({ entries }: FetchedPartition): boolean {
+  return entries.some(({ batch }) => recordCount(batch) > 0)
 }
 
 function endOf(entries: readonly Entry[]): number {

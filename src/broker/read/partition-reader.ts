@@ -5,6 +5,7 @@ import type { Entry } from '../../model/entry.ts'
 import type { Watcher } from '../common/sinks.ts'
 
 export interface PartitionReader {
+  readonly partition: number
   /** The next offset to read. */
   readonly offset: number
   readonly logStart: number

@@ -51,6 +51,10 @@ export class RoutedReader implements PartitionReader {
     this.opening = this.loadEnd(leader)
   }
 
+  get partition(): number {
+    return this.cursor.partition
+  }
+
   get offset(): number {
     return this.cursor.offset
   }

@@ -1,4 +1,4 @@
-// Topic and leader lookups for handlers. A partition's leader epoch is its open segment's number.
+// Topic and leader lookups for handlers.
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { TopicsApi } from '../../broker/api.ts'
@@ -40,7 +40,7 @@ export function topicFailure(
   return isUnknownId ? failure('UNKNOWN_TOPIC_ID', error.message) : failureOf(error, transient)
 }
 
-function contains({ firstPartition, endPartition }: RangeView, partition: number): boolean {
+export function contains({ firstPartition, endPartition }: RangeView, partition: number): boolean {
   return partition >= firstPartition && partition < endPartition
 }
 
@@ -49,21 +49,6 @@ export function openSegment(topic: TopicView, partition: number): SegmentView | 
     (range) => contains(range, partition) && range.state === 'active',
   )
   return active?.segments.at(-1)
-}
-
-/** The partition's retained epochs across splits and merges, oldest first. */
-export function epochHistory(
-  topic: TopicView,
-  partition: number,
-): readonly { readonly epoch: number; readonly startOffset: number }[] {
-  return topic.ranges
-    .filter((range) => contains(range, partition))
-    .flatMap(({ segments, firstPartition }) =>
-      segments.map(({ segment, firstOffsets }) => ({
-        epoch: segment,
-        startOffset: firstOffsets[partition - firstPartition] ?? 0,
-      })),
-    )
 }
 
 /** The error code for a read that needs this broker in `role`. An epoch of -1 is not checked. */

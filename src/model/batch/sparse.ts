@@ -86,3 +86,9 @@ export class SparseBatchBuilder {
     return batch
   }
 }
+
+/** A batch without records for the offsets [from, end), or as many of them as a batch can span. */
+export function emptyBatch(from: number, end: number): Uint8Array {
+  const builder = new SparseBatchBuilder(from)
+  return builder.finish(Math.min(end, from + BATCH_OFFSETS_MAX), -1, 'none', builder.records())
+}

@@ -101,7 +101,9 @@ class CompactionRun extends CompactionCluster {
     }
     const { records } = await this.recordScan(this.client)
     const live = new Set(records.filter(({ value }) => value !== null).map(({ key }) => key))
-    if (live.size < records.length)
+    const lasts = new Map(records.map((record) => [record.partition, record]))
+    const lastTombstones = [...lasts.values()].filter(({ value }) => value === null)
+    if (live.size + lastTombstones.length < records.length)
       this.violation(`${records.length} records remain for ${live.size} keys`)
     if (this.topic?.ranges.length !== this.topic?.active.length)
       this.violation('a sealed range remains')

@@ -1,7 +1,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import fc from 'fast-check'
-import { utf8 } from '../../../src/base/bytes.ts'
+import snappy from 'snappy'
+import { concatBytes, putU16, putU32, utf8 } from '../../../src/base/bytes.ts'
+import { CODECS } from '../../../src/base/codec.ts'
+import { isXerialFrame } from '../../../src/base/compression/snappy.ts'
 import type { FilterOptions } from '../../../src/broker/common/filter-messages.ts'
 import { ChunkBuffer } from '../../../src/broker/compaction/chunk-buffer.ts'
 import { PartitionCleaner } from '../../../src/broker/compaction/cleaner.ts'
@@ -11,12 +14,16 @@ import {
   batchEndOffset,
   LOG_APPEND_TIME,
   readRecords,
+  recordsSection,
   type StoredRecord,
 } from '../../../src/model/batch/decode.ts'
 import { BatchBuilder } from '../../../src/model/batch/encode.ts'
 import {
   attributes,
+  BATCH_HEADER_BYTES,
+  BATCH_PREFIX_BYTES,
   baseOffset,
+  batchCodec,
   batchCrcMatches,
   placeBatch,
 } from '../../../src/model/batch/header.ts'
@@ -70,7 +77,7 @@ async function pass(
   })
   const output: Uint8Array[] = []
   await cleaner.mapKeys()
-  await cleaner.copy(0, endOf(log), { epoch: 1, add: async (_, batch) => void output.push(batch) })
+  await cleaner.copy(0, endOf(log), 1, { add: async (_, batch) => void output.push(batch) })
   assert.ok(output.every(batchCrcMatches))
   assert.deepEqual([...output.map(baseOffset), endOf(log)], [0, ...output.map(batchEndOffset)])
   return { log: output, cleanOffset: cleaner.state.cleanOffset, reads }
@@ -121,7 +128,8 @@ test('compaction agrees with a plain map, in several passes and when all hashes 
         assert.deepEqual(
           recordsOf(state.log),
           expected.filter(
-            ({ key, value, offset }) => key === null || value !== null || offset >= 20,
+            ({ key, value, offset }) =>
+              key === null || value !== null || offset >= Math.min(20, endOf(log) - 1),
           ),
         )
         assert.deepEqual(holesOf(state.log), holesOf(log))
@@ -153,4 +161,30 @@ test('records before the oldest survivor are read only once', async () => {
   const log = Array.from({ length: 6 }, oneRecord)
   for (const [offset, batch] of log.entries()) placeBatch(batch, offset, 1)
   assert.deepEqual((await pass(log, 0, {})).reads, [0, 2, 4, 5])
+})
+
+test('each record keeps its codec and its snappy framing', async () => {
+  const log: Uint8Array[] = []
+  const encodings = [...CODECS, 'unframed', 'none', 'unframed', 'snappy'] as const
+  for (const [offset, encoding] of encodings.entries()) {
+    const builder = new BatchBuilder()
+    builder.append(utf8(`${offset}`), utf8(`value ${offset}`.repeat(offset ** 5)))
+    const plain = builder.finish()
+    const records =
+      encoding === 'unframed'
+        ? snappy.compressSync(Buffer.from(recordsSection(plain)))
+        : await simCompute.compress(encoding, recordsSection(plain))
+    const batch = concatBytes([plain.subarray(0, BATCH_HEADER_BYTES), records])
+    putU32(batch, 8, batch.length - BATCH_PREFIX_BYTES)
+    putU16(batch, 21, CODECS.indexOf(encoding === 'unframed' ? 'snappy' : encoding))
+    placeBatch(batch, offset, 1)
+    log.push(batch)
+  }
+  const open = async (batch: Uint8Array): Promise<unknown[]> => {
+    const codec = batchCodec(batch) ?? 'none'
+    const records = await simCompute.decompress(codec, recordsSection(batch), 2 ** 20)
+    return [codec, isXerialFrame(recordsSection(batch)), readRecords(batch, records)]
+  }
+  const output = (await pass(log, 0, { batchBytes: 2 ** 20 })).log
+  assert.deepEqual(await Promise.all(output.map(open)), await Promise.all(log.map(open)))
 })

@@ -116,13 +116,13 @@ onCluster(
   'the lag and the tombstone retention pass in the background',
   { minCompactionLagMs: 3000, deleteRetentionMs: 4000, retentionMs: 1000 },
   async (rig) => {
-    await rig.put('a=1 b=2 b')
+    await rig.put('b=2 b a=1')
     assert.equal(await rig.compact(), 'deferred')
-    assert.equal(await rig.contents(), '0:a=1 1:b=2 2:b=null')
+    assert.equal(await rig.contents(), '0:b=2 1:b=null 2:a=1')
     await rig.pause(6000)
-    assert.equal(await rig.contents(), '0:a=1 2:b=null')
+    assert.equal(await rig.contents(), '1:b=null 2:a=1')
     await rig.pause(4000)
-    assert.equal(await rig.contents(), '0:a=1')
+    assert.equal(await rig.contents(), '2:a=1')
     await rig.client.admin().alterTopic(TOPIC, { cleanupPolicy: 'delete' })
     await assert.rejects(rig.compact(), { code: 'INVALID_POLICY' })
     await rig.pause(2000)
@@ -148,7 +148,7 @@ onCluster(
     await records.next()
     consumer.pause()
     rig.isolate(away)
-    await rig.put('a')
+    await rig.put('a c=3')
     await rig.compact()
     await rig.pause(3000)
     consumer.seek(0, 0)
@@ -305,7 +305,7 @@ onCluster(
     const offsets: number[] = []
     void rig.pause(15_000).then(() => consumer.close())
     for await (const { offset } of consumer) offsets.push(offset)
-    assert.deepEqual(offsets, [1])
+    assert.deepEqual(offsets, [1, 3])
     const { partitions } = await rig.client.admin().describeGroup('g')
     assert.deepEqual(
       partitions.map(({ lag }) => lag),

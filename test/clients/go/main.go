@@ -14,11 +14,14 @@ import (
 )
 
 func main() {
-	seeds := kgo.SeedBrokers(strings.Split(os.Args[2], ",")...)
-	if os.Args[1] == "produce" {
-		produce(seeds, os.Args[3])
-	} else {
-		consume(seeds, os.Args[3], os.Args[4], os.Args[5])
+	brokers := strings.Split(os.Args[2], ",")
+	switch os.Args[1] {
+	case "produce":
+		produce(kgo.SeedBrokers(brokers...), os.Args[3])
+	case "consume":
+		consume(kgo.SeedBrokers(brokers...), os.Args[3], os.Args[4], os.Args[5])
+	case "consume-kafka-go":
+		consumeWithKafkaGo(brokers, os.Args[3], os.Args[4])
 	}
 }
 

@@ -38,7 +38,7 @@ def consume(brokers, topic, group, reset):
         if error and error.code() == KafkaError._TRANSPORT:
             continue
         check(error, message)
-        key, value = message.key().decode(), message.value().decode()
+        key, value = message.key().decode(), (message.value() or b"").decode()
         print(message.partition(), message.offset(), key, value, flush=True)
 
 

@@ -2,14 +2,14 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Consumer } from '@platformatic/kafka'
+import { Consumer, Producer } from '@platformatic/kafka'
 import kafkajs from 'kafkajs'
 import { EastGuard } from '../../../src/index.ts'
 import { startBroker } from '../../../src/testing.ts'
 
 const topic = 'changelog'
 
-test('Kafka clients configure a compacted topic and read across gaps and empty batches', {
+test('Kafka clients configure a compacted topic and read across gaps to its end', {
   timeout: 120_000,
 }, async () => {
   await using broker = await startBroker({
@@ -48,10 +48,9 @@ test('Kafka clients configure a compacted topic and read across gaps and empty b
     await assert.rejects(send(0, '=1'), { type: 'INVALID_RECORD' })
     await send(0, 'a=1 b=1 a=2 a=3 c=1 c')
     await send(1, 'x=1 x')
-    await native.admin().compactTopic(topic)
     await send(0, 'd=1')
-    await send(1, 'y=1')
-    const expected = ['a@3', 'b@1', 'd@6', 'y@2']
+    await native.admin().compactTopic(topic)
+    const expected = ['a@3', 'b@1', 'd@6', 'x@1']
 
     const seen: string[] = []
     await oldConsumer.subscribe({ topic, fromBeginning: true })
@@ -65,6 +64,12 @@ test('Kafka clients configure a compacted topic and read across gaps and empty b
         .catch(reject)
     })
     assert.deepEqual(seen.splice(0).sort(), expected)
+    await oldConsumer.stop()
+    const { partitions } = await native.admin().describeGroup('old')
+    assert.deepEqual(
+      partitions.map(({ lag }) => lag),
+      [0, 0],
+    )
     for await (const { key, offset } of await newConsumer.consume({
       topics: [topic],
       mode: 'earliest',
@@ -81,5 +86,47 @@ test('Kafka clients configure a compacted topic and read across gaps and empty b
       oldConsumer.disconnect(),
       new Promise((resolve) => newConsumer.close(true, resolve)),
     ])
+  }
+})
+
+test('@platformatic/kafka reads its own records after compaction, in each codec', {
+  timeout: 120_000,
+}, async () => {
+  await using broker = await startBroker({
+    kafka: true,
+    config: { kafka_initial_rebalance_delay_ms: 0 },
+  })
+  await using native = new EastGuard({ seeds: [broker.address] })
+  await native.admin().createTopic(topic, { policy: { partitions: 1, cleanupPolicy: 'compact' } })
+  const options = { clientId: 'test', bootstrapBrokers: broker.kafkaBrokers }
+  const producer = new Producer(options)
+  const consumer = new Consumer({ ...options, groupId: 'g' })
+  try {
+    const expected: string[] = []
+    for (const compression of ['none', 'snappy', 'gzip', 'lz4'] as const) {
+      // The survivors need more than one snappy block.
+      const pairs = ['a', 'a', 'b', 'c'].map(
+        (key, i) => [compression + key, `${i}`.repeat(20_000)] as const,
+      )
+      const messages = pairs.map(([key, value]) => ({
+        topic,
+        key: Buffer.from(key),
+        value: Buffer.from(value),
+      }))
+      await producer.send({ messages, compression })
+      expected.push(...pairs.slice(1).map((pair) => pair.join('=')))
+    }
+    await native.admin().compactTopic(topic)
+    const seen: string[] = []
+    for await (const { key, value } of await consumer.consume({
+      topics: [topic],
+      mode: 'earliest',
+      maxWaitTime: 100,
+    })) {
+      if (seen.push(`${String(key)}=${String(value)}`) === expected.length) break
+    }
+    assert.deepEqual(seen, expected)
+  } finally {
+    await Promise.all([producer.close(), new Promise((resolve) => consumer.close(true, resolve))])
   }
 })

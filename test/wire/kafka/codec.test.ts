@@ -11,8 +11,8 @@ import {
   batchCrcMatches,
   recordCount,
 } from '../../../src/model/batch/header.ts'
+import { emptyBatch } from '../../../src/model/batch/sparse.ts'
 import { decode, encode } from '../../../src/wire/kafka/codec.ts'
-import { emptyBatch } from '../../../src/wire/kafka/empty-batch.ts'
 import { encodeResponse, isFlexible } from '../../../src/wire/kafka/frame.ts'
 import { FETCH } from '../../../src/wire/kafka/messages/fetch.ts'
 import {

@@ -1,11 +1,9 @@
 // Fetch without sessions: the session id is always 0, so clients send every partition each time.
 
-import { EastGuardError } from '../../../base/errors.ts'
 import { type FetchedPartition, startFetch } from '../../../broker/api.ts'
 import { batchCodec } from '../../../model/batch/header.ts'
 import { type TopicId, topicId } from '../../../model/ids.ts'
 import type { SegmentView } from '../../../model/metadata.ts'
-import { emptyBatch } from '../../../wire/kafka/empty-batch.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { FETCH } from '../../../wire/kafka/messages/fetch.ts'
 import { totalBytes } from '../../../wire/kafka/primitives.ts'
@@ -16,9 +14,17 @@ import {
   ZERO_UUID,
 } from '../../../wire/kafka/schema.ts'
 import { Brokers } from '../brokers.ts'
+import { withLeaderEpochs, withoutEmptyBatches } from '../fetched-batches.ts'
 import { type Handler, handler, perSession, type Session } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
-import { checkRole, findTopic, openSegment, type TopicRef, topicFailure } from '../topics.ts'
+import {
+  checkRole,
+  findTopic,
+  localTopic,
+  openSegment,
+  type TopicRef,
+  topicFailure,
+} from '../topics.ts'
 
 type Request = RequestOf<typeof FETCH>
 type PartitionResponse = Item<Item<ResponseOf<typeof FETCH>['responses']>['partitions']>
@@ -123,15 +129,14 @@ async function readAll(
     minBytes: request.minBytes,
     maxBytes: Math.max(1, request.maxBytes),
     maxWaitMs: mayWait ? Math.max(0, request.maxWaitMs) : 0,
+    // Kafka has no error for lost records.
+    skipsGaps: true,
   })
   session.delay(pending)
   let bytes = 0
   for (const [index, fetched] of (await pending.result).entries()) {
     const read = partitions[index] as PartitionRead
-    const response =
-      fetched.error === undefined
-        ? withRecords(read, fetched, version)
-        : await withError(session, read, fetched, fetched.error)
+    const response = responseTo(session, read, fetched, version)
     const size = totalBytes(response.records ?? [])
     // Only the first batch of a response may exceed the client's limit.
     const fits = bytes === 0 || bytes + size <= request.maxBytes
@@ -140,41 +145,21 @@ async function readAll(
   }
 }
 
-function withRecords(
-  { preferredReadReplica }: PartitionRead,
-  { entries, highWatermark, logStart }: FetchedPartition,
+function responseTo(
+  session: Session,
+  { ref, partition, preferredReadReplica }: PartitionRead,
+  { error, entries, highWatermark, logStart: logStartOffset }: FetchedPartition,
   version: number,
 ): PartitionResponse {
-  const records = entries.map(({ batch }) => batch)
-  if (version < ZSTD_VERSION && records.some((batch) => batchCodec(batch) === 'zstd')) {
+  if (error !== undefined)
+    return { ...topicFailure(ref, error, 'NOT_LEADER_OR_FOLLOWER'), highWatermark, logStartOffset }
+  if (entries.length === 0) return { highWatermark, logStartOffset, preferredReadReplica }
+  const batches = withoutEmptyBatches(entries.map(({ batch }) => batch))
+  if (version < ZSTD_VERSION && batches.some((batch) => batchCodec(batch) === 'zstd')) {
     return { errorCode: KAFKA_ERROR.UNSUPPORTED_COMPRESSION_TYPE }
   }
-  return { highWatermark, logStartOffset: logStart, preferredReadReplica, records }
-}
-
-async function withError(
-  { broker, context }: Session,
-  read: PartitionRead,
-  { highWatermark, logStart: logStartOffset }: FetchedPartition,
-  error: EastGuardError,
-): Promise<PartitionResponse> {
-  const failed = (cause: unknown): PartitionResponse => ({
-    ...topicFailure(read.ref, cause, 'NOT_LEADER_OR_FOLLOWER'),
-    highWatermark,
-    logStartOffset,
-  })
-  const { nextOffset } = error.detail
-  if (error.code !== 'RECORDS_LOST' || typeof nextOffset !== 'number') return failed(error)
-  // Kafka has no error for lost records. An empty batch moves the client past them.
-  const reader = broker.records.openReader(context, read)
-  if (reader instanceof EastGuardError) return failed(reader)
-  try {
-    return {
-      highWatermark: await reader.highWatermark(),
-      logStartOffset,
-      records: [emptyBatch(read.offset, nextOffset)],
-    }
-  } catch (cause) {
-    return failed(cause)
-  }
+  // Segments may have been rolled or compacted while the fetch waited.
+  const topic = localTopic(session, ref) ?? { errorCode: KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER }
+  if ('errorCode' in topic) return topic
+  return { highWatermark, logStartOffset, records: withLeaderEpochs(topic, partition, batches) }
 }

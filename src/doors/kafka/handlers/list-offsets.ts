@@ -3,11 +3,12 @@ import type { TopicView } from '../../../model/metadata.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { LIST_OFFSETS } from '../../../wire/kafka/messages/list-offsets.ts'
 import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
+import { epochAt } from '../epochs.ts'
 import { failureOf } from '../errors.ts'
 import { findOffset, type TimedOffset } from '../find-offset.ts'
 import { type Handler, handler, type Session } from '../handler.ts'
 import { distinct, mapInChunks } from '../items.ts'
-import { checkRole, epochHistory, findTopic, openSegment } from '../topics.ts'
+import { checkRole, findTopic, openSegment } from '../topics.ts'
 
 type TopicRequest = Item<RequestOf<typeof LIST_OFFSETS>['topics']>
 type PartitionResponse = Item<Item<ResponseOf<typeof LIST_OFFSETS>['topics']>['partitions']>
@@ -47,10 +48,7 @@ async function lookUp(
     // The segment may have rolled meanwhile, and too old an epoch looks like a truncated log.
     const current = await findTopic(session, { name: topic.name })
     if ('errorCode' in current) return current
-    const leaderEpoch = epochHistory(current, partition).findLast(
-      ({ startOffset }) => startOffset <= found.offset,
-    )?.epoch
-    return { ...found, leaderEpoch }
+    return { ...found, leaderEpoch: epochAt(current, partition, found.offset)?.epoch }
   } catch (error) {
     return failureOf(error, 'NOT_LEADER_OR_FOLLOWER')
   }

@@ -5,11 +5,12 @@ import type { TopicView } from '../../../model/metadata.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../wire/kafka/messages/offset-for-leader-epoch.ts'
 import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
+import { endOfEpoch } from '../epochs.ts'
 import { failureOf } from '../errors.ts'
 import { findOffset } from '../find-offset.ts'
 import { type Handler, handler, type Session } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
-import { checkRole, epochHistory, findTopic, openSegment } from '../topics.ts'
+import { checkRole, findTopic, openSegment } from '../topics.ts'
 
 type PartitionRequest = Item<
   Item<RequestOf<typeof OFFSET_FOR_LEADER_EPOCH>['topics']>['partitions']
@@ -27,14 +28,14 @@ export const offsetForLeaderEpoch: Handler = handler(
         topic: name,
         partitions: await mapInChunks(session, partitions, async (asked) => ({
           partition: asked.partition,
-          ...('errorCode' in topic ? topic : await endOfEpoch(session, topic, asked)),
+          ...('errorCode' in topic ? topic : await lookUp(session, topic, asked)),
         })),
       }
     }),
   }),
 )
 
-async function endOfEpoch(
+async function lookUp(
   session: Session,
   topic: TopicView,
   { partition, currentLeaderEpoch, leaderEpoch }: PartitionRequest,
@@ -42,13 +43,9 @@ async function endOfEpoch(
   const open = openSegment(topic, partition)
   const errorCode = checkRole(session, open, currentLeaderEpoch, 'leader')
   if (errorCode !== KAFKA_ERROR.NONE || leaderEpoch < 0) return { errorCode }
-  const history = epochHistory(topic, partition)
-  const next = history.findIndex(({ epoch }) => epoch > leaderEpoch)
-  if (next >= 0)
-    return {
-      leaderEpoch: history[next - 1]?.epoch ?? leaderEpoch,
-      endOffset: history[next]?.startOffset,
-    }
+  const endOffset = endOfEpoch(topic, partition, leaderEpoch)
+  // Clients continue with the epoch in the answer, so it must not be lower than the one they saw.
+  if (endOffset !== undefined) return { leaderEpoch, endOffset }
   try {
     const { offset } = await findOffset(session, {
       topicId: topic.topicId,
