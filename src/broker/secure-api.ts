@@ -30,14 +30,14 @@ const RULES: { readonly [Area in keyof Guarded]-?: Rules<Guarded[Area]> } = {
 
 export function secureApi(
   services: Services,
-  { auth, metadata, ports }: BrokerParts,
+  { auth, metadata, ports, wallClocks }: BrokerParts,
   runtimes: TopicRuntimes,
 ): BrokerApi {
   if (auth === undefined) return { ...services, login: DISABLED_LOGIN, access: DISABLED_ACCESS }
   const deps = { auth, metadata, ports }
   const audit = new AuditLog(auth.auditLog ?? ports.log, ports.clock)
   const guard = new Guard(deps, runtimes, audit)
-  const access = accessApi(deps)
+  const access = accessApi(deps, wallClocks)
   const areas = (Object.keys(RULES) as (keyof Guarded)[]).map((area) => [
     area,
     applyRules<object>(area, area === 'access' ? access : services[area], RULES[area], guard),

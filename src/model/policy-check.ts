@@ -53,6 +53,7 @@ const BOUNDS: readonly (readonly [NumberKey, Bounds])[] = [
   ['mergeWindowMs', { min: 1000, max: Number.MAX_SAFE_INTEGER, unlimited: true }],
   ['deleteRetentionMs', { min: 0, max: Number.MAX_SAFE_INTEGER }],
   ['minCompactionLagMs', { min: 0, max: Number.MAX_SAFE_INTEGER }],
+  ['maxCompactionLagMs', { min: 1, max: Number.MAX_SAFE_INTEGER, unlimited: true }],
   ['maxRanges', { min: 1, max: PARTITIONS_MAX }],
 ]
 
@@ -95,11 +96,16 @@ export function checkPolicy(policy: TopicPolicy): void {
 }
 
 function checkCompaction(policy: TopicPolicy): void {
-  const { cleanupPolicy, minCleanableRatio } = compactionPolicy(policy)
+  const { cleanupPolicy, minCleanableRatio, minCompactionLagMs, maxCompactionLagMs } =
+    compactionPolicy(policy)
   if (!CLEANUP_POLICIES.includes(cleanupPolicy))
     throw invalid(policy, 'cleanupPolicy', CLEANUP_POLICY_RULE)
   if (!(minCleanableRatio >= 0 && minCleanableRatio <= 1))
     throw invalid(policy, 'minCleanableRatio', '0 to 1 is allowed')
+  if (maxCompactionLagMs !== -1 && maxCompactionLagMs < minCompactionLagMs) {
+    const min = `${name('minCompactionLagMs')}, ${minCompactionLagMs}`
+    throw invalid(policy, 'maxCompactionLagMs', `at least ${min}, is needed`)
+  }
 }
 
 function mustBeOneOf(

@@ -13,6 +13,7 @@ import {
   TIMESTAMP_TYPES,
   type TopicPolicy,
 } from './policy.ts'
+import { BASE_FEATURE_LEVEL, FEATURE_LEVEL_2, type Requirement } from './versions.ts'
 
 type Reader = (key: string, text: string) => number | string
 
@@ -54,11 +55,10 @@ function word(allowed: readonly string[]): Reader {
   }
 }
 
-/** Maps each snake_case key to its property and parser. */
-const KEYS: ReadonlyMap<string, readonly [keyof TopicPolicy, Reader]> = new Map<
-  string,
-  readonly [keyof TopicPolicy, Reader]
->([
+type Key = readonly [property: keyof TopicPolicy, read: Reader, level: number]
+
+/** The keys of release 0.1.0. A new key belongs in KEYS, with its feature level. */
+const BASE_KEYS: readonly (readonly [string, readonly [keyof TopicPolicy, Reader]])[] = [
   ['partitions', ['partitions', number]],
   ['range_mode', ['rangeMode', word(RANGE_MODES)]],
   ['ranges', ['ranges', number]],
@@ -86,6 +86,12 @@ const KEYS: ReadonlyMap<string, readonly [keyof TopicPolicy, Reader]> = new Map<
   ['delete_retention_ms', ['deleteRetentionMs', number]],
   ['min_compaction_lag_ms', ['minCompactionLagMs', number]],
   ['min_cleanable_ratio', ['minCleanableRatio', decimal]],
+]
+
+/** By snake_case name. */
+const KEYS: ReadonlyMap<string, Key> = new Map<string, Key>([
+  ...BASE_KEYS.map(([name, key]) => [name, [...key, BASE_FEATURE_LEVEL]] as const),
+  ['max_compaction_lag_ms', ['maxCompactionLagMs', number, FEATURE_LEVEL_2]],
 ])
 
 const NAMES: ReadonlyMap<keyof TopicPolicy, string> = new Map(
@@ -135,4 +141,13 @@ export function policyTexts(policy: Partial<TopicPolicy>): readonly (readonly [s
     if (value !== undefined) texts.push([name, String(value)])
   }
   return texts
+}
+
+/** The key with the highest feature level among those that are set. */
+export function policyRequirement(policy: Partial<TopicPolicy>): Requirement {
+  let highest: Requirement = { feature: 'the policy', level: BASE_FEATURE_LEVEL }
+  for (const [feature, [key, , level]] of KEYS) {
+    if (level > highest.level && policy[key] !== undefined) highest = { feature, level }
+  }
+  return highest
 }

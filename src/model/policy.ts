@@ -59,6 +59,8 @@ export interface TopicPolicy {
   readonly deleteRetentionMs?: number
   /** A segment is not compacted until it has been sealed for this long. */
   readonly minCompactionLagMs?: number
+  /** The time after which a record is compacted, whatever the dirty ratio. -1: no limit. */
+  readonly maxCompactionLagMs?: number
   /** The uncompacted share of sealed bytes, from 0 to 1, at which compaction starts. */
   readonly minCleanableRatio?: number
 }
@@ -106,7 +108,11 @@ export function scalesByLoad({ rangeMode, splitBytesPerSecond }: TopicPolicy): b
 export type CompactionPolicy = Required<
   Pick<
     TopicPolicy,
-    'cleanupPolicy' | 'deleteRetentionMs' | 'minCompactionLagMs' | 'minCleanableRatio'
+    | 'cleanupPolicy'
+    | 'deleteRetentionMs'
+    | 'minCompactionLagMs'
+    | 'maxCompactionLagMs'
+    | 'minCleanableRatio'
   >
 >
 
@@ -115,15 +121,42 @@ export function compactionPolicy({
   cleanupPolicy = 'delete',
   deleteRetentionMs = 24 * 3600 * 1000,
   minCompactionLagMs = 0,
+  maxCompactionLagMs = -1,
   minCleanableRatio = 0.5,
 }: Partial<CompactionPolicy>): CompactionPolicy {
-  return { cleanupPolicy, deleteRetentionMs, minCompactionLagMs, minCleanableRatio }
+  return {
+    cleanupPolicy,
+    deleteRetentionMs,
+    minCompactionLagMs,
+    maxCompactionLagMs,
+    minCleanableRatio,
+  }
 }
 
 export function isCompacted({ cleanupPolicy = 'delete' }: TopicPolicy): boolean {
   return cleanupPolicy !== 'delete'
 }
 
-export function hasRetention({ cleanupPolicy }: TopicPolicy): boolean {
-  return cleanupPolicy !== 'compact'
+/** The `max_compaction_lag_ms` that is in effect; infinite if there is none. */
+export function compactionLagLimit(policy: TopicPolicy): number {
+  const { maxCompactionLagMs = -1 } = policy
+  return isCompacted(policy) && maxCompactionLagMs >= 0 ? maxCompactionLagMs : Infinity
+}
+
+type RetentionLimits = Pick<TopicPolicy, 'retentionMs' | 'retentionBytes'>
+
+const NO_LIMITS: RetentionLimits = { retentionMs: -1, retentionBytes: -1 }
+
+/** The limits that are in effect. A topic that is only compacted has none. */
+export function retentionLimits(policy: TopicPolicy): RetentionLimits {
+  return policy.cleanupPolicy === 'compact' ? NO_LIMITS : policy
+}
+
+/** The topic-wide size limit that keeps each partition's share when there are `total` partitions. */
+export function scaledRetentionBytes(
+  { retentionBytes, partitions }: TopicPolicy,
+  total: number,
+): number {
+  if (retentionBytes < 0) return retentionBytes
+  return Math.min(Math.ceil(retentionBytes / partitions) * total, Number.MAX_SAFE_INTEGER)
 }

@@ -2,6 +2,14 @@
 
 /** The level of a cluster or broker that has never recorded one. */
 export const BASE_FEATURE_LEVEL = 1
+/** The level of everything that release 0.1.0 cannot read or would apply differently. */
+export const FEATURE_LEVEL_2 = 2
+
+/** The feature level that something needs, with its name for error messages. */
+export interface Requirement {
+  readonly feature: string
+  readonly level: number
+}
 
 /** Both ends are included. */
 export interface VersionRange {

@@ -20,6 +20,7 @@ import type { Metrics } from '../ports/metrics.ts'
 import type { Random } from '../ports/random.ts'
 import { DurableDirs } from './durable-dirs.ts'
 import { openSegmentEngine } from './flusher.ts'
+import { FreeSpace } from './free-space.ts'
 import { checkAgainstInventory, loadInventory } from './inventory/check.ts'
 import { InventoryWriter } from './inventory/writer.ts'
 import { discardsCommitted, Quarantine } from './quarantine.ts'
@@ -56,10 +57,6 @@ export const WAL_DIR = 'wal'
 /** The segment number under which the removal of a range's directory is tracked. */
 const WHOLE_RANGE = -1
 const SPACE_POLL_MS = 1000
-/** The disk stops counting as full when free space reaches this multiple of the reserve. */
-const RESUME_RESERVE_FACTOR = 1.1
-const FULL_HINT =
-  'free disk space, reduce topic retention, or drain this broker to move its data elsewhere'
 /** Non-fatal faults: space can be freed, and a concurrent deletion can remove files. */
 const TRANSIENT_FAULTS: ReadonlySet<DiskFault> = new Set<DiskFault>(['full', 'not-found'])
 
@@ -104,15 +101,15 @@ class Store implements LogStore {
   private readonly pendingRemovals = new Map<string, Promise<unknown>>()
   private readonly durableDirs: DurableDirs
   private wal: DataWal | undefined
-  freeBytes = 0
+  private readonly space: FreeSpace
   private refusing = false
-  isFull = false
   private timer: Timer | undefined
   private failed = false
   private closed = false
 
   constructor(env: StoreEnv) {
     this.env = env
+    this.space = new FreeSpace(env.options.reserveBytes, env.log)
     this.durableDirs = new DurableDirs(env.disk)
     this.stagedFiles = new StagedFiles(env.disk, env.catalog, this.durableDirs)
     this.states = new StagedStates(this.stagedFiles)
@@ -140,6 +137,14 @@ class Store implements LogStore {
       failed: (error) => this.fail(error),
       onCapacityAvailable: () => this.roomAgain(),
     })
+  }
+
+  get freeBytes(): number {
+    return this.space.bytes
+  }
+
+  get isFull(): boolean {
+    return this.space.isFull
   }
 
   private get openWal(): DataWal {
@@ -186,49 +191,24 @@ class Store implements LogStore {
     }
   }
 
-  room(bytes: number): Room {
+  room(bytes: number, mayUseReserve: boolean = false): Room {
     const { options } = this.env
-    if (this.freeBytes < options.reserveBytes + bytes) return this.full()
+    if (!this.space.fits(bytes, mayUseReserve)) return this.refused('full')
     const wal = this.openWal
-    if (!wal.hasRoom(bytes)) return wal.blocked ? this.full() : this.refused('wait')
+    if (!wal.hasRoom(bytes)) {
+      if (wal.blocked) this.space.markFull()
+      return this.refused(wal.blocked ? 'full' : 'wait')
+    }
     // With nothing unflushed, accept any size. An oversized batch would otherwise wait forever.
     const unflushed = this.engine.unflushedBytes
     if (unflushed > 0 && unflushed + bytes > options.unflushedBytesMax) return this.refused('wait')
-    this.freeBytes -= bytes
+    this.space.bytes -= bytes
     return 'ok'
   }
 
   private refused(room: Room): Room {
     this.refusing = true
     return room
-  }
-
-  private full(): Room {
-    if (!this.isFull) {
-      this.isFull = true
-      const { freeBytes } = this
-      const { reserveBytes } = this.env.options
-      this.env.log.warn('the disk is full: writes are refused', {
-        freeBytes,
-        reserveBytes,
-        hint: FULL_HINT,
-      })
-    }
-    return this.refused('full')
-  }
-
-  /** Clears the disk-full state, with hysteresis so that it does not flap around the reserve. */
-  private updateFullState(): void {
-    const { freeBytes } = this
-    const { reserveBytes } = this.env.options
-    if (
-      !this.isFull ||
-      this.wal?.blocked === true ||
-      freeBytes < reserveBytes * RESUME_RESERVE_FACTOR
-    )
-      return
-    this.isFull = false
-    this.env.log.info('the disk has space again: accepting writes', { freeBytes })
   }
 
   private roomAgain(): void {
@@ -239,14 +219,14 @@ class Store implements LogStore {
 
   private async pollSpace(): Promise<void> {
     try {
-      this.freeBytes = (await this.env.disk.space()).freeBytes
+      this.space.bytes = (await this.env.disk.space()).freeBytes
     } catch (error) {
       this.env.log.warn('the free space of the disk cannot be read', { err: error })
     }
     if (this.closed) return
     void this.inventory.checkpoint()
     void this.quarantined.refresh()
-    this.updateFullState()
+    if (this.wal?.blocked !== true) this.space.resumeIfFreed()
     this.roomAgain()
     this.timer = this.env.clock.after(SPACE_POLL_MS, () => void this.pollSpace())
   }

@@ -140,7 +140,7 @@ export interface LogStoreListener {
 
 export interface LogStore {
   /** Checks that memory, WAL and disk can take `bytes`. Call it before numbering the entry. */
-  room(bytes: number): Room
+  room(bytes: number, mayUseReserve?: boolean): Room
   /** True from a write's rejection for lack of disk space until space is available again. */
   readonly isFull: boolean
   /** Free disk space at the last poll (once a second), less the bytes appended since. */

@@ -268,3 +268,16 @@ test('a group member needs only its topic and group, and fails when its user is 
     assert.deepEqual(await running, [FAILED.code, FAILED.code])
     await assert.rejects(producer.send({ topic: 't', value: 'v' }), FAILED)
   }))
+
+test('a new token removes no valid one while the clock of its broker is ahead', () =>
+  secured(3, async (c) => {
+    const dayMs = 86_400_000
+    await c.access.createUser('app', PASSWORD)
+    const { token } = await c.access.createToken('app', { ttlMs: dayMs })
+    for (const admin of [0, 1, 2].map((broker) => c.client(login('admin'), broker))) {
+      c.firstClock.wallShiftMs = 30 * dayMs
+      await admin.access().createToken('app', { ttlMs: 90 * dayMs })
+      c.firstClock.wallShiftMs = 0
+    }
+    assert.equal((await c.client({ token }).access().whoami()).user, 'app')
+  }))

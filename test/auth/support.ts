@@ -16,6 +16,7 @@ import { brokerHost } from '../../src/sim/cluster/step.ts'
 import { membershipOf } from '../../src/sim/membership/brokers.ts'
 import type { SimDisk } from '../../src/sim/ports/disk.ts'
 import type { LogLine } from '../../src/sim/ports/log.ts'
+import { type MachineClock, trueClock } from '../../src/sim/ports/own-clock.ts'
 import { brokerSettings } from '../../src/sim/storage/machine.ts'
 import { simWorld, type World } from '../../src/sim/world.ts'
 import { driven } from '../ports/support.ts'
@@ -51,6 +52,8 @@ export class SecuredCluster {
   readonly world: World = simWorld(1)
   readonly logs: LogLine[] = []
   readonly brokers: RunningBroker[] = []
+  /** The clock of the first broker's machine. */
+  readonly firstClock: MachineClock = trueClock()
   private readonly disks: SimDisk[] = []
   private root: EastGuardClient | undefined
   private hosts = 0
@@ -64,8 +67,11 @@ export class SecuredCluster {
     await this.brokers[index]?.stop()
     const host = brokerHost(index)
     this.disks[index] ??= this.world.disk({ latencyMs: 1 })
-    const { ports, disk } = this.world.process(host, this.disks[index], (line) =>
-      this.logs.push(line),
+    const { ports, disk } = this.world.process(
+      host,
+      this.disks[index],
+      (line) => this.logs.push(line),
+      index === 0 ? this.firstClock : trueClock(),
     )
     this.brokers[index] = await startServer({
       auth,

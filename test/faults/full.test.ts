@@ -25,7 +25,7 @@ async function refused(rig: Rig): Promise<boolean> {
   )
   if (error === undefined) return false
   assert.match(error.message, /ended with STORAGE_FULL/)
-  return storageFull(error.cause)
+  return storageFull(error) && storageFull(error.cause)
 }
 
 async function empty(rig: Rig): Promise<void> {

@@ -21,6 +21,7 @@ const GOOD: TopicPolicy = {
   cleanupPolicy: 'compact,delete',
   deleteRetentionMs: 0,
   minCompactionLagMs: 1000,
+  maxCompactionLagMs: 2000,
   minCleanableRatio: 0.25,
 }
 

@@ -61,7 +61,7 @@ export const ELASTIC_MUTATIONS: readonly JudgedMutation[] = [
     name: 'leave the retention of a parent to its last leader',
     judge: onThreeBrokers('retention drops a parent'),
     file: 'src/broker/maintenance/retention.js',
-    find: "range?.state === 'active' ? [range] : topic.active",
+    find: "range.state === 'active' ? [range] : topic.active",
     replace: '[range]',
   },
 ]

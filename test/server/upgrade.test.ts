@@ -1,4 +1,5 @@
-// A rolling upgrade to an imagined next release, on whole brokers under load in virtual time.
+// A rolling upgrade from the previous feature level, with imagined newer protocol versions, on
+// whole brokers under load in virtual time.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -22,10 +23,9 @@ import { driven } from '../ports/support.ts'
 import { seedCount } from '../support/seed-count.ts'
 import { SIZES } from './brokers.ts'
 
-const OLD = CAPABILITIES
+const OLD: Capabilities = { ...CAPABILITIES, featureLevel: CAPABILITIES.featureLevel - 1 }
 const NEXT: Capabilities = {
   featureLevel: OLD.featureLevel + 1,
-  commandLevels: { DeleteTopic: OLD.featureLevel + 1 },
   peerVersions: { min: OLD.peerVersions.max, max: OLD.peerVersions.max + 1 },
   dataVersions: { min: OLD.dataVersions.max, max: OLD.dataVersions.max + 1 },
 }
@@ -97,9 +97,9 @@ class Cluster {
     return new EastGuardClient({ seeds }, this.world.process('client').ports)
   }
 
-  async useNewCommand(): Promise<void> {
+  async useNewPolicyKey(): Promise<void> {
     await using client = this.client()
-    await client.admin().deleteTopic('spare')
+    await client.admin().alterTopic('spare', { maxCompactionLagMs: 5000 })
   }
 
   assertLevel(expected: Capabilities): void {
@@ -119,9 +119,9 @@ class Cluster {
 async function upgrade(cluster: Cluster): Promise<void> {
   await cluster.restart(0, NEXT)
   cluster.assertNegotiated(OLD)
-  await assert.rejects(cluster.useNewCommand(), {
+  await assert.rejects(cluster.useNewPolicyKey(), {
     code: 'UNSUPPORTED_VERSION',
-    message: /first: \d, \d$/,
+    message: /^max_compaction_lag_ms needs feature level 2; .* first: \d, \d$/,
   })
   await cluster.restart(1, NEXT)
   await cluster.restart(1, OLD)
@@ -130,7 +130,7 @@ async function upgrade(cluster: Cluster): Promise<void> {
   await cluster.restart(1, NEXT)
   cluster.assertLevel(NEXT)
   cluster.assertNegotiated(OLD, NEXT)
-  await cluster.useNewCommand()
+  await cluster.useNewPolicyKey()
   // Neither a rollback nor a new broker of the old release is possible now.
   await assert.rejects(cluster.restart(2, OLD), { code: 'UNSUPPORTED_VERSION' })
   await cluster.restart(2, NEXT)

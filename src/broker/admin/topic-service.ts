@@ -3,13 +3,15 @@
 
 import { assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import type { PolicyChanges, Refusal } from '../../core/metadata/commands.ts'
+import type { AddPartitions, PolicyChanges, Refusal } from '../../core/metadata/commands.ts'
+import { featureLevel } from '../../core/metadata/features.ts'
 import type { Placement, Topic } from '../../core/metadata/types.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
-import { minInsyncDefault, type TopicPolicy } from '../../model/policy.ts'
+import { minInsyncDefault, scaledRetentionBytes, type TopicPolicy } from '../../model/policy.ts'
 import { checkPolicy } from '../../model/policy-check.ts'
 import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../model/shards.ts'
 import { checkTopicName } from '../../model/topic-name.ts'
+import { FEATURE_LEVEL_2 } from '../../model/versions.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { CreateTopicRequest, TopicPage } from '../api/topics.ts'
@@ -62,7 +64,7 @@ export class TopicService {
   async create(request: CreateTopicRequest, system: boolean = false): Promise<CreatedTopic> {
     checkTopicName(request.name)
     // An existing topic needs no space, so a retry gets its usual result on a full disk.
-    if (!this.parts.metadata.state.topicsByName.has(request.name)) this.checkSpace()
+    if (!this.parts.metadata.state.topicsByName.has(request.name)) this.checkSpace(system)
     const policy = this.policyOf(request.policy)
     const random = this.parts.ports.random.bytes(TOPIC_ID_RANDOM_BYTES)
     const topicId = newTopicId(request.name, random)
@@ -105,7 +107,7 @@ export class TopicService {
     const policy: TopicPolicy = {
       ...defaults,
       producerIdExpiryMs: this.options.producerIdExpiryMs,
-      ...given,
+      ...withoutDefaultLag(given, undefined),
       replicationFactor,
       minInsyncReplicas:
         given.minInsyncReplicas ?? Math.min(defaults.minInsyncReplicas, minInsyncMost),
@@ -178,31 +180,60 @@ export class TopicService {
     const result = await this.parts.metadata.propose({
       kind: 'AlterTopic',
       topicId: topic.topicId,
-      changes,
+      changes: withoutDefaultLag(changes, topic.policy),
     })
     if (!result.ok) throw refused(result)
     return result.answer.topic
   }
 
-  async addPartitions(ref: TopicRef, partitions: number): Promise<Topic> {
-    const { topicId, policy } = await this.findFresh(ref)
+  /** `scaleRetention` raises `retention_bytes` in proportion, in the same change. */
+  async addPartitions(
+    ref: TopicRef,
+    partitions: number,
+    scaleRetention: boolean = false,
+  ): Promise<Topic> {
+    const { metadata, wallClocks } = this.parts
+    const topic = await this.findFresh(ref)
+    const { topicId, policy } = topic
     this.checkSpace()
     const [placement] = this.placements(topicId, 1, policy)
     assert(placement !== undefined, 'there is a placement for each range')
-    const result = await this.parts.metadata.propose({
-      kind: 'AddPartitions',
-      topicId,
-      partitions,
-      placement,
-      timeMs: this.parts.wallClocks.latest(),
-    })
+    const timeMs = wallClocks.latest()
+    const command = { kind: 'AddPartitions', topicId, partitions, placement, timeMs } as const
+    if (!scaleRetention) return await this.proposeGrowth(command)
+    if (featureLevel(metadata.state) >= FEATURE_LEVEL_2)
+      return await this.proposeGrowth({ ...command, scaleRetention })
+    return await this.growInTwoSteps(topic, command)
+  }
+
+  private async proposeGrowth(command: AddPartitions): Promise<Topic> {
+    const result = await this.parts.metadata.propose(command)
     if (!result.ok) throw refused(result)
     return result.answer.topic
   }
 
+  /**
+   * For feature level 1. The limit grows first, so that nothing is deleted early, and is restored
+   * after a failure, so that a retry does not multiply it again.
+   */
+  private async growInTwoSteps({ topicId, policy }: Topic, command: AddPartitions): Promise<Topic> {
+    const retentionBytes = scaledRetentionBytes(policy, command.partitions)
+    if (retentionBytes < 0 || command.partitions <= policy.partitions)
+      return await this.proposeGrowth(command)
+    try {
+      await this.alter({ topicId }, { retentionBytes })
+      return await this.proposeGrowth(command)
+    } catch (error) {
+      const { policy: left } = await this.findFresh({ topicId })
+      if (left.partitions === policy.partitions && left.retentionBytes === retentionBytes)
+        await this.alter({ topicId }, { retentionBytes: policy.retentionBytes })
+      throw error
+    }
+  }
+
   /** Rejects growth on a full disk, keeping the remaining space for deletions. */
-  private checkSpace(): void {
-    if (this.parts.store.room(0) !== 'full') return
+  private checkSpace(mayUseReserve: boolean = false): void {
+    if (this.parts.store.room(0, mayUseReserve) !== 'full') return
     throw new EastGuardError('STORAGE_FULL', 'the disk of the broker is full')
   }
 
@@ -265,6 +296,15 @@ export class TopicService {
     this.nextProducerId = result.answer.first
     this.producerIdsLeft = result.answer.count
   }
+}
+
+/** Tools write every default back, which must also work below the key's feature level. */
+function withoutDefaultLag(
+  changes: Partial<TopicPolicy>,
+  current: TopicPolicy | undefined,
+): Partial<TopicPolicy> {
+  const { maxCompactionLagMs, ...others } = changes
+  return maxCompactionLagMs === -1 && current?.maxCompactionLagMs === undefined ? others : changes
 }
 
 function refused(refusal: Refusal, existsHint?: string): EastGuardError {

@@ -31,8 +31,13 @@ export interface TopicsApi {
   delete(context: RequestContext, ref: TopicRef): Promise<void>
   /** Rejects with INVALID_POLICY if `changes` has `partitions`, `rangeMode` or `ranges`. */
   alter(context: RequestContext, ref: TopicRef, changes: Partial<TopicPolicy>): Promise<TopicView>
-  /** Raises the partition count to `total`. */
-  addPartitions(context: RequestContext, ref: TopicRef, total: number): Promise<TopicView>
+  /** Raises the partition count to `total`, and optionally `retention_bytes` in proportion. */
+  addPartitions(
+    context: RequestContext,
+    ref: TopicRef,
+    total: number,
+    scaleRetention?: boolean,
+  ): Promise<TopicView>
   /**
    * Raises the log start offsets of all the given partitions, or of none, and returns them. Rejects
    * with OFFSET_OUT_OF_RANGE, UNKNOWN_PARTITION or TOPIC_PROTECTED.

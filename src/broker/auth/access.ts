@@ -3,20 +3,25 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { ADMINISTER, explain, showGrant } from '../../model/access/grants.ts'
 import type { AccessChange, Token, TokenInfo, User, UserInfo } from '../../model/access/types.ts'
-import { changeFault } from '../../model/access/validate.ts'
+import { changeFault, TOKEN_DAYS_MAX } from '../../model/access/validate.ts'
 import type { AccessApi } from '../api/access.ts'
 import type { RequestContext } from '../api/request-context.ts'
+import type { WallClocks } from '../common/wall-clocks.ts'
 import { ACCESS_SHARD, type AuthDependencies, catchUp } from './options.ts'
 import { audited, type Rules, requires } from './rule.ts'
 
-export function accessApi(deps: AuthDependencies): AccessApi {
+export function accessApi(deps: AuthDependencies, wallClocks: WallClocks): AccessApi {
   const { auth, metadata, ports } = deps
   return {
     async alter(_context, change) {
-      const timeMs = ports.clock.wall()
+      const wallMs = ports.clock.wall()
       // The state machine validates too, but oversized input must stay out of the log.
-      const fault = changeFault(change, timeMs)
+      const fault = changeFault(change, wallMs)
       if (fault !== undefined) throw new EastGuardError('INVALID_ARGUMENT', fault)
+      // A new token removes the user's expired ones, so take the earliest time at which it is valid.
+      const validFromMs =
+        'token' in change ? change.token.expiresAtMs - TOKEN_DAYS_MAX * 86_400_000 : 0
+      const timeMs = Math.min(wallMs, Math.max(validFromMs, wallClocks.earliest(true)))
       const result = await metadata.propose({ kind: 'AlterAccess', change, timeMs })
       if (result.ok) return result.answer.changed
       throw new EastGuardError(result.code, result.message)

@@ -18,10 +18,20 @@ const DAY_MS = 86_400_000
 /** The minimum skew that is logged. Network delays and pauses can account for seconds. */
 const SKEW_LOG_MIN_MS = 60_000
 const SKEW_LOG_INTERVAL_MS = 3_600_000
+/** How far the clocks that record and check a time may differ. */
+const CLOCK_SLACK_MS = 60_000
 
 interface Reading {
   readonly wallMs: number
   readonly atMs: number
+}
+
+/** Bounds of the current time. Ages count up to the first; new timestamps take the second. */
+export interface ClusterTime {
+  readonly earliestMs: number
+  readonly latestMs: number
+  /** How long this broker has been running. A deadline may have passed during an outage. */
+  readonly uptimeMs: number
 }
 
 export interface WallClocksPorts {
@@ -35,12 +45,14 @@ export class WallClocks {
   private readonly peerReadings = new Map<NodeId, Reading>()
   /** Two local readings. The second is at least a day old, or dates from start-up. */
   private own: readonly [Reading, Reading]
+  private readonly startedAtMs: number
   private loggedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(ports: WallClocksPorts) {
     this.ports = ports
     const now = this.read()
     this.own = [now, now]
+    this.startedAtMs = now.atMs
     ports.metrics.gauge(
       'eastguard_wall_clock_off_seconds',
       'Seconds by which the wall clock is ahead of the other brokers; negative if it is behind',
@@ -70,6 +82,11 @@ export class WallClocks {
   /** The upper median, for creation timestamps. */
   latest(): number {
     return medians([...this.others(), this.ports.clock.wall()])[1]
+  }
+
+  now(alone: boolean): ClusterTime {
+    const uptimeMs = this.ports.clock.monotonic() - this.startedAtMs
+    return { earliestMs: this.earliest(alone), latestMs: this.latest(), uptimeMs }
   }
 
   /** The estimated current time of each reference clock. Never empty. */
@@ -104,6 +121,12 @@ export class WallClocks {
       clocksHeard,
     })
   }
+}
+
+/** Whether a right clock can have recorded the time after `afterMs` and before now. */
+export function isPlausibleTime(timeMs: number, afterMs: number, latestMs: number): boolean {
+  if (timeMs > latestMs + CLOCK_SLACK_MS) return false
+  return afterMs > latestMs + CLOCK_SLACK_MS || timeMs >= afterMs - CLOCK_SLACK_MS
 }
 
 function textOf(clocksHeard: number): string {

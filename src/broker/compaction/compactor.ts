@@ -6,11 +6,12 @@ import { lastSegment } from '../../core/metadata/topic.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { type CompactionProgress, overlap, type PartitionSpan } from '../../model/compaction.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { isCompacted, MIB } from '../../model/policy.ts'
+import { compactionLagLimit, isCompacted, MIB } from '../../model/policy.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions } from '../common/options.ts'
+import type { ClusterTime } from '../common/wall-clocks.ts'
 import { isAlone } from '../maintenance/maintenance-scheduler.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
@@ -18,6 +19,7 @@ import { ScrubPacer } from '../repair/scrub-pacer.ts'
 import type { PeerCalls } from '../routing/peer-calls.ts'
 import { ChunkBuffer } from './chunk-buffer.ts'
 import { Job, type JobDeps } from './job.ts'
+import { lagDeadline } from './lag-deadline.ts'
 import { type CompactionRequest, IS_COMPACTING, REQUEST, STATUS_MS } from './methods.ts'
 import { OnDemandWorker } from './on-demand-worker.ts'
 import {
@@ -53,6 +55,10 @@ interface Tracked {
   requested: readonly number[]
   /** By the job's first partition. */
   readonly failures: Map<number, Failure>
+  /** Runs until a job is due for `max_compaction_lag_ms`. */
+  lagTimer?: Timer
+  /** The monotonic time at which that lag is exceeded. */
+  missedAtMs?: number
 }
 
 export class Compactor {
@@ -87,6 +93,17 @@ export class Compactor {
       'Compaction jobs that need an operator',
       () => [...this.topics.values()].flatMap(alertsOf).length,
     )
+    metrics.gauge(
+      'eastguard_compaction_delay_seconds',
+      'Seconds by which an uncompacted segment is past max_compaction_lag_ms',
+      () => {
+        const nowMs = clock.monotonic()
+        let delayMs = 0
+        for (const { missedAtMs = nowMs } of this.topics.values())
+          delayMs = Math.max(delayMs, nowMs - missedAtMs)
+        return delayMs / 1000
+      },
+    )
     calls.register(IS_COMPACTING, (topicId) => this.job?.plan.topic.topicId === topicId)
     calls.register(REQUEST, (request) => this.onRequest(request))
     for (const topicId of parts.metadata.state.topics.keys()) this.onTopicChanged(topicId)
@@ -95,15 +112,19 @@ export class Compactor {
   onTopicChanged(topicId: TopicId): void {
     const topic = this.topic(topicId)
     const hasJobs = (topic?.compaction?.jobs.length ?? 0) > 0
-    if (topic === undefined || !(isCompacted(topic.policy) || hasJobs)) this.topics.delete(topicId)
-    else if (!this.topics.has(topicId)) {
-      this.topics.set(topicId, { requested: [], failures: new Map() })
-      this.schedule()
+    if (topic === undefined || !(isCompacted(topic.policy) || hasJobs)) {
+      this.topics.get(topicId)?.lagTimer?.cancel()
+      this.topics.delete(topicId)
+      return
     }
+    if (!this.topics.has(topicId)) this.topics.set(topicId, { requested: [], failures: new Map() })
+    this.schedule()
+    if (compactionLagLimit(topic.policy) < Infinity) this.checkSoon(topicId)
   }
 
   stop(): Promise<void> {
     this.timer?.cancel()
+    for (const { lagTimer } of this.topics.values()) lagTimer?.cancel()
     this.deps.pacer.stop()
     return this.deps.worker.stop()
   }
@@ -118,8 +139,32 @@ export class Compactor {
 
   private plans(topic: Topic | undefined, assumeSettled?: boolean): Plan[] {
     if (topic === undefined || !isCompacted(topic.policy)) return []
-    const nowMs = this.deps.wallClocks.earliest(isAlone(this.deps.metadata, this.options))
-    return planJobs(topic, nowMs, assumeSettled)
+    return planJobs(topic, this.now(), assumeSettled)
+  }
+
+  private now(): ClusterTime {
+    return this.deps.wallClocks.now(isAlone(this.deps.metadata, this.options))
+  }
+
+  private checkSoon(topicId: TopicId): void {
+    this.queue.add(topicId)
+    void this.drain()
+  }
+
+  /** The periodic check is too late for a short `max_compaction_lag_ms`. */
+  private watchLag(topicId: TopicId): void {
+    const [topic, tracked] = [this.topic(topicId), this.topics.get(topicId)]
+    if (topic === undefined || tracked === undefined || this.deps.pacer.stopped) return
+    const { clock } = this.deps.ports
+    const led = topic.active.filter((range) => this.leads(topic, range))
+    const segments = topic.ranges.flatMap((range) =>
+      led.some((one) => overlap(one, range)) ? range.segments : [],
+    )
+    const { dueInMs, missedInMs } = lagDeadline(topic, segments, this.now())
+    tracked.missedAtMs = clock.monotonic() + missedInMs
+    tracked.lagTimer?.cancel()
+    if (dueInMs >= this.options.retentionCheckMs) return
+    tracked.lagTimer = clock.after(dueInMs > 0 ? dueInMs : RETRY_MS, () => this.checkSoon(topicId))
   }
 
   private schedule(): void {
@@ -142,6 +187,7 @@ export class Compactor {
       await this.check(topicId).catch((err: unknown) => {
         ports.log.info('a compaction check failed and will be repeated', { topicId, err })
       })
+      this.watchLag(topicId)
     }
     this.draining = false
   }
@@ -152,7 +198,11 @@ export class Compactor {
     if (tracked === undefined) return
     const { requested, failures } = tracked
     const due = this.plans(this.topic(topicId)).filter(
-      (plan) => this.leads(plan.topic, plan) && (isDirty(plan) || hasPendingWork(plan, requested)),
+      (plan) =>
+        this.leads(plan.topic, plan) &&
+        (isDirty(plan) ||
+          hasPendingWork(plan, requested) ||
+          lagDeadline(plan.topic, inputsOf(plan), plan.now).dueInMs <= 0),
     )
     for (const partition of failures.keys()) {
       if (!due.some((plan) => plan.firstPartition === partition)) failures.delete(partition)
@@ -239,8 +289,7 @@ export class Compactor {
       const leader = this.runtimes.get(topicId)?.leaderOf(firstPartition)
       if (leader?.segment?.mayAppend === true && leader.copy.end > 0) leader.roll('old')
     }
-    this.queue.add(topicId)
-    void this.drain()
+    this.checkSoon(topicId)
     const isPending =
       unrolled.length > 0 ||
       this.plans(topic, true).some((plan) => hasPendingWork(plan, endOffsets))

@@ -1,14 +1,17 @@
 // Runs one plan: reserves generation numbers, writes the outputs and commits the switch.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { checkpointOf, replicasNeeded } from '../../core/metadata/compaction.ts'
+import { checkpointOf, departedReplica, replicasNeeded } from '../../core/metadata/compaction.ts'
 import type { CompactedSegment, Replacement } from '../../core/metadata/compaction-commands.ts'
+import { featureLevel } from '../../core/metadata/features.ts'
 import { type SegmentOfPartition, segmentsOf } from '../../core/metadata/lookup.ts'
+import type { Topic } from '../../core/metadata/types.ts'
 import { type CleanerCheckpoint, partitionsOf } from '../../model/compaction.ts'
 import type { Entry } from '../../model/entry.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { isCompacted } from '../../model/policy.ts'
 import { storageNumber } from '../../model/segment-key.ts'
+import { FEATURE_LEVEL_2 } from '../../model/versions.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
 import type { FilterRequest, FilterResponse, FilterState } from '../common/filter-messages.ts'
 import type { BrokerPorts } from '../common/options.ts'
@@ -24,6 +27,7 @@ import { OutputWriter } from './output.ts'
 import {
   firstDirtyOffset,
   firstFrom,
+  hasTombstoneDeadline,
   inputsOf,
   openReplicasOf,
   outputCount,
@@ -58,12 +62,16 @@ export class Job {
   private readonly deps: JobDeps
   private readonly cleaned = new Map<number, FilterState>()
   private readonly failedSources = new Set<NodeId>()
+  /** The outputs' replicas that were not draining when the job began. */
+  private readonly members: readonly NodeId[]
   private generation = 0
   private nextOutput = 0
 
   constructor(deps: JobDeps, plan: Plan) {
     this.deps = deps
     this.plan = plan
+    const replicas = new Set(plan.ranges.flatMap(({ range }) => openReplicasOf(plan.topic, range)))
+    this.members = [...replicas].filter((node) => this.isMember(node))
     const inputs = inputsOf(plan)
     // New segments are read twice.
     this.bytesTotal = totalBytes([
@@ -88,6 +96,8 @@ export class Job {
         })
       }
     })
+    await metadata.readBarrier({ topicId: plan.topic.topicId })
+    if (departedReplica(this.currentTopic(), replacements) !== undefined) throw replicaLeft()
     const nowMs = wallClocks.latest()
     const result = await metadata.propose({
       kind: 'CommitCompaction',
@@ -95,6 +105,7 @@ export class Job {
       generation: this.generation,
       replacements,
       checkpoints: partitionsOf(plan).map((partition) => this.checkpoint(partition, nowMs)),
+      ...(featureLevel(metadata.state) >= FEATURE_LEVEL_2 && { checkReplicas: true as const }),
     })
     if (!result.ok) throw new EastGuardError(result.code, result.message)
   }
@@ -195,7 +206,7 @@ export class Job {
     if (cleaned === undefined) return before
     const { cleanOffset, keptTombstone } = cleaned
     if (!keptTombstone) return { cleanOffset, tombstoneOffset: 0, tombstoneTimeMs: 0 }
-    if (tombstoneHorizon(this.plan, before) < before.tombstoneOffset)
+    if (hasTombstoneDeadline(this.plan, before) && tombstoneHorizon(this.plan, before) === 0)
       return { ...before, cleanOffset }
     return { cleanOffset, tombstoneOffset: cleanOffset, tombstoneTimeMs: nowMs }
   }
@@ -245,15 +256,30 @@ export class Job {
 
   /** Applies the rate limit, and throws if the job can no longer commit. */
   private async pause(bytesRead: number): Promise<void> {
-    const { pacer, metadata } = this.deps
     this.addProgress(bytesRead)
-    await pacer.consume(bytesRead)
+    await this.deps.pacer.consume(bytesRead)
+    this.currentTopic()
+  }
+
+  /** Throws if the job can no longer commit. */
+  private currentTopic(): Topic {
+    const { pacer, metadata } = this.deps
     const topic = metadata.state.topics.get(this.plan.topic.topicId)
     const isListed = topic?.compaction?.jobs.some((job) => job.generation === this.generation)
     if (pacer.stopped || topic === undefined || isListed !== true || !isCompacted(topic.policy)) {
       throw new EastGuardError('METADATA_CONFLICT', 'the job was cancelled')
     }
+    if (!this.members.every((node) => this.isMember(node))) throw replicaLeft()
+    return topic
   }
+
+  private isMember(node: NodeId): boolean {
+    return this.deps.metadata.state.nodes.get(node)?.role === 'member'
+  }
+}
+
+function replicaLeft(): EastGuardError {
+  return new EastGuardError('METADATA_CONFLICT', 'a replica of the output is drained or replaced')
 }
 
 function missing(partition: number, offset: number): EastGuardError {

@@ -5,12 +5,7 @@
 //                    └─ range 2 [4 open]    =>  range 2 [1* open]
 
 import { checkpointOf } from '../../core/metadata/compaction.ts'
-import {
-  activeRange,
-  rangeByNumber,
-  type SegmentOfPartition,
-  segmentsOf,
-} from '../../core/metadata/lookup.ts'
+import { activeRange, type SegmentOfPartition, segmentsOf } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import {
   type CleanerCheckpoint,
@@ -19,13 +14,16 @@ import {
   partitionsOf,
 } from '../../model/compaction.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { compactionPolicy, hasRetention, type TopicPolicy } from '../../model/policy.ts'
-import { sealedAtMs } from '../maintenance/retention.ts'
+import { compactionPolicy, retentionLimits, type TopicPolicy } from '../../model/policy.ts'
+import { type ClusterTime, isPlausibleTime } from '../common/wall-clocks.ts'
+import { relatives, segmentTimes } from '../maintenance/segment-times.ts'
 
 /** Outputs grow beyond `segment_bytes` rather than exceed about this many per range. */
 const OUTPUTS_TARGET = 64
 /** Retention drops whole segments, so an output combines at most this share of its limits. */
 const RETENTION_SHARE = 0.25
+/** After an outage, consumers get this long to read the tombstones that expired during it. */
+const RESTART_GRACE_MS = 600_000
 
 /** An output replaces the segments numbered from `segment` to below `belowSegment`. */
 interface PlannedOutput {
@@ -42,7 +40,7 @@ export interface RangePlan {
 
 export interface Plan extends PartitionSpan {
   readonly topic: Topic
-  readonly nowMs: number
+  readonly now: ClusterTime
   readonly ranges: readonly RangePlan[]
 }
 
@@ -69,26 +67,25 @@ export function firstFrom(
 }
 
 /** The possible jobs, on disjoint partitions. `assumeSettled` predicts those that are coming. */
-export function planJobs(topic: Topic, nowMs: number, assumeSettled: boolean = false): Plan[] {
+export function planJobs(topic: Topic, now: ClusterTime, assumeSettled: boolean = false): Plan[] {
   const { minCompactionLagMs: lagMs } = compactionPolicy(topic.policy)
+  const timeOf = segmentTimes(topic, now.latestMs)
   const eligible = (range: Range): readonly Segment[] => {
-    const end = range.segments.findIndex(({ digest, generation }, index) => {
-      const sealedMs = sealedAtMs(topic, range, index)
-      if (sealedMs === undefined || (digest === '' && !assumeSettled)) return true
-      return generation === undefined && lagMs > 0 && nowMs - sealedMs < lagMs
+    const end = range.segments.findIndex((segment) => {
+      if (segment.state === 'open' || (segment.digest === '' && !assumeSettled)) return true
+      const { sealedMs = Infinity } = timeOf(segment)
+      return segment.generation === undefined && lagMs > 0 && now.earliestMs - sealedMs < lagMs
     })
     return end < 0 ? range.segments : range.segments.slice(0, end)
   }
   const ancestors = new Set(topic.ranges.filter((range) => eligible(range) === range.segments))
-  const lookUp = (numbers: readonly number[]): Range[] =>
-    numbers.flatMap((number) => rangeByNumber(topic, number) ?? [])
   const isReachable = ({ parents }: Range): boolean =>
-    lookUp(parents).every((parent) => ancestors.has(parent))
+    relatives(topic, parents).every((parent) => ancestors.has(parent))
   // A merged range takes over both of its parents or neither.
   for (let size = -1; size !== ancestors.size; ) {
     size = ancestors.size
     for (const range of ancestors) {
-      if (![range, ...lookUp(range.children)].every(isReachable)) ancestors.delete(range)
+      if (![range, ...relatives(topic, range.children)].every(isReachable)) ancestors.delete(range)
     }
   }
   const ranges = topic.ranges.filter(isReachable).map((range): RangePlan => {
@@ -96,18 +93,18 @@ export function planJobs(topic: Topic, nowMs: number, assumeSettled: boolean = f
     if (ancestors.has(range)) return { range, inputs, outputs: [] }
     const sources = [...ancestors].filter((one) => overlap(one, range))
     const sizes = [...sources, range].flatMap((source) =>
-      eligible(source).map((input, i) => ({
-        ...input,
-        sealedMs: sealedAtMs(topic, source, i) ?? 0,
-      })),
+      eligible(source).map((input) => {
+        const { openedMs, sealedMs = now.latestMs } = timeOf(input)
+        return { ...input, openedAtMs: openedMs, sealedMs }
+      }),
     )
     return { range, inputs, outputs: groupInputs(topic.policy, sizes) }
   })
-  return connect(topic, nowMs, ranges).filter((plan) => inputsOf(plan).length > 0)
+  return connect(topic, now, ranges).filter((plan) => inputsOf(plan).length > 0)
 }
 
 /** Ranges that share partitions belong to one job. */
-function connect(topic: Topic, nowMs: number, ranges: readonly RangePlan[]): Plan[] {
+function connect(topic: Topic, now: ClusterTime, ranges: readonly RangePlan[]): Plan[] {
   const groups: { firstPartition: number; endPartition: number; ranges: RangePlan[] }[] = []
   for (const one of ranges.toSorted((a, b) => a.range.firstPartition - b.range.firstPartition)) {
     const { firstPartition, endPartition } = one.range
@@ -117,17 +114,18 @@ function connect(topic: Topic, nowMs: number, ranges: readonly RangePlan[]): Pla
       last.ranges.push(one)
     } else groups.push({ firstPartition, endPartition, ranges: [one] })
   }
-  return groups.map((group) => ({ ...group, topic, nowMs }))
+  return groups.map((group) => ({ ...group, topic, now }))
 }
 
 function groupInputs(
   policy: TopicPolicy,
   inputs: readonly (Segment & { sealedMs: number })[],
 ): PlannedOutput[] {
+  const { retentionMs, retentionBytes } = retentionLimits(policy)
   const share = (limit: number): number =>
-    hasRetention(policy) && limit >= 0 ? limit * RETENTION_SHARE : Number.POSITIVE_INFINITY
+    limit >= 0 ? limit * RETENTION_SHARE : Number.POSITIVE_INFINITY
   const wantedBytes = Math.max(policy.segmentBytes, totalBytes(inputs) / OUTPUTS_TARGET)
-  const bytesMax = Math.min(wantedBytes, share(policy.retentionBytes))
+  const bytesMax = Math.min(wantedBytes, share(retentionBytes))
   const outputs: PlannedOutput[] = []
   let size = 0
   let sinceMs = 0
@@ -136,7 +134,7 @@ function groupInputs(
   )) {
     const last = outputs.at(-1)
     size += bytes
-    const fits = size <= bytesMax && sealedMs - sinceMs <= share(policy.retentionMs)
+    const fits = size <= bytesMax && sealedMs - sinceMs <= share(retentionMs)
     // The parents of a merged range can have segments with the same number.
     if (last !== undefined && (fits || segment < last.belowSegment)) last.belowSegment = segment + 1
     else {
@@ -148,11 +146,20 @@ function groupInputs(
   return outputs
 }
 
+/** Whether the tombstones' deadline runs. One that a wrong clock has set must start again. */
+export function hasTombstoneDeadline({ topic, now }: Plan, checkpoint: CleanerCheckpoint): boolean {
+  const { tombstoneOffset, tombstoneTimeMs } = checkpoint
+  return tombstoneOffset > 0 && isPlausibleTime(tombstoneTimeMs, topic.createdAtMs, now.latestMs)
+}
+
 /** The offset below which tombstones may be removed; 0 if none may. */
-export function tombstoneHorizon({ topic, nowMs }: Plan, checkpoint: CleanerCheckpoint): number {
-  const { deleteRetentionMs } = compactionPolicy(topic.policy)
-  // The commit time can be slightly ahead of `nowMs`, which is a lower estimate.
-  return Math.max(0, nowMs - checkpoint.tombstoneTimeMs) >= deleteRetentionMs
+export function tombstoneHorizon(plan: Plan, checkpoint: CleanerCheckpoint): number {
+  const { deleteRetentionMs } = compactionPolicy(plan.topic.policy)
+  const { earliestMs, uptimeMs } = plan.now
+  if (!hasTombstoneDeadline(plan, checkpoint)) return 0
+  if (uptimeMs < Math.min(deleteRetentionMs, RESTART_GRACE_MS)) return 0
+  // The commit time can be slightly ahead of `earliestMs`.
+  return Math.max(0, earliestMs - checkpoint.tombstoneTimeMs) >= deleteRetentionMs
     ? checkpoint.tombstoneOffset
     : 0
 }
@@ -180,7 +187,8 @@ export function outputCount({ ranges }: Plan): number {
 
 /**
  * Whether the job is due whatever the dirty ratio: to reach the `requested` offsets, to continue
- * after the key map was full, to remove expired tombstones or to combine small outputs.
+ * after the key map was full, to remove expired tombstones or restart their deadline, or to combine
+ * small outputs.
  */
 export function hasPendingWork(plan: Plan, requested: readonly number[]): boolean {
   const { topic } = plan
@@ -190,7 +198,9 @@ export function hasPendingWork(plan: Plan, requested: readonly number[]): boolea
     if (inputs.filter(({ generation }) => generation !== undefined).length >= 2 * outputs.length)
       return true
     return partitionsOf(range).some((partition) => {
-      if (tombstoneHorizon(plan, checkpointOf(topic, partition)) > 0) return true
+      const checkpoint = checkpointOf(topic, partition)
+      if (tombstoneHorizon(plan, checkpoint) > 0) return true
+      if (checkpoint.tombstoneOffset > 0 && !hasTombstoneDeadline(plan, checkpoint)) return true
       const chain = segmentsOf(topic, partition)
       const rewritten = chain.find(({ segment }) => segment.generation === undefined)?.firstOffset
       const wanted = Math.max(rewritten ?? 0, requested[partition] ?? 0)

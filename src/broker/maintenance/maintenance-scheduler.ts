@@ -1,14 +1,16 @@
 // Periodic tasks: produce request time-outs, segment rolls by age, and retention. A pass covers
 // the topics of which this broker leads a range, and yields to the event loop between batches.
 
+import { retentionLimits } from '../../model/policy.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { BrokerOptions } from '../common/options.ts'
-import type { WallClocks } from '../common/wall-clocks.ts'
+import type { ClusterTime, WallClocks } from '../common/wall-clocks.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { dropEmptySegments } from './empty-segments.ts'
 import { applyRetention } from './retention.ts'
+import { segmentTimes } from './segment-times.ts'
 
 type SchedulerDeps = Pick<
   RangeContext,
@@ -76,7 +78,7 @@ export class MaintenanceScheduler {
   private async pass(): Promise<void> {
     const { wallClocks } = this
     wallClocks.logSkew()
-    const now = wallClocks.earliest(isAlone(this.context.metadata, this.options))
+    const now = wallClocks.now(isAlone(this.context.metadata, this.options))
     let count = 0
     for (const runtime of Array.from(this.runtimes.all())) {
       if (this.stopped) return
@@ -96,13 +98,13 @@ export class MaintenanceScheduler {
     return [...metadata.state.nodes].every(([node, { role }]) => role === 'removed' || up.has(node))
   }
 
-  private async maintainTopic(runtime: TopicRuntime, now: number): Promise<void> {
+  private async maintainTopic(runtime: TopicRuntime, now: ClusterTime): Promise<void> {
     if (runtime.deleted) return
-    for (const leader of runtime.allLeaders()) leader.rollWhenOld()
+    rollOldSegments(runtime, now)
     try {
       await this.pinProducerExpiry(runtime)
       await dropEmptySegments(this.context, runtime.topic, () => this.allBrokersUp())
-      const dropped = await applyRetention(this.context, runtime.topic, this.context.nodeId, now)
+      const dropped = await applyRetention(this.context, runtime, now)
       if (dropped > 0) {
         this.context.log.info('segments past their retention were dropped', {
           topic: runtime.topic.name,
@@ -135,6 +137,19 @@ export class MaintenanceScheduler {
     this.passTimer?.cancel()
     this.context.partitionMeter.stop()
     await this.passing
+  }
+}
+
+/** Retention deletes only sealed segments, and counts their age from a plausible sealing time. */
+function rollOldSegments(runtime: TopicRuntime, { latestMs }: ClusterTime): void {
+  const { topic, system } = runtime
+  const { retentionMs } = retentionLimits(topic.policy)
+  const timeOf = segmentTimes(topic, latestMs)
+  for (const leader of runtime.allLeaders()) {
+    // The retention of a system topic only trims what its snapshots have made redundant.
+    leader.rollWhenOld(system || retentionMs < 0 ? undefined : retentionMs)
+    const { segment, copy } = leader
+    if (segment?.mayAppend === true && !timeOf(copy.open).isPlausible) leader.roll('old')
   }
 }
 

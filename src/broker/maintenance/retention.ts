@@ -1,114 +1,162 @@
 // Retention by age and size, in whole sealed segments. DropSegments commits first and raises the
-// log start offsets; the files are deleted afterwards. Age counts from the opening of the
-// successor, so no file is read. Size counts one copy of each segment, as recorded in the metadata
-// once the segment is settled and as stored locally before that.
+// log start offsets; the files are deleted afterwards. Age counts from the sealing, so no file is
+// read. Size counts the record batches in one copy of each segment, as recorded in the metadata once
+// the segment is settled and as stored locally before that.
 
+import type { DropBasis, DropSegments } from '../../core/metadata/commands.ts'
+import { featureLevel } from '../../core/metadata/features.ts'
 import { rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
+import { overlap } from '../../model/compaction.ts'
+import { ENVELOPE_BYTES } from '../../model/entry.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { hasRetention } from '../../model/policy.ts'
+import { retentionLimits, type TopicPolicy } from '../../model/policy.ts'
+import { storageNumber } from '../../model/segment-key.ts'
+import { FEATURE_LEVEL_2 } from '../../model/versions.ts'
+import type { ClusterTime } from '../common/wall-clocks.ts'
 import type { RangeContext } from '../range/context.ts'
+import type { TopicRuntime } from '../range/topic-runtime.ts'
 import { deletedSegments } from './deleted-segments.ts'
+import { relatives, type SegmentTimes, segmentTimes } from './segment-times.ts'
 
 interface Drop {
   readonly range: number
   readonly belowSegment: number
 }
 
-/** Selects the segments to drop. `now` must come from WallClocks. */
-export function dropsOf(
-  topic: Topic,
-  now: number,
-  bytesOf: (range: number, segment: number) => number,
-): readonly Drop[] {
+/** The size of a segment without a recorded one. It may be too low, but never too high. */
+type LocalBytes = (range: number, segment: Segment) => number
+
+type RetentionDeps = Pick<RangeContext, 'store' | 'metadata' | 'nodeId'>
+
+/** Selects the segments to drop, parent ranges first. */
+export function dropsOf(topic: Topic, now: ClusterTime, localBytes: LocalBytes): readonly Drop[] {
   const below = deletedSegments(topic)
-  if (hasRetention(topic.policy)) {
-    dropOld(topic, now, below)
-    dropLarge(topic, bytesOf, below)
-  }
-  return [...below].map(([range, belowSegment]) => ({ range, belowSegment }))
-}
-
-function dropOld(topic: Topic, now: number, below: Map<number, number>): void {
-  const { retentionMs } = topic.policy
-  if (retentionMs < 0) return
-  for (const range of topic.ranges) {
-    for (const [index, segment] of range.segments.entries()) {
-      const sealedAt = sealedAtMs(topic, range, index)
-      if (sealedAt === undefined || now - sealedAt < retentionMs) break
-      below.set(range.range, Math.max(below.get(range.range) ?? 0, segment.segment + 1))
+  const dropWhile = (isDue: (range: Range, index: number) => boolean): void => {
+    for (const range of topic.ranges) {
+      for (const [index, { segment, state }] of range.segments.entries()) {
+        if (segment < (below.get(range.range) ?? 0)) continue
+        if (state === 'open' || !isDue(range, index)) break
+        below.set(range.range, segment + 1)
+      }
     }
   }
-}
-
-/** Undefined while the segment is open. */
-export function sealedAtMs(topic: Topic, range: Range, index: number): number | undefined {
-  const segment = range.segments[index] as Segment
-  if (segment.state === 'open') return undefined
-  const successor = range.segments[index + 1]
-  if (successor !== undefined) return successor.openedAtMs
-  for (const child of range.children) {
-    const opened = rangeByNumber(topic, child)?.segments[0]?.openedAtMs
-    if (opened !== undefined) return opened
+  const { retentionMs, retentionBytes } = retentionLimits(topic.policy)
+  const timeOf = segmentTimes(topic, now.latestMs)
+  if (retentionMs >= 0) {
+    dropWhile(({ segments }, index) => {
+      const { sealedMs } = timeOf(segments[index] as Segment)
+      return sealedMs !== undefined && now.earliestMs - sealedMs >= retentionMs
+    })
   }
-  return segment.openedAtMs
+  if (retentionBytes >= 0) {
+    const newerBytes = bytesAfterSealing(topic, timeOf, (range, segment) =>
+      segment.segment < (below.get(range) ?? 0) ? 0 : batchBytes(range, segment, localBytes),
+    )
+    dropWhile((range, index) => newerBytes(range, index) >= retentionBytes)
+  }
+  return [...below]
+    .map(([range, belowSegment]) => ({ range, belowSegment }))
+    .sort((a, b) => a.range - b.range)
 }
 
-/** Drops the oldest sealed segments until the topic is within its size limit. */
-function dropLarge(
+function batchBytes(range: number, segment: Segment, localBytes: LocalBytes): number {
+  const { bytes, endEntry = 0 } = segment
+  return bytes === undefined ? localBytes(range, segment) : bytes - endEntry * ENVELOPE_BYTES
+}
+
+/**
+ * For a sealed segment, the size of the topic's segments that were opened after its sealing. They
+ * outlive it, whichever leader drops them, and all their records are newer than its own.
+ */
+function bytesAfterSealing(
   topic: Topic,
-  bytesOf: (range: number, segment: number) => number,
-  below: Map<number, number>,
-): void {
-  const { retentionBytes } = topic.policy
-  if (retentionBytes < 0) return
-  const sealed: { range: number; segment: number; openedAtMs: number; bytes: number }[] = []
+  timeOf: SegmentTimes,
+  bytesOf: LocalBytes,
+): (range: Range, index: number) => number {
+  const newestFirst = topic.ranges
+    .flatMap(({ range, segments }) => segments.map((one) => ({ range, one, ...timeOf(one) })))
+    .sort((a, b) => b.openedMs - a.openedMs || b.one.segment - a.one.segment || b.range - a.range)
+  const bytesFrom = new Map<Segment | undefined, number>()
   let total = 0
-  for (const { range, segments } of topic.ranges) {
-    for (const { segment, state, openedAtMs, bytes: settled } of segments) {
-      if (segment < (below.get(range) ?? 0)) continue
-      const bytes = settled ?? bytesOf(range, segment)
-      total += bytes
-      if (state === 'sealed') sealed.push({ range, segment, openedAtMs, bytes })
-    }
+  for (const { range, one } of newestFirst) {
+    total += bytesOf(range, one)
+    bytesFrom.set(one, total)
   }
-  sealed.sort((a, b) => a.openedAtMs - b.openedAtMs || a.range - b.range || a.segment - b.segment)
-  for (const { range, segment, bytes } of sealed) {
-    if (total <= retentionBytes) return
-    total -= bytes
-    below.set(range, segment + 1)
-  }
+  return ({ segments, children }, index) =>
+    bytesFrom.get(segments[index + 1]) ??
+    Math.max(0, ...relatives(topic, children).map((one) => bytesFrom.get(one.segments[0]) ?? 0))
 }
 
 /**
  * Applies retention to the ranges that this broker leads. Returns the number of dropped segments.
  */
 export async function applyRetention(
-  { store, metadata }: Pick<RangeContext, 'store' | 'metadata'>,
-  topic: Topic,
-  nodeId: NodeId,
-  now: number,
+  deps: RetentionDeps,
+  runtime: Pick<TopicRuntime, 'topic' | 'copyOfRange'>,
+  now: ClusterTime,
 ): Promise<number> {
+  const { store, metadata, nodeId } = deps
+  const { topic } = runtime
   const { topicId } = topic
-  const bytesOf = (range: number, segment: number): number =>
-    store.find({ topicId, range, segment })?.bytes ?? 0
+  const localBytes: LocalBytes = (range, { segment, endEntry }) => {
+    const log = store.find({ topicId, range, segment })
+    // Entries above a sealed end are about to be truncated, and uncommitted ones may be.
+    if (log === undefined || log.end > (endEntry ?? log.end)) return 0
+    const pending = endEntry === undefined ? runtime.copyOfRange(range)?.pending : undefined
+    const committed = log.end - (pending?.size ?? 0)
+    return Math.max(0, log.bytes - (pending?.bytes ?? 0) - committed * ENVELOPE_BYTES)
+  }
   let dropped = 0
-  for (const { range, belowSegment } of dropsOf(topic, now, bytesOf)) {
+  for (const drop of dropsOf(topic, now, localBytes)) {
+    const range = rangeByNumber(topic, drop.range) as Range
     if (!leadsRange(topic, range, nodeId)) continue
-    const result = await metadata.propose({ kind: 'DropSegments', topicId, range, belowSegment })
-    // The topic was changed or deleted meanwhile. The next pass uses the new metadata.
-    if (!result.ok) continue
-    dropped += result.answer.dropped.length
+    const command = await guardedDrop(deps, topic, range, drop.belowSegment)
+    const result = command && (await metadata.propose(command))
+    // After a change of the topic, the next pass uses the new metadata.
+    if (result?.ok === true) dropped += result.answer.dropped.length
   }
   return dropped
+}
+
+/**
+ * A compaction output takes the number of its first input, so a number alone may name other records
+ * by the time that the drop is applied. Returns undefined if the drop is already out of date.
+ */
+async function guardedDrop(
+  { metadata }: RetentionDeps,
+  { topicId, policy }: Topic,
+  range: Range,
+  belowSegment: number,
+): Promise<DropSegments | undefined> {
+  const command = { kind: 'DropSegments', topicId, range: range.range, belowSegment } as const
+  const seen = basisOf(policy, range, belowSegment)
+  if (featureLevel(metadata.state) >= FEATURE_LEVEL_2) return { ...command, seen }
+  // Older brokers cannot apply that condition. Instead, end the jobs that could commit before the
+  // drop, and check the condition here.
+  await metadata.readBarrier({ topicId })
+  for (const job of metadata.state.topics.get(topicId)?.compaction?.jobs ?? []) {
+    if (!overlap(job, range)) continue
+    await metadata.propose({ kind: 'AbortCompaction', topicId, generation: job.generation })
+  }
+  const fresh = metadata.state.topics.get(topicId)
+  if (fresh === undefined || fresh.compaction?.jobs.some((job) => overlap(job, range)))
+    return undefined
+  const current = basisOf(fresh.policy, rangeByNumber(fresh, range.range), belowSegment)
+  return JSON.stringify(current) === JSON.stringify(seen) ? command : undefined
+}
+
+function basisOf(policy: TopicPolicy, range: Range | undefined, belowSegment: number): DropBasis {
+  const { retentionMs, retentionBytes } = retentionLimits(policy)
+  const below = range?.segments.filter(({ segment }) => segment < belowSegment) ?? []
+  return { segments: below.map(storageNumber), retentionMs, retentionBytes }
 }
 
 /**
  * A sealed range has no leader and blocks the retention of its descendants, so any of the topic's
  * leaders may drop it. Duplicate drops have no effect.
  */
-function leadsRange(topic: Topic, number: number, nodeId: NodeId): boolean {
-  const range = rangeByNumber(topic, number)
-  const ranges = range?.state === 'active' ? [range] : topic.active
+function leadsRange(topic: Topic, range: Range, nodeId: NodeId): boolean {
+  const ranges = range.state === 'active' ? [range] : topic.active
   return ranges.some(({ segments }) => segments.at(-1)?.replicas[0] === nodeId)
 }

@@ -11,7 +11,6 @@ import { AutoReplication } from './auto-replication.ts'
 import { isAlone } from './maintenance-scheduler.ts'
 
 const REPLICATION_CHECK_MS = 5000
-/** Also the time that consumers have to return after a long outage of the cluster. */
 const EXPIRY_CHECK_MS = 600_000
 
 interface Dependencies {
@@ -67,12 +66,12 @@ export class SystemMaintenance {
 
   private async expire(retentionMs: number): Promise<void> {
     const { offsets, wallClocks, metadata, options, ports } = this.deps
-    const nowMs = wallClocks.earliest(isAlone(metadata, options))
+    const now = wallClocks.now(isAlone(metadata, options))
     let failure: unknown
     for (const state of await offsets.localGroups()) {
       if (this.stopped) return
       try {
-        if (await expireOffsets(offsets, state, nowMs, retentionMs)) {
+        if (await expireOffsets(offsets, state, now, retentionMs)) {
           ports.log.info('the offsets of an inactive group expired', { group: state.header.group })
         }
       } catch (error) {

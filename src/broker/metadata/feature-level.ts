@@ -1,14 +1,34 @@
 // Checks and reports the cluster feature level.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { featureLevel, levelFault, supportedLevel } from '../../core/metadata/features.ts'
+import {
+  brokersBelow,
+  featureLevel,
+  levelFault,
+  supportedLevel,
+} from '../../core/metadata/features.ts'
 import type { NodeId } from '../../model/ids.ts'
+import type { Requirement } from '../../model/versions.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 import type { MetadataLog } from './types.ts'
 
 export function checkFeatureLevel({ state }: MetadataLog, supported: number): void {
   const fault = levelFault(state, supported)
   if (fault !== undefined) throw new EastGuardError('UNSUPPORTED_VERSION', fault)
+}
+
+/** Throws UNSUPPORTED_VERSION while some broker cannot read the feature. */
+export function requireFeatureLevel(
+  { state }: Pick<MetadataLog, 'state'>,
+  { feature, level }: Requirement,
+): void {
+  if (level <= featureLevel(state)) return
+  const brokers = brokersBelow(state, level).join(', ')
+  throw new EastGuardError(
+    'UNSUPPORTED_VERSION',
+    `${feature} needs feature level ${level}; upgrade or remove these brokers first: ${brokers}`,
+    { hint: 'finish the rolling upgrade, then try again' },
+  )
 }
 
 export function recordedLevel({ state }: MetadataLog, node: NodeId): number {

@@ -2,23 +2,21 @@
 // applied states.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { decodeCommand, encodeCommand } from '../../core/metadata/command-codec.ts'
+import { decodeCommand, encodeCommand, requirementOf } from '../../core/metadata/command-codec.ts'
 import type { Command, CommandKind, ResultOf } from '../../core/metadata/commands.ts'
-import { brokersBelow, featureLevel } from '../../core/metadata/features.ts'
 import type { MetadataView, Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { CLUSTER_SHARD, shardOfName, shardOfTopic } from '../../model/shards.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Journal } from '../../storage/journal/journal.ts'
+import { requireFeatureLevel } from './feature-level.ts'
 import { unavailable } from './shards/proposals.ts'
 import type { ShardStateMachine } from './shards/shard-state-machine.ts'
 import { Shards } from './shards/shards.ts'
 import type { ShardsOptions } from './shards/types.ts'
-import type { CommandLevels, MetadataListener, MetadataLog, TopicRef } from './types.ts'
+import type { MetadataListener, MetadataLog, TopicRef } from './types.ts'
 
-export type ShardedLogOptions = Omit<ShardsOptions, 'isGrowing'> & {
-  readonly commandLevels?: CommandLevels
-}
+export type ShardedLogOptions = Omit<ShardsOptions, 'isGrowing'>
 
 /** Commands refused on a full disk. The others free space or keep existing topics available. */
 const GROWING: ReadonlySet<CommandKind> = new Set<CommandKind>(['CreateTopic', 'AddPartitions'])
@@ -45,14 +43,12 @@ export class ShardedLog implements MetadataLog {
   readonly deferred: Set<number> = new Set()
   private readonly journal: Journal
   private readonly log: Log
-  private readonly commandLevels: CommandLevels
   private readonly topics = new Map<TopicId, Topic>()
   private readonly topicsByName = new Map<string, Topic>()
   private readonly listeners = new Set<MetadataListener>()
 
   constructor(options: ShardedLogOptions) {
     this.journal = options.journal
-    this.commandLevels = options.commandLevels ?? {}
     this.log = options.ports.log
     const { topics, topicsByName } = this
     const shards = new Shards(
@@ -82,7 +78,7 @@ export class ShardedLog implements MetadataLog {
   }
 
   async propose<C extends Command>(command: C, term?: number): Promise<ResultOf<C['kind']>> {
-    this.checkFeatureLevel(command.kind)
+    requireFeatureLevel(this, requirementOf(command))
     const bytes = encodeCommand(command)
     // Decode first, so that a command that replicas could not read never reaches the log.
     const exact = decodeCommand(bytes)
@@ -91,16 +87,6 @@ export class ShardedLog implements MetadataLog {
     const result = await this.shards.propose(shard, bytes, term)
     // `apply` always returns the result type that matches the command's kind.
     return result as ResultOf<C['kind']>
-  }
-
-  private checkFeatureLevel(kind: CommandKind): void {
-    const level = this.commandLevels[kind]
-    if (level === undefined || level <= featureLevel(this.state)) return
-    const brokers = brokersBelow(this.state, level).join(', ')
-    throw new EastGuardError(
-      'UNSUPPORTED_VERSION',
-      `${kind} needs feature level ${level}; upgrade or remove these brokers first: ${brokers}`,
-    )
   }
 
   private shardOfCommand(command: Command): number {

@@ -1,14 +1,11 @@
 // Interface of the metadata log: propose, read and subscribe. It hides the Raft shards.
 
-import type { Command, CommandKind, ResultOf } from '../../core/metadata/commands.ts'
+import type { Command, ResultOf } from '../../core/metadata/commands.ts'
 import type { MetadataView } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
 
 /** Called after a command was applied, before its proposer is answered. Must not throw. */
 export type MetadataListener = (changed: readonly TopicId[], shard: number) => void
-
-/** The feature level that a command requires, if above the base level. */
-export type CommandLevels = Readonly<Partial<Record<CommandKind, number>>>
 
 /** A topic by name, or by id. */
 export type TopicRef =
@@ -21,7 +18,8 @@ export interface MetadataLog {
   /**
    * Resolves with the command's result once it is committed and applied. With `term`, it can only
    * be appended in that Raft term. Rejects with METADATA_UNAVAILABLE (not accepted), TIMEOUT
-   * (outcome unknown), STORAGE_FULL, TOO_MANY_REQUESTS, BROKER_STOPPED or DISK_FAILED.
+   * (outcome unknown), STORAGE_FULL, TOO_MANY_REQUESTS, BROKER_STOPPED, DISK_FAILED, or
+   * UNSUPPORTED_VERSION if the command needs a higher feature level.
    */
   propose<C extends Command>(command: C, term?: number): Promise<ResultOf<C['kind']>>
   /**

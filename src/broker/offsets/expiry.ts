@@ -1,26 +1,31 @@
 // Removes the offsets of long-empty groups and of deleted topics. A group that has members but
-// does not commit is marked as active periodically, so a brief restart does not make it expire.
+// does not commit is marked as active periodically, so a brief restart does not make it expire. The
+// period starts again if it ran out during an outage, or if a wrong clock put its start in the future.
 
 import type { GroupState } from '../../core/offsets/rules.ts'
+import { type ClusterTime, isPlausibleTime } from '../common/wall-clocks.ts'
 import type { OffsetCoordinator } from './offset-coordinator.ts'
 
 /** A group is checked for members after it has been idle for this share of the retention. */
 export const IDLE_SHARE: number = 1 / 16
 
-/** Returns true if the group expired. `nowMs` must come from WallClocks. */
+/** Returns true if the group expired. */
 export async function expireOffsets(
   coordinator: OffsetCoordinator,
   { header, activeAtMs, positions }: GroupState,
-  nowMs: number,
+  { earliestMs, latestMs, uptimeMs }: ClusterTime,
   retentionMs: number,
 ): Promise<boolean> {
   const { group, version, kind } = header
-  const idleMs = nowMs - activeAtMs
+  const idleMs = earliestMs - activeAtMs
   // A cursor lasts as long as its topic.
   const mayExpire = kind !== 'cursor' || positions.size === 0
-  if (mayExpire && idleMs >= retentionMs * IDLE_SHARE) {
-    // Members may have stayed for one idle period and one check interval after the last mark.
-    const limitMs = retentionMs * (1 + 2 * IDLE_SHARE)
+  // Members may have stayed for one idle period and one check interval after the last mark.
+  const limitMs = retentionMs * (1 + 2 * IDLE_SHARE)
+  const wasDueAtStart = idleMs - uptimeMs >= limitMs - retentionMs * IDLE_SHARE
+  if (mayExpire && (wasDueAtStart || !isPlausibleTime(activeAtMs, 0, latestMs))) {
+    await coordinator.append({ type: 'touch', group })
+  } else if (mayExpire && idleMs >= retentionMs * IDLE_SHARE) {
     if ((await coordinator.membersOf(header)).length > 0) {
       await coordinator.append({ type: 'touch', group })
     } else if (idleMs >= limitMs) {

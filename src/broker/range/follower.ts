@@ -139,7 +139,7 @@ export class RangeFollower implements RangeRole {
     if (baseOffset !== next) {
       return `expected offset ${next} for partition ${partition}, got ${baseOffset}`
     }
-    const room = this.context.store.room(entry.batch.length + ENVELOPE_BYTES)
+    const room = this.context.store.room(entry.batch.length + ENVELOPE_BYTES, copy.isSystem)
     if (room === 'wait') return 'wait'
     if (room === 'full') return 'its disk is full'
     copy.append(entry, undefined, 0, ACKS_NONE)

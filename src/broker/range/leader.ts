@@ -20,6 +20,7 @@ import { ENVELOPE_BYTES, type Entry } from '../../model/entry.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { IN_FLIGHT_BYTES_MAX } from '../../model/limits.ts'
 import { isPipelineBatch } from '../../model/source-span.ts'
+import type { Timer } from '../../ports/clock.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import { ACKS_ALL, type ProduceSink } from '../common/sinks.ts'
 import type { RangeContext } from './context.ts'
@@ -29,6 +30,7 @@ import { PendingRoll } from './pending-roll.ts'
 import { ProduceQueue, type QueuedProduce } from './produce-queue.ts'
 import type { Fault, RangeReplica, RangeRole } from './range-replica.ts'
 import type { Replicator } from './replicator.ts'
+import { type SegmentLimits, segmentLimits } from './segment-limits.ts'
 
 export type LeaderDeps = Pick<
   RangeContext,
@@ -73,11 +75,14 @@ export class RangeLeader implements RangeRole {
   /** Number of cancelled rolls of this segment. */
   private cancelledRolls = 0
   private rollAfterMs = 0
+  private limits: SegmentLimits
+  private ageTimer: Timer | undefined
   private refusal: { readonly fault: Fault; readonly untilMs: number } | undefined
 
   constructor(context: LeaderDeps, copy: RangeReplica) {
     this.copy = copy
     this.context = context
+    this.limits = segmentLimits(copy.topic)
     this.queue = new ProduceQueue(this.context.produceBudget)
     this.pendingRoll = new PendingRoll(this)
     this.replicator = this.context.replicators.create(this)
@@ -103,6 +108,7 @@ export class RangeLeader implements RangeRole {
       ? undefined
       : new SegmentLeader({ followers: this.followers, attempt, timing, detector: ticker.detector })
     this.replicator.open(this.segment)
+    this.updateLimits()
     this.resumeQueued()
   }
 
@@ -171,7 +177,7 @@ export class RangeLeader implements RangeRole {
       return true
     }
     if (copy.pending.bytes > IN_FLIGHT_BYTES_MAX) return false
-    const room = context.store.room(batch.length + ENVELOPE_BYTES)
+    const room = context.store.room(batch.length + ENVELOPE_BYTES, copy.isSystem)
     if (room === 'wait') return false
     if (room === 'full') {
       sink.refused(slot, 'STORAGE_FULL', 'the disk of the broker is full')
@@ -202,6 +208,7 @@ export class RangeLeader implements RangeRole {
     context.partitionMeter.record(copy, partition, batch.length)
     copy.context.replicaIndex.writes.record(copy.key, batch.length)
     if (this.isFull(log, now) || this.reachesRecordLimit(entry, now)) this.roll('full')
+    else if (log.end === 1) this.startAgeTimer()
     return true
   }
 
@@ -224,13 +231,12 @@ export class RangeLeader implements RangeRole {
     return entry.baseOffset + entry.recordCount - first >= limit
   }
 
-  private isFull(log: SegmentLog, now: number): boolean {
+  private isFull(log: SegmentLog, now: number, ageMs: number = this.limits.ms): boolean {
     if (now < this.rollAfterMs) return false
-    const policy = this.copy.topic.policy
     return (
-      log.end >= policy.segmentEntries ||
-      log.bytes >= policy.segmentBytes ||
-      now - (log.firstAppendAt ?? now) >= policy.segmentMs
+      log.end >= this.copy.topic.policy.segmentEntries ||
+      log.bytes >= this.limits.bytes ||
+      now - (log.firstAppendAt ?? now) >= ageMs
     )
   }
 
@@ -282,11 +288,29 @@ export class RangeLeader implements RangeRole {
     this.onProgress()
   }
 
-  /** Rolls an idle segment that has exceeded the topic's segment age limit. */
-  rollWhenOld(): void {
-    const { log } = this.copy
-    if (this.segment?.mayAppend !== true || log === undefined || log.end === 0) return
-    if (this.isFull(log, this.context.clock.monotonic())) this.roll('old')
+  /** Rolls an idle segment that is past its limits, or whose first entry is `ageMs` old. */
+  rollWhenOld(ageMs: number = Infinity): void {
+    const { copy, context, limits } = this
+    if (this.segment?.mayAppend !== true || copy.log === undefined || copy.log.end === 0) return
+    if (this.isFull(copy.log, context.clock.monotonic(), Math.min(ageMs, limits.ms)))
+      this.roll('old')
+  }
+
+  private updateLimits(): void {
+    this.limits = segmentLimits(this.copy.topic)
+    this.startAgeTimer()
+  }
+
+  private startAgeTimer(): void {
+    const { clock } = this.context
+    const firstAppendAt = this.copy.log?.firstAppendAt
+    this.ageTimer?.cancel()
+    if (!this.limits.needsTimer || firstAppendAt === undefined || !this.segment?.mayAppend) return
+    const waitMs = Math.max(firstAppendAt + this.limits.ms, this.rollAfterMs) - clock.monotonic()
+    this.ageTimer = clock.after(Math.max(1, waitMs), () => {
+      this.rollWhenOld()
+      this.startAgeTimer()
+    })
   }
 
   /** Handles a metadata change that left the segment open, such as a cancelled roll. */
@@ -297,6 +321,7 @@ export class RangeLeader implements RangeRole {
       const pause = backoffDelayMs(++this.cancelledRolls, ROLL_BACKOFF_MIN_MS)
       this.rollAfterMs = this.context.clock.monotonic() + pause
     }
+    this.updateLimits()
     this.onProgress()
     this.resumeQueued()
   }
@@ -430,6 +455,7 @@ export class RangeLeader implements RangeRole {
   onEnded(fault: Fault): void {
     const { code, message, redirect } = fault
     this.pendingRoll.clear()
+    this.ageTimer?.cancel()
     this.replicator.close()
     this.retries.clear((sink, slot) => sink.refused(slot, code, message, redirect))
     this.failQueued(fault)

@@ -18,6 +18,7 @@ import type { RangeState } from '../../core/producers/range-state.ts'
 import type { Entry } from '../../model/entry.ts'
 import type { Redirect } from '../../model/redirect.ts'
 import type { SegmentKey } from '../../model/segment-key.ts'
+import { isSystemTopic } from '../../model/topic-name.ts'
 import type { SegmentListener, SegmentLog } from '../../storage/types.ts'
 import type { ProduceSink } from '../common/sinks.ts'
 import type { RangeContext } from './context.ts'
@@ -61,6 +62,7 @@ const NO_ROLE: RangeRole = { onDurable: () => {}, onLoaded: () => {}, onEnded: (
 
 export class RangeReplica implements SegmentListener {
   readonly context: ReplicaDeps
+  readonly isSystem: boolean
   readonly watchers: Watchers = new Watchers()
   /** Entries that are appended but not committed. */
   readonly pending: PendingRing = new PendingRing()
@@ -88,6 +90,7 @@ export class RangeReplica implements SegmentListener {
   /** Pass `fenced` if the open segment may predate this boot. */
   constructor(context: ReplicaDeps, topic: Topic, range: Range, fenced: boolean) {
     this.context = context
+    this.isSystem = isSystemTopic(topic.name)
     this.topic = topic
     this.range = range
     this.open = openSegmentOf(range)

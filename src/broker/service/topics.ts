@@ -42,7 +42,7 @@ export function topicsApi({
       }
       return await topics.alter(ref, changes)
     },
-    addPartitions: (_context, ref, total) => topics.addPartitions(ref, total),
+    addPartitions: (_context, ref, total, scale) => topics.addPartitions(ref, total, scale),
     deleteRecords,
     compact,
     async describe(_context, ref) {

@@ -87,6 +87,7 @@ const POLICY_READERS: Readonly<Record<keyof PolicyChanges, Reader>> = {
   cleanupPolicy: { read: parseCleanupPolicy, form: "'delete', 'compact' or 'compact,delete'" },
   deleteRetentionMs: DURATION,
   minCompactionLagMs: DURATION,
+  maxCompactionLagMs: DURATION,
   minCleanableRatio: {
     read: (text) => (/^\d*\.?\d+$/.test(text) ? Number(text) : undefined),
     form: 'a number from 0 to 1',
@@ -124,7 +125,7 @@ function foldName(name: string): string {
 /** A policy value with its unit; `key` is the camelCase name. */
 export function showPolicyValue(key: string, value: unknown): string {
   if (typeof value !== 'number') return typeof value === 'string' ? value : 'default'
-  if (value === -1) return key.startsWith('retention') ? 'no limit' : 'never'
+  if (value === -1) return /^(retention|max)/.test(key) ? 'no limit' : 'never'
   if (key.endsWith('Ms')) return showDuration(value)
   if (key.endsWith('Bytes')) return showBytesCount(value)
   if (key.endsWith('BytesPerSecond')) return `${showBytesCount(value)}/s`

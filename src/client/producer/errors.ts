@@ -31,7 +31,8 @@ export function deliveryTimeout(
     lane === undefined ? last : unreachableError(lane.topic.route, lane.queue.partition, last)
   const how = reported === last ? `the last attempt ended with ${last.code}: ` : ''
   const message = `a record for '${topic}' was not stored ${within}; ${how}${reported.message}`
-  return new EastGuardError('TIMEOUT', message, { cause: last, hint: reported.hint, detail })
+  const code = reported.code === 'STORAGE_FULL' ? reported.code : 'TIMEOUT'
+  return new EastGuardError(code, message, { cause: last, hint: reported.hint, detail })
 }
 
 export function tooLarge(size: number, most: number, who: string): EastGuardError {

@@ -47,6 +47,8 @@ export interface AddPartitions {
   readonly partitions: number
   readonly placement: Placement
   readonly timeMs: number
+  /** Also raises `retention_bytes` in proportion, as Kafka's limit is per partition. Level 2. */
+  readonly scaleRetention?: true
 }
 
 /** The end at which to seal an open segment. */
@@ -131,16 +133,27 @@ export interface ReassignSegment {
   readonly seen: readonly NodeId[]
 }
 
+/** The metadata on which the proposer of a drop decided. */
+export interface DropBasis {
+  /** The storage numbers of the segments to drop. A compaction output has a new one. */
+  readonly segments: readonly number[]
+  /** The limits in effect; -1 if there is none or the topic is only compacted. */
+  readonly retentionMs: number
+  readonly retentionBytes: number
+}
+
 /** Retention: drops sealed segments below `belowSegment` and raises log start offsets. */
 export interface DropSegments {
   readonly kind: 'DropSegments'
   readonly topicId: TopicId
   readonly range: number
   readonly belowSegment: number
+  /** Restricts the drop to these segments and limits. Level 2. */
+  readonly seen?: DropBasis
 }
 
 /** Shortens each run of settled, empty segments below `belowSegment` to its first segment. */
-export interface DropEmptySegments extends Omit<DropSegments, 'kind'> {
+export interface DropEmptySegments extends Omit<DropSegments, 'kind' | 'seen'> {
   readonly kind: 'DropEmptySegments'
 }
 

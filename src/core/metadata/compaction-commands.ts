@@ -40,4 +40,6 @@ export interface CommitCompaction {
   readonly replacements: readonly Replacement[]
   /** One for each of the job's partitions. */
   readonly checkpoints: readonly CleanerCheckpoint[]
+  /** Refuses outputs on a broker that has left the topic's replica sets. Level 2. */
+  readonly checkReplicas?: true
 }

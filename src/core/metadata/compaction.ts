@@ -9,6 +9,7 @@ import {
   NEVER_COMPACTED,
   overlap,
 } from '../../model/compaction.ts'
+import type { NodeId } from '../../model/ids.ts'
 import { isCompacted } from '../../model/policy.ts'
 import type { Refusal, ResultOf } from './commands.ts'
 import type {
@@ -33,6 +34,20 @@ export function checkpointOf(topic: Topic, partition: number): CleanerCheckpoint
 export function replicasNeeded({ policy }: Topic, inputs: readonly Segment[]): number {
   const most = inputs.reduce((count, { replicas }) => Math.max(count, replicas.length), 1)
   return Math.min(policy.replicationFactor, most)
+}
+
+/**
+ * Finds a replica of the outputs that holds no segment of the topic any more. A drain or a repair has
+ * moved its data away, so it may be gone. The topic's shard does not know the brokers' roles.
+ */
+export function departedReplica(
+  { ranges }: Topic,
+  replacements: readonly Replacement[],
+): NodeId | undefined {
+  const holders = new Set(ranges.flatMap(({ segments }) => segments.flatMap((one) => one.replicas)))
+  return replacements
+    .flatMap(({ outputs }) => outputs.flatMap(({ replicas }) => replicas))
+    .find((node) => !holders.has(node))
 }
 
 export function beginCompaction(
@@ -67,6 +82,8 @@ export function commitCompaction(
   const job = state.jobs.find(({ generation }) => generation === command.generation)
   if (job === undefined) return conflict(topic, 'the job has ended')
   if (!isCompacted(topic.policy)) return conflict(topic, 'the cleanup policy has changed')
+  if (command.checkReplicas && departedReplica(topic, command.replacements) !== undefined)
+    return conflict(topic, 'a replica of the output has left the topic')
   const ranges = replaceSegments(topic, command.replacements)
   if (typeof ranges === 'string') return conflict(topic, ranges)
   const checkpoints = topic.logStartOffsets.map(

@@ -2,7 +2,9 @@
 // and raises the log start offsets. DeleteRecords only raises the offsets. Log start offsets are
 // metadata and are not part of the range state (docs/internals/protocols.md §2).
 
-import type { DropSegments, Refusal, ResultOf, SetLogStart } from './commands.ts'
+import { retentionLimits } from '../../model/policy.ts'
+import { storageNumber } from '../../model/segment-key.ts'
+import type { DropBasis, DropSegments, Refusal, ResultOf, SetLogStart } from './commands.ts'
 import { rangeByNumber } from './lookup.ts'
 import type { Step } from './machine.ts'
 import { raised, refuse, withRange, withRanges } from './topic.ts'
@@ -13,8 +15,16 @@ export function dropSegments(topic: Topic, command: DropSegments): Step<ResultOf
   const range = rangeByNumber(topic, command.range)
   // The range was already dropped, so this is a retry.
   if (range === undefined) return { result: { ok: true, answer: { topic, dropped: [] } } }
+  const { belowSegment, seen } = command
+  if (seen !== undefined && !hasLimits(topic, seen)) {
+    return { result: refuse('METADATA_CONFLICT', `the retention of '${topic.name}' has changed`) }
+  }
+  const named = seen && new Set(seen.segments)
   const keep = range.segments.findIndex(
-    (one) => one.state === 'open' || one.segment >= command.belowSegment,
+    (one) =>
+      one.state === 'open' ||
+      one.segment >= belowSegment ||
+      named?.has(storageNumber(one)) === false,
   )
   const count = keep < 0 ? range.segments.length : keep
   if (count === 0) return { result: { ok: true, answer: { topic, dropped: [] } } }
@@ -23,6 +33,11 @@ export function dropSegments(topic: Topic, command: DropSegments): Step<ResultOf
   const dropped = range.segments.slice(0, count).map((one) => one.segment)
   const changed = without(topic, range, count)
   return { result: { ok: true, answer: { topic: changed, dropped } }, topic: changed }
+}
+
+function hasLimits({ policy }: Topic, seen: DropBasis): boolean {
+  const { retentionMs, retentionBytes } = retentionLimits(policy)
+  return retentionMs === seen.retentionMs && retentionBytes === seen.retentionBytes
 }
 
 function olderFirst(topic: Topic, range: Range, older: number): Refusal {

@@ -1,6 +1,6 @@
 // The metadata snapshot format, used for checkpoints and for lagging Raft members.
 //
-//   u16 version (5), i64 applied index, i64 next producer id,
+//   u16 version (5 or 6), i64 applied index, i64 next producer id,
 //   bool founded, then 16B cluster id, u32 shards, i64 founded at; u32 next node number, u32 nodes, then each:
 //     16B node id, u32 number, u8 role
 //   [from version 5, the cluster and each node end with a u16 feature level; 0: none recorded]
@@ -17,6 +17,10 @@
 // Topics are written in creation order, so equal states have equal bytes. Decoding checks the
 // invariants. Older versions are still read: 4 has a positional policy, 3 has no sizes, and 2 has
 // no digests or tails.
+//
+// Version 6 has the layout of version 5 and may hold policy keys of feature level 2. It is written
+// only for a state that needs it. Such a state comes only from commands of that level, so a
+// snapshot never outruns the cluster's level, which most shards do not know.
 
 import { ByteReader, ByteWriter, readList, writeList } from '../../base/cursor.ts'
 import {
@@ -27,6 +31,8 @@ import {
   writeId,
   writeNodeIds,
 } from '../../model/id-bytes.ts'
+import { policyRequirement } from '../../model/policy-keys.ts'
+import { BASE_FEATURE_LEVEL } from '../../model/versions.ts'
 import { readAccess, writeAccess } from './codec/access.ts'
 import { readNodeRole, writeNodeRole } from './codec/cluster.ts'
 import { readCompactionState, writeCompactionState } from './codec/compaction.ts'
@@ -45,7 +51,8 @@ import { emptyState, putTopic } from './machine.ts'
 import { activeOf } from './topic.ts'
 import type { MetadataState, Range, Segment, Tail, Topic } from './types.ts'
 
-const VERSION = 5
+const VERSION = 6
+const VERSION_OF_BASE_LEVEL = 5
 const VERSION_OLDEST = 2
 const NODE_BYTES = 21
 const OPEN = -1
@@ -55,12 +62,19 @@ const SEGMENT_BYTES_MIN = 37
 
 export function encodeSnapshot(state: MetadataState): Uint8Array {
   const w = new ByteWriter(4096)
-  w.u16(VERSION).i64(state.appliedIndex).i64(state.nextProducerId)
+  w.u16(versionFor(state)).i64(state.appliedIndex).i64(state.nextProducerId)
   writeCluster(w, state)
   writeAccess(w, state.access)
   w.u32(state.topics.size)
   for (const topic of state.topics.values()) writeTopic(w, topic)
   return w.finish()
+}
+
+function versionFor({ topics }: MetadataState): number {
+  for (const { policy } of topics.values()) {
+    if (policyRequirement(policy).level > BASE_FEATURE_LEVEL) return VERSION
+  }
+  return VERSION_OF_BASE_LEVEL
 }
 
 /** Throws Truncated. */

@@ -4,7 +4,7 @@
 // because a segment covers a fixed set of partitions.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { PARTITIONS_MAX, type TopicPolicy } from '../../model/policy.ts'
+import { PARTITIONS_MAX, scaledRetentionBytes, type TopicPolicy } from '../../model/policy.ts'
 import { checkPolicy } from '../../model/policy-check.ts'
 import { POLICY_KEYS, policyTexts } from '../../model/policy-keys.ts'
 import { isSystemTopic, topicNameFault } from '../../model/topic-name.ts'
@@ -143,6 +143,7 @@ export function addPartitions(
     ...topic.policy,
     partitions: wanted,
     ranges: rangeMode === 'fixed' ? ranges + 1 : ranges,
+    ...(command.scaleRetention && { retentionBytes: scaledRetentionBytes(topic.policy, wanted) }),
   }
   const changed: Topic = {
     ...withRanges(topic, [...topic.ranges, range]),

@@ -49,6 +49,8 @@ export interface Candidates {
   stopping(node: NodeId): boolean
   /** Whether the broker's disk is full. Its open segments then move if possible. */
   diskFull(node: NodeId): boolean
+  /** The live brokers whose disk is full. */
+  fullBrokers?(): readonly NodeId[]
   /** The broker's current boot count, if known. */
   boot(node: NodeId): number | undefined
 }

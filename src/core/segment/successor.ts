@@ -6,7 +6,8 @@
 //   - The holder leads the successor unless it is distrusted or draining.
 //   - Healthy replicas are kept; only vacancies are filled.
 //   - Recently failed brokers are used only to reach the minimum, oldest failure first.
-//   - Full replicas are the last resort, because retention frees only sealed segments.
+//   - Full brokers are the last resort. Retention frees only sealed segments, and system topics
+//     can still be written there.
 
 import type { NodeId } from '../../model/ids.ts'
 import type { Candidates, ReconcilerView } from './reconciler-types.ts'
@@ -67,7 +68,11 @@ export function planSuccessor(facts: Facts): Plan {
     replicas = pick()
   }
   if (replicas.length < min) {
-    const all = [...fullReplicas(facts, alive), ...replicas].slice(0, replicationFactor)
+    const full = fullReplicas(facts, alive)
+    const others = fullReplicas(facts, candidates.fullBrokers?.() ?? [])
+      .filter((node) => !full.includes(node))
+      .slice(0, Math.max(0, min - full.length - replicas.length))
+    const all = [...full, ...others, ...replicas].slice(0, replicationFactor)
     if (all.length < min) return { tooFew: replicas.length }
     return { holder, end, why, tailFrom, replicas: all, cramped: true }
   }
@@ -92,8 +97,8 @@ function striped(facts: Facts): readonly NodeId[] | undefined {
  * a follower and cause another roll, whose tail would use up the disk reserve.
  */
 function fullReplicas(facts: Facts, alive: readonly NodeId[]): readonly NodeId[] {
-  const { candidates, end, canUseFullDisks: mayCramp } = facts
-  if (end === 0 || !mayCramp) return []
+  const { candidates, canUseFullDisks } = facts
+  if (!canUseFullDisks) return []
   const failed = [...facts.without]
   return alive
     .filter((node) => candidates.diskFull(node) && !candidates.leaving(node))

@@ -19,6 +19,9 @@ interface TopicConfig {
   parse(text: string, partitions: number): Partial<TopicPolicy> | string
 }
 
+const WHOLE_NUMBER = /^[+-]?\d+$/
+const LONG_MAX = '9223372036854775807'
+
 /** Long.MAX_VALUE is a common way to write "no limit". */
 function clamp(value: number): number {
   return Math.min(value, Number.MAX_SAFE_INTEGER)
@@ -33,7 +36,7 @@ function integer(key: keyof TopicPolicy, type: number, perPartition: boolean = f
       return String(perPartition && value > 0 ? Math.ceil(value / policy.partitions) : value)
     },
     parse(text, partitions) {
-      if (!/^[+-]?\d+$/.test(text)) return 'a whole number is needed'
+      if (!WHOLE_NUMBER.test(text)) return 'a whole number is needed'
       const value = Number(text)
       return { [key]: clamp(perPartition && value > 0 ? value * partitions : value) }
     },
@@ -61,6 +64,15 @@ const CONFIGS: ReadonlyMap<string, TopicConfig> = new Map(
     },
     'compression.type': fixed('producer', CONFIG_TYPE.STRING),
     'delete.retention.ms': integer('deleteRetentionMs', CONFIG_TYPE.LONG),
+    'max.compaction.lag.ms': {
+      type: CONFIG_TYPE.LONG,
+      key: 'maxCompactionLagMs',
+      format: ({ maxCompactionLagMs: lagMs = -1 }) => (lagMs === -1 ? LONG_MAX : String(lagMs)),
+      parse(text) {
+        if (!WHOLE_NUMBER.test(text)) return 'a whole number is needed'
+        return { maxCompactionLagMs: Number(text) >= Number.MAX_SAFE_INTEGER ? -1 : Number(text) }
+      },
+    },
     'max.message.bytes': integer('maxMessageBytes', CONFIG_TYPE.INT),
     'message.timestamp.type': {
       type: CONFIG_TYPE.STRING,
@@ -102,7 +114,6 @@ const IGNORED: ReadonlySet<string> = new Set([
   'follower.replication.throttled.replicas',
   'index.interval.bytes',
   'leader.replication.throttled.replicas',
-  'max.compaction.lag.ms',
   'message.downconversion.enable',
   'message.format.version',
   'preallocate',
@@ -195,14 +206,6 @@ function editedList(
   if (items.size === 0)
     throw invalid(`subtracting '${value}' would leave ${name} empty; set it instead`)
   return [...items].join()
-}
-
-/** The topic-wide size limit that keeps `retention.bytes` when the partition count changes. */
-export function scaledRetentionBytes(
-  { retentionBytes, partitions }: TopicPolicy,
-  total: number,
-): number {
-  return clamp(Math.ceil(retentionBytes / partitions) * total)
 }
 
 function withKafkaNames(message: string): string {

@@ -13,7 +13,7 @@ import {
 const USER_NAME = /^[\p{L}\p{N}_]([\p{L}\p{M}\p{N} ._@+/-]{0,126}[\p{L}\p{M}\p{N}_])?$/u
 const TOKEN_ID = /^[0-9a-f]{16}$/
 const TEXT_MAX = 255
-const TOKEN_DAYS_MAX = 366
+export const TOKEN_DAYS_MAX = 366
 
 export function passwordFault(password: string): string | undefined {
   if (password.length < 8 || password.length > 1024) return 'a password needs 8 to 1024 characters'

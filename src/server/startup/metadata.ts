@@ -159,7 +159,6 @@ function shardsOf(options: MetadataOptions, peers: ControlTransport | undefined)
       peers?.send(to, messages)
     },
     others,
-    commandLevels: (settings.capabilities ?? CAPABILITIES).commandLevels,
     onLead: (shard, term) => discovery.lead(shard, term),
     onFailed: (error) => options.onFailed(error),
   })

@@ -4,12 +4,15 @@ import fc from 'fast-check'
 import { Truncated } from '../../../src/base/cursor.ts'
 import { prng } from '../../../src/base/prng.ts'
 import { decodeCommand, encodeCommand } from '../../../src/core/metadata/command-codec.ts'
+import type { DropSegments } from '../../../src/core/metadata/commands.ts'
 import { stateFault } from '../../../src/core/metadata/invariants.ts'
 import { segmentAt, segmentsOf } from '../../../src/core/metadata/lookup.ts'
 import { apply, emptyState } from '../../../src/core/metadata/machine.ts'
+import { dropSegments } from '../../../src/core/metadata/retention.ts'
 import { decodeSnapshot, encodeSnapshot } from '../../../src/core/metadata/snapshot.ts'
 import type { Topic } from '../../../src/core/metadata/types.ts'
 import { seedCount } from '../../support/seed-count.ts'
+import { dropOf } from './random-compaction.ts'
 import { randomCommand, randomRun } from './support.ts'
 
 const seeds = fc.integer({ min: 0, max: 2 ** 31 })
@@ -103,6 +106,64 @@ test('I11: every offset above the log start lies in exactly the segment that the
     }),
     { numRuns: seedCount(60, 15) },
   )
+})
+
+test('a compaction commit moves no log start and no open segment', () => {
+  let commits = 0
+  const view = ({ logStartOffsets, active }: Topic) => [
+    logStartOffsets,
+    active.map(({ segments }) => segments.at(-1)),
+  ]
+  for (let seed = 0; seed < seedCount(400, 60); seed++) {
+    const state = emptyState()
+    let before = new Map(state.topics)
+    randomRun(state, seed, 2 * STEPS, (command) => {
+      const [old, now] =
+        'topicId' in command ? [before.get(command.topicId), state.topics.get(command.topicId)] : []
+      before = new Map(state.topics)
+      if (
+        command.kind !== 'CommitCompaction' ||
+        old === undefined ||
+        now === undefined ||
+        old === now
+      )
+        return
+      commits++
+      assert.deepEqual(view(now), view(old))
+      checkLineage(now)
+    })
+  }
+  assert.ok(commits > 50, `only ${commits} commits`)
+})
+
+test('a drop that is applied at any later index deletes only offsets that its proposer chose', () => {
+  let caught = 0
+  for (let seed = 0; seed < seedCount(400, 60); seed++) {
+    const state = emptyState()
+    const proposed: { drop: DropSegments; ends: readonly number[] }[] = []
+    randomRun(state, seed, 2 * STEPS, (command) => {
+      const topic = 'topicId' in command ? state.topics.get(command.topicId) : undefined
+      if (topic === undefined) return
+      const exceeds = (drop: DropSegments, ends: readonly number[]): boolean =>
+        (dropSegments(topic, drop).topic?.logStartOffsets ?? []).some(
+          (start, p) => start > Math.max(ends[p] ?? 0, topic.logStartOffsets[p] ?? 0),
+        )
+      for (const { drop, ends } of proposed.filter((one) => one.drop.topicId === topic.topicId)) {
+        assert.ok(!exceeds(drop, ends), `seed ${seed}`)
+        const { seen: _seen, ...byNumber } = drop
+        if (exceeds(byNumber, ends)) caught++
+      }
+      for (const range of topic.ranges) {
+        const [oldest] = range.segments
+        if (oldest?.state !== 'sealed') continue
+        const ends = topic.logStartOffsets.map(
+          (_, p) => segmentsOf(topic, p).find(({ segment }) => segment === oldest)?.endOffset ?? 0,
+        )
+        proposed.push({ drop: dropOf(topic, range, oldest.segment + 1), ends })
+      }
+    })
+  }
+  assert.ok(caught > 0, 'no run had a drop that the segment number alone gets wrong')
 })
 
 /** Compares the two lookups with each other and with the topic's log starts. */

@@ -19,6 +19,7 @@ import type {
 } from '../../../src/core/metadata/types.ts'
 import { type NodeId, nodeId, type TopicId, topicId } from '../../../src/model/ids.ts'
 import { POLICY_DEFAULTS, type TopicPolicy } from '../../../src/model/policy.ts'
+import { dropOf, randomCompaction } from './random-compaction.ts'
 
 const NODES: readonly NodeId[] = [1, 2, 3, 4].map(node)
 
@@ -93,7 +94,7 @@ export function randomCommand(state: MetadataView, chance: Prng): Command {
   const range = pick(chance, one.active) as Range
   const segments = range.segments
   const timeMs = chance.below(1e9)
-  switch (chance.below(19)) {
+  switch (chance.below(26)) {
     case 0:
       return chance.below(4) === 0 ? { kind: 'DeleteTopic', topicId } : alter(topicId, chance)
     case 1:
@@ -103,6 +104,7 @@ export function randomCommand(state: MetadataView, chance: Prng): Command {
         partitions: one.policy.partitions + chance.below(5) - 1,
         placement: randomPlacement(chance),
         timeMs,
+        ...(chance.below(2) === 0 && { scaleRetention: true as const }),
       }
     case 2:
       return { kind: 'AllocateProducerIds', count: chance.below(2000) }
@@ -130,8 +132,23 @@ export function randomCommand(state: MetadataView, chance: Prng): Command {
     case 10: {
       const any = pick(chance, one.ranges) as Range
       const belowSegment = (pick(chance, any.segments)?.segment ?? 0) + chance.below(3)
-      return { kind: 'DropSegments', topicId, range: any.range, belowSegment }
+      return chance.below(2) === 0
+        ? { kind: 'DropSegments', topicId, range: any.range, belowSegment }
+        : dropOf(one, any, belowSegment)
     }
+    case 14:
+      return {
+        kind: 'DropEmptySegments',
+        topicId,
+        range: range.range,
+        belowSegment: chance.below(20),
+      }
+    case 15:
+    case 16:
+    case 17:
+    case 18:
+    case 19:
+      return randomCompaction(one, NODES, chance)
     case 11: {
       const partition = chance.below(one.policy.partitions + 1)
       return {
@@ -168,7 +185,12 @@ function randomCreate(chance: Prng): CreateTopic {
   return createTopic({
     name: `topic-${number}`,
     topicId: topic(chance.below(1e9)),
-    policy: policy({ partitions, rangeMode, ranges }),
+    policy: policy({
+      partitions,
+      rangeMode,
+      ranges,
+      ...(number > 1 && { cleanupPolicy: 'compact,delete' as const }),
+    }),
     creationToken: chance.below(2) === 0 ? '' : `token-${chance.below(5)}`,
     ifNotExists: chance.below(2) === 0,
   })
@@ -178,6 +200,8 @@ function alter(topicId: TopicId, chance: Prng): Command {
   const changes: PolicyChanges[] = [
     { retentionMs: 1000 + chance.below(9) },
     { tier: 'critical' },
+    { retentionBytes: 2 ** 20 + chance.below(9) },
+    { maxCompactionLagMs: 1000 + chance.below(9) },
     { minInsyncReplicas: 1 + chance.below(3), replicationFactor: 2 },
   ]
   return { kind: 'AlterTopic', topicId, changes: pick(chance, changes) as PolicyChanges }

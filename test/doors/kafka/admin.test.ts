@@ -1,10 +1,12 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { ALTER_CONFIGS } from '../../../src/wire/kafka/messages/alter-configs.ts'
 import { CREATE_PARTITIONS } from '../../../src/wire/kafka/messages/create-partitions.ts'
 import { CREATE_TOPICS } from '../../../src/wire/kafka/messages/create-topics.ts'
 import { DELETE_TOPICS } from '../../../src/wire/kafka/messages/delete-topics.ts'
+import { DESCRIBE_CONFIGS } from '../../../src/wire/kafka/messages/describe-configs.ts'
 import { INCREMENTAL_ALTER_CONFIGS } from '../../../src/wire/kafka/messages/incremental-alter-configs.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
 import { withKafkaCluster } from './client.ts'
@@ -73,6 +75,73 @@ test('retention.bytes is per partition, and only AlterConfigs resets other keys'
     await client.call(ALTER_CONFIGS, { resources })
     assert.deepEqual(await retention(), [-1, 5000])
   }))
+
+for (const featureLevel of [1, 2]) {
+  const settings = { capabilities: { ...CAPABILITIES, featureLevel } }
+
+  test(`a failed CreatePartitions leaves retention.bytes as it was (level ${featureLevel})`, () =>
+    withKafkaCluster(
+      async ({ connect, native, brokers, sleep }) => {
+        const client = await connect()
+        const admin = native.admin()
+        await admin.createTopic('t', {
+          policy: {
+            partitions: 2,
+            replicationFactor: 3,
+            minInsyncReplicas: 3,
+            retentionBytes: 4_000_000,
+          },
+        })
+        const grow = async (): Promise<number[]> => {
+          const { results } = await client.call(CREATE_PARTITIONS, {
+            topics: [{ name: 't', count: 5 }],
+          })
+          const { policy } = await admin.describeTopic('t')
+          return [first(results).errorCode, policy.partitions, policy.retentionBytes]
+        }
+        await brokers[2]?.stop()
+        await sleep(5000)
+        for (let attempt = 0; attempt < 2; attempt++)
+          assert.deepEqual(await grow(), [KAFKA_ERROR.NOT_ENOUGH_REPLICAS, 2, 4_000_000])
+        await admin.alterTopic('t', { minInsyncReplicas: 2 })
+        assert.deepEqual(await grow(), [KAFKA_ERROR.NONE, 5, 10_000_000])
+        assert.deepEqual(await grow(), [KAFKA_ERROR.INVALID_PARTITIONS, 5, 10_000_000])
+      },
+      1,
+      settings,
+    ))
+
+  test(`max.compaction.lag.ms is stored or refused, and can be reset (level ${featureLevel})`, () =>
+    withKafkaCluster(
+      async ({ connect, native }) => {
+        const client = await connect()
+        await native.admin().createTopic('t')
+        const name = 'max.compaction.lag.ms'
+        const resource = { resourceType: 2, resourceName: 't' }
+        const set = async (value: string | null): Promise<unknown[]> => {
+          const { responses } = await client.call(ALTER_CONFIGS, {
+            resources: [{ ...resource, configs: [{ name, value }] }],
+          })
+          const { results } = await client.call(DESCRIBE_CONFIGS, {
+            resources: [{ ...resource, configurationKeys: [name] }],
+          })
+          return [first(responses).errorCode, first(first(results).configs).value]
+        }
+        const unlimited = '9223372036854775807'
+        const refused = [KAFKA_ERROR.INVALID_CONFIG, unlimited]
+        assert.deepEqual(await set('0'), refused)
+        for (const reset of [unlimited, null]) {
+          assert.deepEqual(
+            await set('2000'),
+            featureLevel === 1 ? refused : [KAFKA_ERROR.NONE, '2000'],
+          )
+          assert.deepEqual(await set(reset), [KAFKA_ERROR.NONE, unlimited])
+        }
+      },
+      1,
+      settings,
+    ))
+}
 
 test('Metadata creates a topic only on request, and forgets a deleted id', () =>
   withKafkaCluster(async ({ connect }) => {

@@ -6,7 +6,7 @@ import { EastGuardClient } from '../../../src/client/client.ts'
 import { FrameReader } from '../../../src/model/frame-reader.ts'
 import type { Address, Connection } from '../../../src/ports/streams.ts'
 import { startServer } from '../../../src/server/server.ts'
-import type { RunningBroker } from '../../../src/server/types.ts'
+import type { RunningBroker, ServerSettings } from '../../../src/server/types.ts'
 import { brokerHost } from '../../../src/sim/cluster/step.ts'
 import { membershipOf } from '../../../src/sim/membership/brokers.ts'
 import { brokerSettings } from '../../../src/sim/storage/machine.ts'
@@ -93,6 +93,7 @@ export interface KafkaCluster {
 export function withKafkaCluster(
   body: (cluster: KafkaCluster) => Promise<void>,
   seed: number = 1,
+  settings: Partial<ServerSettings> = {},
 ): Promise<void> {
   const world = simWorld(seed)
   const sleep = (ms: number): Promise<void> =>
@@ -109,6 +110,7 @@ export function withKafkaCluster(
         metadataShards: 2,
         membership: { ...membershipOf([0], 60_000), rackLabel: host },
         kafka: { ...KAFKA, advertiseHost: host },
+        ...settings,
       },
       version: '0.0.0',
       hooks: { onFatal: (error) => problems.push(error.message) },

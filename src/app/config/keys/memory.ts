@@ -47,7 +47,7 @@ export const MEMORY_KEYS = {
     least: 1_048_576,
     most: 1_099_511_627_776,
     section: 'Memory and flushing',
-    what: 'Minimum free disk space. Below it, writes are rejected with STORAGE_FULL until space is freed. Reads continue.',
+    what: 'Minimum free disk space. Below it, writes are rejected with STORAGE_FULL until space is freed. Reads continue, and consumer groups may use three quarters of the reserve or all but 16 MiB, whichever is more.',
     raising: 'leaves more room for metadata, flushing and repair; less disk for data',
     lowering: 'uses more of the disk; leaves less space for recovering from a full disk',
   },

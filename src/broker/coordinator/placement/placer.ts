@@ -64,6 +64,8 @@ export class Placer {
       leaving: (node) => brokers.isLeaving(node) || (state === 'open' && brokers.isStopping(node)),
       stopping: (node) => brokers.isStopping(node),
       diskFull: (node) => brokers.isFull(node),
+      fullBrokers: () =>
+        brokers.all().flatMap(({ node, alive }) => (alive && brokers.isFull(node) ? node : [])),
       members: () => brokers.members(),
       boot: (node) => brokers.boot(node),
       deadSince: (node) => brokers.deadSince(node),

@@ -1,7 +1,7 @@
 // BeginCompaction   16B topic id, job
 // AbortCompaction   16B topic id, i64 generation
 // CommitCompaction  16B topic id, i64 generation, list {u32 range, list i64 inputs, list output},
-//                   list checkpoint
+//                   list checkpoint. Version 2 also checks the outputs' replicas.
 //
 // state       i64 next generation, list {i64 generation, job}, list checkpoint
 // job         u32 first partition, u32 end partition, u32 outputs, 16B owner
@@ -51,7 +51,7 @@ export function writeCommitCompaction(w: ByteWriter, command: CommitCompaction):
   })
   writeList(w, command.checkpoints, writeCheckpoint)
 }
-export function readCommitCompaction(r: ByteReader): CommitCompaction {
+export function readCommitCompaction(r: ByteReader, version: number): CommitCompaction {
   return {
     kind: 'CommitCompaction',
     topicId: readTopicId(r),
@@ -62,6 +62,7 @@ export function readCommitCompaction(r: ByteReader): CommitCompaction {
       outputs: readList(r, OUTPUT_BYTES_MIN, readOutput),
     })),
     checkpoints: readList(r, CHECKPOINT_BYTES, readCheckpoint),
+    ...(version >= 2 && { checkReplicas: true }),
   }
 }
 

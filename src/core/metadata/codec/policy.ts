@@ -1,5 +1,5 @@
 // Topic policy in metadata commands and snapshots. Keys are stored by name, so adding a key to
-// model/policy-keys.ts needs no new format version.
+// model/policy-keys.ts needs only a feature level.
 //
 //   policy, changes   u32 count, count x { text key, text value }
 //

@@ -2,7 +2,7 @@
 //                bool system, i64 time
 // DeleteTopic    16B topic id
 // AlterTopic     16B topic id, changes
-// AddPartitions  16B topic id, u32 partitions, placement, i64 time
+// AddPartitions  16B topic id, u32 partitions, placement, i64 time. Version 2 also scales the retention.
 
 import { type ByteReader, type ByteWriter, readList, writeList } from '../../../base/cursor.ts'
 import { readTopicId, writeId } from '../../../model/id-bytes.ts'
@@ -65,12 +65,13 @@ export function writeAddPartitions(w: ByteWriter, command: AddPartitions): void 
   writePlacement(w, command.placement)
   w.i64(command.timeMs)
 }
-export function readAddPartitions(r: ByteReader): AddPartitions {
+export function readAddPartitions(r: ByteReader, version: number): AddPartitions {
   return {
     kind: 'AddPartitions',
     topicId: readTopicId(r),
     partitions: r.u32(),
     placement: readPlacement(r),
     timeMs: r.u53(),
+    ...(version >= 2 && { scaleRetention: true }),
   }
 }

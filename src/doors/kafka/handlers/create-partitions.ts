@@ -4,7 +4,6 @@ import type { Item, RequestOf } from '../../../wire/kafka/schema.ts'
 import { type Failure, failure, failureOf } from '../errors.ts'
 import { type Handler, handler, type Session } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
-import { scaledRetentionBytes } from '../topic-configs.ts'
 
 export const createPartitions: Handler = handler(CREATE_PARTITIONS, async (request, session) => ({
   results: await mapInChunks(session, request.topics, async (asked) => {
@@ -31,9 +30,7 @@ async function grow(
     )
   }
   if (validateOnly) return undefined
-  // The size limit grows first, so that a failure between the two steps deletes nothing early.
-  if (policy.retentionBytes > 0)
-    await topics.alter(context, { name }, { retentionBytes: scaledRetentionBytes(policy, count) })
-  await topics.addPartitions(context, { name }, count)
+  // Kafka's size limit is per partition, so the topic's limit grows with the count.
+  await topics.addPartitions(context, { name }, count, true)
   return undefined
 }

@@ -1,0 +1,38 @@
+// When `max_compaction_lag_ms` makes a job due. The leader rolls a segment halfway between the two
+// lags (range/segment-limits.ts), so a job that starts on time has the other half to finish.
+
+import type { Segment, Topic } from '../../core/metadata/types.ts'
+import { compactionLagLimit, compactionPolicy } from '../../model/policy.ts'
+import type { ClusterTime } from '../common/wall-clocks.ts'
+import { segmentTimes } from '../maintenance/segment-times.ts'
+
+export interface LagDeadline {
+  /** The time until a job should start; negative if it is due. */
+  readonly dueInMs: number
+  /** The time until even the newest record of a segment is past the lag; negative if it is. */
+  readonly missedInMs: number
+}
+
+const NONE: LagDeadline = { dueInMs: Infinity, missedInMs: Infinity }
+
+/** The earliest deadline among the sealed, uncompacted ones of `segments`. */
+export function lagDeadline(
+  topic: Topic,
+  segments: readonly Segment[],
+  now: ClusterTime,
+): LagDeadline {
+  const maxMs = compactionLagLimit(topic.policy)
+  if (maxMs === Infinity) return NONE
+  const { minCompactionLagMs: minMs } = compactionPolicy(topic.policy)
+  const timeOf = segmentTimes(topic, now.latestMs)
+  let { dueInMs, missedInMs } = NONE
+  for (const segment of segments) {
+    const { generation, endEntry = 0 } = segment
+    if (generation !== undefined || endEntry === 0) continue
+    const { openedMs, sealedMs = now.latestMs } = timeOf(segment)
+    const dueAtMs = Math.max(openedMs + (minMs + maxMs) / 2, sealedMs + minMs)
+    dueInMs = Math.min(dueInMs, dueAtMs - now.latestMs)
+    missedInMs = Math.min(missedInMs, sealedMs + maxMs - now.latestMs)
+  }
+  return { dueInMs, missedInMs }
+}
