@@ -54,6 +54,13 @@ function hasDeserializer({ keyDeserializer, valueDeserializer }: AnyDeserializer
   return (keyDeserializer ?? valueDeserializer) !== undefined
 }
 
+const deserializerErrors = new WeakSet<object>()
+
+/** Whether `deserializeRecord` threw this error. */
+export function isDeserializerError(error: unknown): boolean {
+  return error instanceof EastGuardError && deserializerErrors.has(error)
+}
+
 /** Throws DECODE_FAILED. */
 export function deserializeRecord(
   record: ConsumerRecord,
@@ -72,41 +79,77 @@ export function deserializeRecord(
     return { topic, partition, offset, timestamp, key, value, headers }
   } catch (cause) {
     const message = `could not deserialize offset ${offset} of ${topic}/${partition}: ${String(cause)}`
-    throw new EastGuardError('DECODE_FAILED', message, {
+    const error = new EastGuardError('DECODE_FAILED', message, {
       cause,
       detail: { topic, partition, offset },
-      hint: 'fix the deserializer, start after this offset, or use run() with a deadLetterTopic',
+      hint: "fix the deserializer, or give run() or the pipeline a deadLetterTopic or onFailure: 'skip'",
     })
+    deserializerErrors.add(error)
+    throw error
   }
 }
 
-export function deserializeBatch(batch: ConsumerBatch, deserializers: AnyDeserializers): AnyBatch {
-  if (!hasDeserializer(deserializers)) return batch
-  return {
-    ...batch,
-    records: batch.records.map((record) => deserializeRecord(record, deserializers)),
+interface ReadablePart {
+  /** Ends where the failed record starts, and may be empty. */
+  readonly readable: AnyBatch
+  readonly failure?: { readonly record: ConsumerRecord; readonly error: unknown }
+}
+
+/** Deserializes a batch up to its first failure. */
+export function readablePart(batch: ConsumerBatch, deserializers: AnyDeserializers): ReadablePart {
+  if (!hasDeserializer(deserializers)) return { readable: batch }
+  const records: AnyRecord[] = []
+  for (const record of batch.records) {
+    try {
+      records.push(deserializeRecord(record, deserializers))
+    } catch (error) {
+      return {
+        readable: { ...batch, records, nextOffset: record.offset },
+        failure: { record, error },
+      }
+    }
   }
+  return { readable: { ...batch, records } }
 }
 
 interface Deliveries<Record, Batch> extends AsyncIterable<Record> {
   batches(): AsyncIterable<Batch>
 }
 
-/** Replacements for a consumer's iterators. Without a deserializer they add no cost per record. */
+interface RawConsumer extends Deliveries<ConsumerRecord, ConsumerBatch> {
+  /** Takes back the latest delivery from this record on, so that it is delivered again. */
+  putBack(record: ConsumerRecord): void
+}
+
+/**
+ * Replacements for a consumer's iterators. Without a deserializer they add no cost per record. A
+ * failure comes after all earlier records of the partition, with the position at the failed record.
+ */
 export function deserializing(
-  consumer: Deliveries<ConsumerRecord, ConsumerBatch>,
+  consumer: RawConsumer,
   deserializers: AnyDeserializers,
 ): Partial<Deliveries<AnyRecord, AnyBatch>> {
   if (!hasDeserializer(deserializers)) return {}
   const records = consumer[Symbol.asyncIterator]()
   const batches = consumer.batches()[Symbol.asyncIterator]()
+  const ofRecord = (record: ConsumerRecord): AnyRecord => {
+    try {
+      return deserializeRecord(record, deserializers)
+    } catch (error) {
+      consumer.putBack(record)
+      throw error
+    }
+  }
+  const ofBatch = (batch: ConsumerBatch): AnyBatch => {
+    const { readable, failure } = readablePart(batch, deserializers)
+    if (failure === undefined) return readable
+    consumer.putBack(failure.record)
+    if (readable.records.length === 0) throw failure.error
+    return readable
+  }
   return {
-    [Symbol.asyncIterator]: () =>
-      mapped(records, (record) => deserializeRecord(record, deserializers)),
-    batches: () => ({
-      [Symbol.asyncIterator]: () =>
-        mapped(batches, (batch) => deserializeBatch(batch, deserializers)),
-    }),
+    [Symbol.asyncIterator]: () => mapped(records, ofRecord),
+    batches: () => ({ [Symbol.asyncIterator]: () => mapped(batches, ofBatch) }),
   }
 }
 

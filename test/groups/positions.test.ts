@@ -2,7 +2,6 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { EastGuardClient } from '../../src/client/client.ts'
 import { numbers } from './records.ts'
 import { type App, type GroupRig, withGroups } from './support.ts'
 
@@ -99,12 +98,7 @@ for (const stopAtEnd of [true, false]) {
 test('skipped records at the end are committed, but not past an unfinished record', () =>
   withGroups(async (rig) => {
     await rig.create('t', 1, 1)
-    const { ports } = rig.world.process('faulty')
-    const compute = { ...ports.compute, compress: async () => new Uint8Array(40) }
-    const record = { topic: 't', value: 'v'.repeat(2000) }
-    await new EastGuardClient({ seeds: ['broker'] }, { ...ports, compute })
-      .producer({ codec: 'gzip' })
-      .sendBatch([record, record])
+    await rig.writeUndecodable('t')
     let skips = 0
     const work: { finish(): void }[] = []
     const app = rig.start({ onUnreadable: () => void skips++ }, (_, consumer) =>

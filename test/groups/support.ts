@@ -49,6 +49,16 @@ export class GroupRig {
     )
   }
 
+  /** Writes a batch of two records that no consumer can decompress to partition 0. */
+  async writeUndecodable(topic: string): Promise<void> {
+    const { ports } = this.world.process('faulty')
+    const compute = { ...ports.compute, compress: async () => new Uint8Array(40) }
+    const record = { topic, partition: 0, value: 'v'.repeat(2000) }
+    await new EastGuardClient({ seeds: ['broker'] }, { ...ports, compute })
+      .producer({ codec: 'gzip' })
+      .sendBatch([record, record])
+  }
+
   /** Runs a consumer loop in a process of its own, by default in group 'g' on topic 't'. */
   start(
     options: Partial<GroupConsumerOptions> = {},

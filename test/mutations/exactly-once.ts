@@ -28,6 +28,13 @@ export const EXACTLY_ONCE_MUTATIONS: readonly JudgedMutation[] = [
     judge: { file: TESTS, test: 'added partitions' },
   },
   {
+    name: 'drop the output of the records before a failure',
+    file: 'src/client/pipeline/pipeline.js',
+    find: 'await this.store(pending, work);\n                pending = [];',
+    replace: 'pending = [];',
+    judge: { file: 'test/groups/failures.test.js', test: 'records before one' },
+  },
+  {
     name: "send without checking the producer's name",
     file: 'src/client/producer/sender.js',
     find: 'this.sendUnlessFenced(draft)',

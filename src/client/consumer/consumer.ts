@@ -101,6 +101,10 @@ export class LogConsumer implements Consumer {
     )
   }
 
+  putBack({ partition, offset }: ConsumerRecord): void {
+    this.feed.seek(partition, offset)
+  }
+
   position(partition: number): number | undefined {
     return this.feed.partitions.get(wholeArgument('partition', partition))?.position
   }

@@ -60,6 +60,8 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
       this.pollable.add(reader)
       this.wake?.()
     },
+    onUnreadable: (error) =>
+      this.tasks === undefined ? this.fail(error) : this.tasks.failAfterEarlier(error),
     onResetToLatest: (owned) => this.member.commitSoon(owned),
     onError: (error) => this.fail(error),
   }
@@ -124,6 +126,14 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
     const { owned, offset } = this.offsetArgument(to)
     owned.seek(offset)
     this.readers.get(owned.topicId)?.reset()
+  }
+
+  /** Unlike `seek`, leaves earlier unfinished records unfinished. */
+  putBack({ offset }: ConsumerRecord): void {
+    const { delivered } = this
+    if (delivered === undefined) return
+    this.readers.get(delivered.topicId)?.reset()
+    delivered.putBack(offset)
   }
 
   position(partition: TopicPartition): number | undefined {

@@ -81,6 +81,11 @@ export class OwnedPartition implements PartitionEpoch {
     this.position = nextOffset
   }
 
+  /** Ends the delivery that is being processed before `offset`. */
+  putBack(offset: number): void {
+    if (this.processingFrom <= offset) this.position = offset
+  }
+
   /** Lets commits pass the delivery that is being processed. */
   acknowledge(): void {
     this.processingFrom = Infinity

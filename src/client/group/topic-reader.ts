@@ -18,6 +18,8 @@ export interface ReaderHost {
   /** `poll` may now make progress. */
   onReady(reader: TopicReader): void
   onResetToLatest(owned: OwnedPartition): void
+  /** The next records of a partition are undecodable, lost or deleted. */
+  onUnreadable(error: EastGuardError): void
   onError(error: unknown): void
 }
 
@@ -155,17 +157,28 @@ export class TopicReader {
 
   /** `limited`: the stand-alone consumer has applied `unavailableTimeoutMs` without a suspension. */
   private onFailure(error: unknown, limited: boolean): void {
-    if (!isTransient(error) || (limited && error.retriable))
-      this.host.onError(withGroupHint(error, this.settings.group))
+    const unreadable = withGroupHint(error, this.settings.group)
+    if (unreadable !== undefined) this.host.onUnreadable(unreadable)
+    else if (!isTransient(error) || (limited && error.retriable)) this.host.onError(error)
     else this.retry = this.cluster.ports.clock.after(RETRY_MS, () => this.reset())
   }
 }
 
-/** The usual hint, to choose another start, does not help: committed offsets override `from`. */
-function withGroupHint(error: unknown, group: string): unknown {
-  if (!(error instanceof EastGuardError) || error.code !== 'OFFSET_OUT_OF_RANGE') return error
-  const hint = `move the offsets of group '${group}' with reset-offsets, or set onOffsetOutOfRange`
-  return new EastGuardError(error.code, error.message, { hint, detail: error.detail })
+/**
+ * Undefined unless the error is about unreadable records. Its usual hint, to choose another start,
+ * does not help: committed offsets override `from`.
+ */
+function withGroupHint(error: unknown, group: string): EastGuardError | undefined {
+  if (!(error instanceof EastGuardError)) return undefined
+  const { code, message, detail, cause } = error
+  const only = `--topic ${String(detail['topic'])} --partition ${String(detail['partition'])}`
+  let hint: string
+  if (code === 'OFFSET_OUT_OF_RANGE')
+    hint = `set onOffsetOutOfRange: 'earliest', or move group '${group}' with reset-offsets to earliest, using ${only}`
+  else if ((code === 'DECODE_FAILED' || code === 'RECORDS_LOST') && 'nextOffset' in detail)
+    hint = "set the consumer's onUnreadable option to skip them"
+  else return undefined
+  return new EastGuardError(code, message, { hint, detail, cause })
 }
 
 export function takeRecord(ready: ReadyBatch): ConsumerRecord {

@@ -2,7 +2,7 @@
 
 import type { ConsumerRecord, Data, Partitioner, ProducerRecord } from '../api.ts'
 import type { GroupConsumerOptions } from '../group/api.ts'
-import type { HandlerContext, RetryOptions } from '../run/api.ts'
+import type { FailureOptions, HandlerContext, RetryOptions } from '../run/api.ts'
 import type { Deserializers, Serializers } from '../serialization.ts'
 
 export type OutputRecord<K = Data, V = Data> = Omit<ProducerRecord<K, V>, 'topic'>
@@ -13,7 +13,8 @@ export type TransformResult<K = Data, V = Data> =
   | null
   | undefined
 
-export interface PipelineOptions<K = Uint8Array, V = Uint8Array, OutK = Data, OutV = Data> {
+export interface PipelineOptions<K = Uint8Array, V = Uint8Array, OutK = Data, OutV = Data>
+  extends FailureOptions {
   /** The group consumer to read with. Its group name identifies the pipeline. */
   readonly input: Omit<GroupConsumerOptions, 'autoCommit'> & Deserializers<K, V>
   readonly output: { readonly topic: string; readonly partitioner?: Partitioner } & Serializers<
@@ -35,7 +36,7 @@ export interface PipelineOptions<K = Uint8Array, V = Uint8Array, OutK = Data, Ou
 }
 
 export interface Pipeline extends AsyncDisposable {
-  /** Resolves after `close`, or with `stopAtEnd` at the end. Rejects if a record fails. */
+  /** Resolves after `close`, or with `stopAtEnd` at the end. By default, rejects if a record fails. */
   run(): Promise<void>
   close(): Promise<void>
 }

@@ -23,7 +23,7 @@ import { Sender } from '../producer/sender.ts'
 import { BATCH_OVERHEAD_BYTES, producerSettings } from '../producer/settings.ts'
 import { laneOf, type Topic, topicOf } from '../producer/topic.ts'
 import type { TopicRoute } from '../route.ts'
-import { aborted } from '../timing.ts'
+import { aborted, deadlineIn } from '../timing.ts'
 
 export interface Output extends SourcePosition {
   readonly record: RecordBytes
@@ -72,6 +72,20 @@ export class OutputWriter {
       unwatchAbort(signal, watcher)
       if (topic.route.loadedAtMs > this.route.loadedAtMs) this.route = topic.route
     }
+  }
+
+  /** Whether the topic's size limit is now higher than the one that was applied. */
+  async hasRaisedLimit(applied: number, signal: AbortSignal): Promise<boolean> {
+    const { cluster } = this
+    const { name, topicId } = this.route.view
+    const deadline = deadlineIn(cluster.ports.clock, cluster.settings.requestTimeoutMs, signal)
+    const route = await cluster.freshRoute(name, deadline)
+    if (route.view.topicId === topicId) this.route = route
+    return this.limit > applied
+  }
+
+  get limit(): number {
+    return this.route.view.policy.maxMessageBytes
   }
 
   /** Halves a batch that is too large, or that starts with records that are already stored. */

@@ -4,7 +4,7 @@
 import * as z from 'zod'
 import { assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import type { ConsumerBatch, Partitioner } from '../api.ts'
+import type { ConsumerBatch, ConsumerRecord, Partitioner } from '../api.ts'
 import { invalidArgument, isOmitted, objectArgument } from '../arguments.ts'
 import type { Cluster } from '../cluster.ts'
 import type { DeferredRecords, GroupConsumerOptions } from '../group/api.ts'
@@ -20,11 +20,14 @@ import {
   serializeRecord,
 } from '../record-conversion.ts'
 import type { TopicRoute } from '../route.ts'
+import { FailedRecords, isRefusal } from '../run/failed-records.ts'
 import { withRetries } from '../run/retry.ts'
 import { RunningConsumer } from '../run/running-consumer.ts'
 import {
   CONCURRENCY_MAX,
   checkDestination,
+  checkFailureSettings,
+  FAILURE_OPTIONS,
   type RetrySettings,
   retrySettings,
 } from '../run/settings.ts'
@@ -41,6 +44,7 @@ const OPTIONS = z.object({
   transform: callback<Transform>(),
   concurrency: whole(1, CONCURRENCY_MAX).default(16),
   retry: z.unknown().optional(),
+  ...FAILURE_OPTIONS,
 })
 const OUTPUT = z.object({
   topic: text(),
@@ -55,6 +59,18 @@ interface Source {
   readonly outputPartitions: number
 }
 
+/** What the records of one input batch share. */
+interface Work {
+  readonly source: Source
+  readonly writer: OutputWriter
+  readonly deferred: DeferredRecords
+}
+
+interface Transformed {
+  readonly record: ConsumerRecord
+  readonly outputs: readonly Output[]
+}
+
 export class ExactlyOncePipeline implements Pipeline {
   private readonly cluster: Cluster
   private readonly input: GroupSettings
@@ -62,13 +78,14 @@ export class ExactlyOncePipeline implements Pipeline {
   private readonly transform: Transform
   private readonly concurrency: number
   private readonly retry: RetrySettings
+  private readonly failures: FailedRecords
   private readonly consumer: RunningConsumer
   /** By topic name and partition. */
   private readonly sources = new Map<string, Source>()
   private route: TopicRoute | undefined
 
   constructor(cluster: Cluster, options: unknown, onClosed: () => void) {
-    const { input, output, transform, concurrency, retry } = checkOptions(
+    const { input, output, transform, concurrency, retry, ...onFailure } = checkOptions(
       'a pipeline',
       OPTIONS,
       options,
@@ -82,6 +99,10 @@ export class ExactlyOncePipeline implements Pipeline {
     if (!this.input.autoCommit)
       throw invalidArgument('autoCommit', false, 'a pipeline commits by itself')
     checkDestination('the output topic', this.output.topic, this.input.subscription)
+    checkFailureSettings(onFailure, this.input.subscription)
+    if (onFailure.deadLetterTopic === this.output.topic)
+      throw invalidArgument('deadLetterTopic', this.output.topic, 'it is the output topic')
+    this.failures = new FailedRecords(cluster, this.input.group, onFailure)
     this.consumer = new RunningConsumer(
       cluster,
       { ...this.input, commitMetadata: (owned, stored) => this.addSource(owned, stored) },
@@ -97,17 +118,12 @@ export class ExactlyOncePipeline implements Pipeline {
       undefined,
       (deadline) => cluster.freshRoute(this.output.topic, deadline),
     )
+    await this.failures.check()
     const writer = new OutputWriter(cluster, this.route)
     await consumer.runTasks(consumer.batches(), this.concurrency, (batch) => {
       const source = this.sources.get(`${batch.topic}:${batch.partition}`)
       assert(source !== undefined, 'a partition is claimed before it is read')
-      return batchTask(batch, async (deferred) =>
-        writer.write(
-          source.name,
-          await this.transformBatch(batch, source, deferred),
-          deferred.signal,
-        ),
-      )
+      return batchTask(batch, (deferred) => this.process(batch, { source, writer, deferred }))
     })
   }
 
@@ -135,22 +151,62 @@ export class ExactlyOncePipeline implements Pipeline {
     return `output ${view.topicId} ${outputPartitions}`
   }
 
-  private async transformBatch(
-    batch: ConsumerBatch,
-    source: Source,
-    deferred: DeferredRecords,
-  ): Promise<Output[]> {
-    const outputs: Output[] = []
-    for (const record of batch.records) {
-      const typed = deserializeRecord(record, this.input.reading)
-      const result = await withRetries(this.cluster.ports, this.retry, deferred, (context) =>
-        this.transform(typed, context),
-      )
-      if (isOmitted(result)) continue
-      for (const [index, each] of [result].flat().entries())
-        outputs.push({ offset: record.offset, index, ...this.place(each, batch.partition, source) })
+  /** The records before a failure are stored and finished before the failure is handled. */
+  private async process({ records }: ConsumerBatch, work: Work): Promise<void> {
+    const { deferred } = work
+    let pending: Transformed[] = []
+    for (const record of records) {
+      try {
+        pending.push({ record, outputs: await this.outputsOf(record, work) })
+      } catch (error) {
+        await this.store(pending, work)
+        pending = []
+        await this.onFailure(record, error, deferred)
+      }
     }
-    return outputs
+    await this.store(pending, work)
+  }
+
+  private async outputsOf(record: ConsumerRecord, { source, deferred }: Work): Promise<Output[]> {
+    const typed = deserializeRecord(record, this.input.reading)
+    const result = await withRetries(this.cluster.ports, this.retry, deferred, (context) =>
+      this.transform(typed, context),
+    )
+    if (isOmitted(result)) return []
+    const { offset, partition } = record
+    return [result]
+      .flat()
+      .map((each, index) => ({ offset, index, ...this.place(each, partition, source) }))
+  }
+
+  /** Halves a refused write until the input record at fault is found. Repeats are dropped. */
+  private async store(inputs: readonly Transformed[], work: Work): Promise<void> {
+    const { source, writer, deferred } = work
+    const last = inputs.at(-1)?.record
+    if (last === undefined) return
+    const { limit } = writer
+    try {
+      const outputs = inputs.flatMap((input) => input.outputs)
+      await writer.write(source.name, outputs, deferred.signal)
+      deferred.advance(last.offset + 1)
+    } catch (error) {
+      if (!isRefusal(error)) throw error
+      const half = inputs.length >> 1
+      if (half === 0 && !(await writer.hasRaisedLimit(limit, deferred.signal)))
+        return this.onFailure(last, outputRefused(last, error), deferred)
+      await this.store(inputs.slice(0, half), work)
+      await this.store(inputs.slice(half), work)
+    }
+  }
+
+  private async onFailure(
+    record: ConsumerRecord,
+    error: unknown,
+    deferred: DeferredRecords,
+  ): Promise<void> {
+    deferred.advance(record.offset)
+    await this.failures.handle(record, error, deferred.signal)
+    deferred.advance(record.offset + 1)
   }
 
   private place(
@@ -175,4 +231,17 @@ export class ExactlyOncePipeline implements Pipeline {
     const message = `the pipeline writes partitions 0 to ${outputPartitions - 1} of '${topic}', not ${partition}`
     throw new EastGuardError('UNKNOWN_PARTITION', message)
   }
+}
+
+/** Adds the input record to the error. */
+function outputRefused(
+  { topic, partition, offset }: ConsumerRecord,
+  cause: EastGuardError,
+): EastGuardError {
+  const message = `could not store the output of offset ${offset} of ${topic}/${partition}: ${cause.message}`
+  return new EastGuardError(cause.code, message, {
+    cause,
+    detail: { ...cause.detail, input: { topic, partition, offset } },
+    hint: "change the output topic's policy, or give the pipeline a deadLetterTopic or onFailure: 'skip'",
+  })
 }

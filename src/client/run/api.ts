@@ -20,8 +20,19 @@ export interface RetryOptions {
   readonly isRetriable?: (error: unknown) => boolean
 }
 
+/** What happens to a record that cannot be deserialized or fails its last attempt. Give at most one. */
+export interface FailureOptions {
+  /** An existing topic to which such records are written. */
+  readonly deadLetterTopic?: string
+  /**
+   * With 'error', the default, `run` rejects. 'skip' logs a warning and continues. A function gets
+   * the undeserialized record and is awaited; the record is skipped unless it throws.
+   */
+  readonly onFailure?: 'error' | 'skip' | ((record: ConsumerRecord, error: unknown) => unknown)
+}
+
 /** Give exactly one of `eachRecord` and `eachBatch`. */
-export interface RunOptions<K = Uint8Array, V = Uint8Array> {
+export interface RunOptions<K = Uint8Array, V = Uint8Array> extends FailureOptions {
   /** Records with the same partition and key are handled one at a time, in order. */
   readonly eachRecord?: (record: ConsumerRecord<K, V>, context: HandlerContext) => unknown
   /** Batches of one partition are handled one at a time, in order. */
@@ -30,6 +41,4 @@ export interface RunOptions<K = Uint8Array, V = Uint8Array> {
   readonly concurrency?: number
   /** Default: no retries. */
   readonly retry?: RetryOptions | undefined
-  /** An existing topic for records that fail their last attempt. Default: `run` rejects. */
-  readonly deadLetterTopic?: string
 }

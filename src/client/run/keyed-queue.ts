@@ -2,6 +2,7 @@
 
 import { type Abortable, unwatchAbort, watchAbort } from '../aborts.ts'
 import type { DeferredRecords } from '../group/api.ts'
+import { isDeserializerError } from '../record-conversion.ts'
 
 export interface Task {
   readonly key: string
@@ -11,6 +12,8 @@ export interface Task {
 
 interface Queued extends Abortable {
   readonly task: Task
+  /** Counts the tasks in the order of their delivery. */
+  readonly serial: number
   readonly deferred: DeferredRecords
   /** The following task of the same key. */
   next?: Queued
@@ -27,7 +30,11 @@ export class KeyedQueue {
   private running = 0
   private size = 0
   private bytes = 0
-  private failed = false
+  private added = 0
+  /** After a failure, the tasks from this serial on are not started. */
+  private stopAt = Infinity
+  /** Reported when the queue is empty. */
+  private pendingFailure: unknown
   private waiters: (() => void)[] = []
 
   constructor(concurrency: number, onError: (error: unknown) => void) {
@@ -40,12 +47,18 @@ export class KeyedQueue {
   }
 
   get isFull(): boolean {
+    if (this.stopAt !== Infinity) return true
     return this.running >= this.concurrency || this.size >= TASKS_MAX || this.bytes >= BYTES_MAX
   }
 
   /** The queue must not be full. */
   add(task: Task, deferred: DeferredRecords): void {
-    const queued: Queued = { task, deferred, onAbort: () => deferred.abandon() }
+    const queued: Queued = {
+      task,
+      serial: this.added++,
+      deferred,
+      onAbort: () => deferred.abandon(),
+    }
     const previous = this.lastByKey.get(task.key)
     this.lastByKey.set(task.key, queued)
     this.size++
@@ -55,6 +68,17 @@ export class KeyedQueue {
       previous.next = queued
       if (!deferred.signal.aborted) watchAbort(deferred.signal, queued)
     }
+  }
+
+  /**
+   * Reports an unreadable record once the tasks before it have ended, so that the group can resume
+   * after it without a gap. By default, all queued tasks are before it.
+   */
+  failAfterEarlier(error: unknown, serial: number = this.added): void {
+    if (serial >= this.stopAt) return
+    this.stopAt = serial
+    this.pendingFailure = error
+    if (this.isEmpty) this.onError(error)
   }
 
   /** Resolves when the next task ends, or on `wake`. */
@@ -70,17 +94,18 @@ export class KeyedQueue {
     const { task, deferred } = queued
     this.running++
     unwatchAbort(deferred.signal, queued)
-    await this.attempt(task, deferred)
+    await this.attempt(queued)
     this.running--
     this.size--
     this.bytes -= task.bytes
     if (queued.next === undefined) this.lastByKey.delete(task.key)
     else void this.runKey(queued.next)
+    if (this.isEmpty && this.pendingFailure !== undefined) this.onError(this.pendingFailure)
     this.wake()
   }
 
-  private async attempt(task: Task, deferred: DeferredRecords): Promise<void> {
-    if (this.failed || deferred.signal.aborted) return deferred.abandon()
+  private async attempt({ task, serial, deferred }: Queued): Promise<void> {
+    if (serial >= this.stopAt || deferred.signal.aborted) return deferred.abandon()
     try {
       await task.run(deferred)
       deferred.finish()
@@ -88,8 +113,11 @@ export class KeyedQueue {
       deferred.abandon()
       // The partition's next owner handles an interrupted record again.
       if (deferred.signal.aborted) return
-      this.failed = true
-      this.onError(error)
+      if (!isDeserializerError(error)) {
+        this.stopAt = 0
+        this.pendingFailure = undefined
+        this.onError(error)
+      } else this.failAfterEarlier(error, serial)
     }
   }
 }

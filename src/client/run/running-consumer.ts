@@ -3,8 +3,8 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { GroupConsumer } from '../group/api.ts'
 import { GroupLogConsumer } from '../group/group-consumer.ts'
-import { withRunningTime } from '../suspension.ts'
 import type { RunOptions } from './api.ts'
+import { FailedRecords } from './failed-records.ts'
 import { KeyedQueue, type Task } from './keyed-queue.ts'
 import { runSettings } from './settings.ts'
 import { HandlerTasks } from './tasks.ts'
@@ -13,16 +13,10 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
   async run(options: RunOptions): Promise<void> {
     const { cluster } = this
     const settings = runSettings(options, this.settings.subscription)
-    const { concurrency, deadLetterTopic } = settings
-    const tasks = new HandlerTasks(cluster, this.settings, settings)
-    // Fail now rather than at the first bad record.
-    if (deadLetterTopic !== undefined)
-      await withRunningTime(
-        cluster.ports.clock,
-        cluster.settings.requestTimeoutMs,
-        undefined,
-        (deadline) => cluster.route(deadLetterTopic, deadline),
-      )
+    const { concurrency } = settings
+    const failures = new FailedRecords(cluster, this.settings.group, settings)
+    const tasks = new HandlerTasks(cluster.ports, this.settings.reading, settings, failures)
+    await failures.check()
     // The base class's iterators yield the raw bytes, which dead letters need.
     if (settings.eachBatch !== undefined)
       return this.runTasks(super.batches(), concurrency, (batch) => tasks.ofBatch(batch))

@@ -4,16 +4,20 @@ import * as z from 'zod'
 import { EastGuardError } from '../../base/errors.ts'
 import { checkTopicName, isSystemTopic } from '../../model/topic-name.ts'
 import { callback, checkOptions, milliseconds, text, whole } from '../options.ts'
-import type { RetryOptions, RunOptions } from './api.ts'
+import type { FailureOptions, RetryOptions, RunOptions } from './api.ts'
 
 export type RetrySettings = Required<RetryOptions>
 
-export interface RunSettings {
+export interface FailureSettings {
+  readonly deadLetterTopic?: string | undefined
+  readonly onFailure: NonNullable<FailureOptions['onFailure']>
+}
+
+export interface RunSettings extends FailureSettings {
   readonly eachRecord?: RunOptions<unknown, unknown>['eachRecord']
   readonly eachBatch?: RunOptions<unknown, unknown>['eachBatch']
   readonly concurrency: number
   readonly retry: RetrySettings
-  readonly deadLetterTopic?: string | undefined
 }
 
 export const CONCURRENCY_MAX = 10_000
@@ -30,12 +34,24 @@ const RETRY = z.object({
   isRetriable: callback<RetrySettings['isRetriable']>().optional(),
 })
 
+export const FAILURE_OPTIONS: {
+  readonly [Name in keyof FailureSettings]-?: z.ZodType<FailureSettings[Name]>
+} = {
+  deadLetterTopic: text().optional(),
+  onFailure: z
+    .custom<FailureSettings['onFailure']>(
+      (given) => given === 'error' || given === 'skip' || typeof given === 'function',
+      "'error', 'skip' or a function is allowed",
+    )
+    .default('error'),
+}
+
 const OPTIONS = z.object({
   eachRecord: callback<RunSettings['eachRecord']>().optional(),
   eachBatch: callback<RunSettings['eachBatch']>().optional(),
   concurrency: whole(1, CONCURRENCY_MAX).default(1),
   retry: z.unknown().optional(),
-  deadLetterTopic: text().optional(),
+  ...FAILURE_OPTIONS,
 })
 
 export function retrySettings(given: unknown): RetrySettings {
@@ -58,9 +74,18 @@ export function runSettings(
       'INVALID_ARGUMENT',
       'run needs exactly one of eachRecord and eachBatch',
     )
-  if (settings.deadLetterTopic !== undefined)
-    checkDestination('deadLetterTopic', settings.deadLetterTopic, subscription)
+  checkFailureSettings(settings, subscription)
   return { ...settings, retry: retrySettings(settings.retry) }
+}
+
+export function checkFailureSettings(
+  { deadLetterTopic, onFailure }: FailureSettings,
+  subscription: readonly string[] | RegExp,
+): void {
+  if (deadLetterTopic === undefined) return
+  if (onFailure !== 'error')
+    throw new EastGuardError('INVALID_ARGUMENT', 'give either deadLetterTopic or onFailure')
+  checkDestination('deadLetterTopic', deadLetterTopic, subscription)
 }
 
 export function checkDestination(

@@ -1,32 +1,33 @@
-// Turns records and batches into tasks that deserialize, call the handler and write dead letters.
+// Turns records and batches into tasks that deserialize and call the handler.
 
-import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
-import type { Cluster } from '../cluster.ts'
 import type { DeferredRecords } from '../group/api.ts'
-import type { GroupSettings } from '../group/settings.ts'
-import { BatchingProducer } from '../producer/producer.ts'
-import { producerSettings } from '../producer/settings.ts'
-import { deserializeBatch, deserializeRecord } from '../record-conversion.ts'
+import type { ClientPorts } from '../ports.ts'
+import { type AnyDeserializers, deserializeRecord, readablePart } from '../record-conversion.ts'
+import type { FailedRecords } from './failed-records.ts'
 import type { Task } from './keyed-queue.ts'
 import { withRetries } from './retry.ts'
 import type { RunSettings } from './settings.ts'
 
-const HEADER_PREFIX = 'eastguard.dead-letter.'
-const ERROR_CHARS_MAX = 1000
 /** An estimate of a decoded record's memory besides its data. */
 const RECORD_OVERHEAD_BYTES = 200
 
 export class HandlerTasks {
-  private readonly cluster: Cluster
-  private readonly group: GroupSettings
+  private readonly ports: ClientPorts
+  private readonly deserializers: AnyDeserializers
   private readonly settings: RunSettings
-  private producer: BatchingProducer | undefined
+  private readonly failures: FailedRecords
 
-  constructor(cluster: Cluster, group: GroupSettings, settings: RunSettings) {
-    this.cluster = cluster
-    this.group = group
+  constructor(
+    ports: ClientPorts,
+    deserializers: AnyDeserializers,
+    settings: RunSettings,
+    failures: FailedRecords,
+  ) {
+    this.ports = ports
+    this.deserializers = deserializers
     this.settings = settings
+    this.failures = failures
   }
 
   ofRecord(record: ConsumerRecord): Task {
@@ -37,12 +38,10 @@ export class HandlerTasks {
       bytes: bytesOf(record),
       run: async (deferred) => {
         try {
-          const typed = deserializeRecord(record, this.group.reading)
-          await withRetries(this.cluster.ports, retry, deferred, (context) =>
-            eachRecord?.(typed, context),
-          )
+          const typed = deserializeRecord(record, this.deserializers)
+          await withRetries(this.ports, retry, deferred, (context) => eachRecord?.(typed, context))
         } catch (error) {
-          await this.deadLetter(record, error, deferred.signal)
+          await this.failures.handle(record, error, deferred.signal)
         }
       },
     }
@@ -52,58 +51,45 @@ export class HandlerTasks {
     return batchTask(batch, (deferred) => this.handleBatch(batch, deferred))
   }
 
-  /** Halves a failing batch until the records that belong in the dead-letter topic are found. */
+  /** Hands over the runs of records between those that cannot be deserialized. */
   private async handleBatch(batch: ConsumerBatch, deferred: DeferredRecords): Promise<void> {
-    const { eachBatch, retry, deadLetterTopic } = this.settings
-    try {
-      const typed = deserializeBatch(batch, this.group.reading)
-      await withRetries(this.cluster.ports, retry, deferred, (context) =>
-        eachBatch?.(typed, context),
-      )
-    } catch (error) {
-      const { records } = batch
-      const half = records.length >> 1
-      const middle = records[half]
-      if (middle === undefined || deadLetterTopic === undefined || deferred.signal.aborted)
-        throw error
-      if (half === 0) await this.deadLetter(middle, error, deferred.signal)
-      else {
-        await this.handleBatch(
-          { ...batch, records: records.slice(0, half), nextOffset: middle.offset },
-          deferred,
-        )
-        await this.handleBatch({ ...batch, records: records.slice(half) }, deferred)
+    const { eachBatch, retry } = this.settings
+    for (let rest = batch; rest.records.length > 0; ) {
+      const { readable, failure } = readablePart(rest, this.deserializers)
+      const count = readable.records.length
+      try {
+        if (count > 0)
+          await withRetries(this.ports, retry, deferred, (context) =>
+            eachBatch?.(readable, context),
+          )
+      } catch (error) {
+        await this.isolate({ ...readable, records: rest.records.slice(0, count) }, error, deferred)
       }
+      deferred.advance(readable.nextOffset)
+      if (failure === undefined) return
+      await this.failures.handle(failure.record, failure.error, deferred.signal)
+      deferred.advance(failure.record.offset + 1)
+      rest = { ...rest, records: rest.records.slice(count + 1) }
     }
     deferred.advance(batch.nextOffset)
   }
 
-  private async deadLetter(
-    record: ConsumerRecord,
-    err: unknown,
-    signal: AbortSignal,
+  /** Halves a failed batch until the failing records are found. */
+  private async isolate(
+    batch: ConsumerBatch,
+    error: unknown,
+    deferred: DeferredRecords,
   ): Promise<void> {
-    const { deadLetterTopic } = this.settings
-    if (deadLetterTopic === undefined || signal.aborted) throw err
-    const { topic, partition, offset, timestamp, key, value } = record
-    const origin = { group: this.group.group, topic, partition, offset, timestamp }
-    const added = Object.entries({ ...origin, error: errorText(err) })
-    const headers = [
-      ...record.headers.filter((header) => !header.key.startsWith(HEADER_PREFIX)),
-      ...added.map(([name, field]) => ({ key: HEADER_PREFIX + name, value: String(field) })),
-    ]
-    // Needs no closing: every send is awaited, and an idle producer holds no timer.
-    this.producer ??= new BatchingProducer(
-      this.cluster,
-      producerSettings({ acks: 'all', maxBatchBytes: BATCH_BYTES_MAX }),
-      () => undefined,
+    const { records } = batch
+    const half = records.length >> 1
+    const middle = records[half]
+    if (middle === undefined || this.failures.areFatal || deferred.signal.aborted) throw error
+    if (half === 0) return this.failures.handle(middle, error, deferred.signal)
+    await this.handleBatch(
+      { ...batch, records: records.slice(0, half), nextOffset: middle.offset },
+      deferred,
     )
-    await this.producer.send({ topic: deadLetterTopic, key, value, headers })
-    this.cluster.ports.log.warn('wrote a record to the dead-letter topic', {
-      ...origin,
-      deadLetterTopic,
-      err,
-    })
+    await this.handleBatch({ ...batch, records: records.slice(half) }, deferred)
   }
 }
 
@@ -111,14 +97,6 @@ export class HandlerTasks {
 export function batchTask({ topic, partition, records }: ConsumerBatch, run: Task['run']): Task {
   const bytes = records.reduce((sum, record) => sum + bytesOf(record), 0)
   return { key: `${topic}:${partition}`, bytes, run }
-}
-
-function errorText(thrown: unknown): string {
-  try {
-    return String(thrown).slice(0, ERROR_CHARS_MAX)
-  } catch {
-    return 'the handler threw a value that cannot be converted to a string'
-  }
 }
 
 function bytesOf({ key, value, headers }: ConsumerRecord): number {

@@ -1,0 +1,100 @@
+// Builds the records that keep a failed record in a dead-letter topic, whatever its size limit.
+
+import { utf8 } from '../../base/bytes.ts'
+import { type RecordHeaderBytes, recordBytesMax } from '../../model/batch/encode.ts'
+import type { ConsumerRecord } from '../api.ts'
+
+const HEADER_PREFIX = 'eastguard.dead-letter.'
+const ERROR_CHARS_MAX = 1000
+/** A length prefix grows by at most this much with what it measures. */
+const LENGTH_BYTES = 4
+/** Room for the key of a part and for its `part` header. */
+const PART_OVERHEAD_BYTES = 400
+
+export interface DeadLetter {
+  readonly key: Uint8Array | null
+  readonly value: Uint8Array | null
+  readonly headers: readonly { readonly key: string; readonly value: Uint8Array | null }[]
+}
+
+/** What the dead-letter topic accepts. */
+export interface Destination {
+  readonly recordBytesMax: number
+  readonly needsKey: boolean
+}
+
+/** The record itself with as many added headers as fit, or else its parts. */
+export function deadLetters(
+  record: ConsumerRecord,
+  group: string,
+  error: unknown,
+  to: Destination,
+): DeadLetter[] {
+  const { topic, partition, offset, timestamp, value } = record
+  const name = `${topic}:${partition}:${offset}`
+  const added = { group, topic, partition, offset, timestamp, error: errorText(error) }
+  const key = record.key ?? (to.needsKey ? utf8(name) : null)
+  const headers = record.headers.filter((each) => !each.key.startsWith(HEADER_PREFIX))
+  const room = to.recordBytesMax - sizeOf({ key, value, headers })
+  if (room >= 0) return [{ key, value, headers: [...headers, ...headersWithin(added, room)] }]
+  const origin = headersWithin(added, to.recordBytesMax / 3)
+  const partBytes =
+    to.recordBytesMax - PART_OVERHEAD_BYTES - sizeOf({ key: null, value: null, headers: origin })
+  const json = utf8(jsonOf(record))
+  const count = Math.ceil(json.length / partBytes)
+  return Array.from({ length: count }, (_, i) => ({
+    // Distinct keys keep compaction from removing parts.
+    key: utf8(`${name}:${i + 1}`),
+    value: json.subarray(i * partBytes, (i + 1) * partBytes),
+    headers: [...origin, header('part', `${i + 1}/${count}`)],
+  }))
+}
+
+/** The headers that locate the record come first in line. The error is cut to what is left. */
+function headersWithin(
+  fields: Readonly<Record<string, string | number>>,
+  bytes: number,
+): DeadLetter['headers'] {
+  const kept = new Map<string, DeadLetter['headers'][number]>()
+  let left = bytes - LENGTH_BYTES
+  for (const name of ['offset', 'partition', 'topic', 'group', 'timestamp', 'error']) {
+    let text = String(fields[name])
+    const over = (): number => headerBytes(header(name, text)) - left
+    while (name === 'error' && text !== '' && over() > 0)
+      text = text.slice(0, -Math.ceil(over() / 3))
+    if (over() > 0) continue
+    kept.set(name, header(name, text))
+    left = -over()
+  }
+  return Object.keys(fields).flatMap((name) => kept.get(name) ?? [])
+}
+
+function header(name: string, text: string): DeadLetter['headers'][number] {
+  return { key: HEADER_PREFIX + name, value: utf8(text) }
+}
+
+function headerBytes(one: RecordHeaderBytes): number {
+  return recordBytesMax(null, null, [one]) - recordBytesMax(null, null)
+}
+
+function sizeOf({ key, value, headers }: DeadLetter): number {
+  return recordBytesMax(key, value, headers)
+}
+
+function jsonOf({ key, value, headers }: ConsumerRecord): string {
+  const base64 = (bytes: Uint8Array | null): string | null =>
+    bytes === null ? null : Buffer.from(bytes).toString('base64')
+  return JSON.stringify({
+    key: base64(key),
+    value: base64(value),
+    headers: headers.map((each) => ({ key: each.key, value: base64(each.value) })),
+  })
+}
+
+function errorText(thrown: unknown): string {
+  try {
+    return String(thrown).slice(0, ERROR_CHARS_MAX)
+  } catch {
+    return 'the handler threw a value that cannot be converted to a string'
+  }
+}

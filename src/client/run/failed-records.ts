@@ -1,0 +1,107 @@
+// Applies `deadLetterTopic` and `onFailure` to the records that `run` or a pipeline cannot process.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { BATCH_BYTES_MAX } from '../../model/limits.ts'
+import { isCompacted } from '../../model/policy.ts'
+import type { ConsumerRecord } from '../api.ts'
+import type { Cluster } from '../cluster.ts'
+import { BatchingProducer } from '../producer/producer.ts'
+import { BATCH_OVERHEAD_BYTES, producerSettings } from '../producer/settings.ts'
+import type { TopicRoute } from '../route.ts'
+import { withRunningTime } from '../suspension.ts'
+import { type Destination, deadLetters } from './dead-letter.ts'
+import type { FailureSettings } from './settings.ts'
+
+const ANYTHING: Destination = { recordBytesMax: Infinity, needsKey: false }
+
+export class FailedRecords {
+  private readonly cluster: Cluster
+  private readonly group: string
+  private readonly settings: FailureSettings
+  /** Needs no closing: every send is awaited, and an idle producer holds no timer. */
+  private producer: BatchingProducer | undefined
+  private topicVersion = -1
+
+  constructor(cluster: Cluster, group: string, settings: FailureSettings) {
+    this.cluster = cluster
+    this.group = group
+    this.settings = settings
+  }
+
+  /** Whether a failed record ends the run. */
+  get areFatal(): boolean {
+    return this.settings.deadLetterTopic === undefined && this.settings.onFailure === 'error'
+  }
+
+  /** Rejects if the dead-letter topic is missing, which would otherwise show at the first failure. */
+  async check(): Promise<void> {
+    const { deadLetterTopic } = this.settings
+    if (deadLetterTopic !== undefined) await this.routeOf(deadLetterTopic)
+  }
+
+  /** Resolves when the group may move past the record. */
+  async handle(record: ConsumerRecord, err: unknown, signal: AbortSignal): Promise<void> {
+    if (this.areFatal || signal.aborted) throw err
+    const { deadLetterTopic, onFailure } = this.settings
+    const { log } = this.cluster.ports
+    const { topic, partition, offset, timestamp } = record
+    const origin = { group: this.group, topic, partition, offset, timestamp, err }
+    if (deadLetterTopic !== undefined) {
+      await this.writeDeadLetter(deadLetterTopic, record, err)
+      log.warn('wrote a record to the dead-letter topic', { ...origin, deadLetterTopic })
+    } else if (typeof onFailure === 'function') await onFailure(record, err)
+    else log.warn('skipped a record that failed', origin)
+  }
+
+  private async writeDeadLetter(
+    topic: string,
+    record: ConsumerRecord,
+    err: unknown,
+  ): Promise<void> {
+    try {
+      await this.send(topic, record, err, ANYTHING)
+    } catch (error) {
+      if (!isRefusal(error)) throw error
+      const { policy, version } = (await this.routeOf(topic)).view
+      // A producer applies the limit that it saw first.
+      if (version !== this.topicVersion) this.producer = undefined
+      this.topicVersion = version
+      await this.send(topic, record, err, {
+        recordBytesMax: policy.maxMessageBytes - BATCH_OVERHEAD_BYTES,
+        needsKey: isCompacted(policy),
+      })
+    }
+  }
+
+  private async send(
+    topic: string,
+    record: ConsumerRecord,
+    err: unknown,
+    to: Destination,
+  ): Promise<void> {
+    this.producer ??= new BatchingProducer(
+      this.cluster,
+      producerSettings({ acks: 'all', maxBatchBytes: BATCH_BYTES_MAX }),
+      () => undefined,
+    )
+    const letters = deadLetters(record, this.group, err, to)
+    await this.producer.sendBatch(letters.map((letter) => ({ topic, ...letter })))
+  }
+
+  private routeOf(topic: string): Promise<TopicRoute> {
+    const { cluster } = this
+    return withRunningTime(
+      cluster.ports.clock,
+      cluster.settings.requestTimeoutMs,
+      undefined,
+      (deadline) => cluster.freshRoute(topic, deadline),
+    )
+  }
+}
+
+const REFUSALS = new Set(['RECORD_TOO_LARGE', 'BATCH_TOO_LARGE', 'KEY_REQUIRED'])
+
+/** Whether a topic refused a write because of the records in it. */
+export function isRefusal(error: unknown): error is EastGuardError {
+  return error instanceof EastGuardError && REFUSALS.has(error.code)
+}
