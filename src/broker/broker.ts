@@ -246,6 +246,7 @@ export class Broker {
     this.unlisten()
     this.monitor.stop()
     this.kafkaGroups.stop()
+    this.groups.stop()
     this.systemMaintenance.stop()
     // The tasks awaited below may be waiting for a segment to be sealed.
     this.parts.store.stopWaitingForSpace()

@@ -64,7 +64,7 @@ export interface GroupMember extends LastHeartbeat {
   readonly profile: MemberProfile
   topics: readonly SubscribedTopic[]
   heartbeatOffset: number
-  /** The log time of the latest heartbeat. Never used for eviction. */
+  /** The leader's wall time at the latest heartbeat. Never used for eviction. */
   heartbeatTimeMs: number
   /** A newer consumer has its instance id. It keeps its partitions until it leaves or is evicted. */
   replaced: boolean

@@ -6,6 +6,7 @@ import { EastGuardClient } from '../../src/client/client.ts'
 import type { GroupConsumer, GroupConsumerOptions } from '../../src/client/group/api.ts'
 import { pause } from '../../src/client/timing.ts'
 import { startServer } from '../../src/server/server.ts'
+import { type MachineClock, trueClock } from '../../src/sim/ports/own-clock.ts'
 import type { SimProcess } from '../../src/sim/process.ts'
 import { brokerSettings } from '../../src/sim/storage/machine.ts'
 import { simWorld, type World } from '../../src/sim/world.ts'
@@ -26,7 +27,22 @@ export interface App {
 export class GroupRig {
   readonly world: World = simWorld(1)
   readonly client: Client = this.connect(this.world.process('client'))
+  readonly brokerClock: MachineClock = trueClock()
+  private readonly disk = this.world.disk()
   private apps = 0
+  broker: SimProcess | undefined
+
+  /** Kills the broker if it is running. */
+  async startBroker(): Promise<void> {
+    this.broker?.kill()
+    this.broker = this.world.process('broker', this.disk, undefined, this.brokerClock)
+    await startServer({
+      ports: { ...this.broker.ports, disk: this.broker.disk },
+      settings: brokerSettings('broker', SIZES),
+      version: '0.0.0',
+      hooks: { onFatal: (error) => assert.fail(error) },
+    })
+  }
 
   connect({ ports }: SimProcess): Client {
     return new EastGuardClient({ seeds: ['broker'] }, ports)
@@ -117,13 +133,7 @@ export function withGroups(
   const { world } = rig
   world.clock.after(deadlineMs, () => assert.fail('the test passed its virtual deadline'))
   return driven(world.clock, async () => {
-    const { ports, disk } = world.process('broker', world.disk())
-    await startServer({
-      ports: { ...ports, disk },
-      settings: brokerSettings('broker', SIZES),
-      version: '0.0.0',
-      hooks: { onFatal: (error) => assert.fail(error) },
-    })
+    await rig.startBroker()
     await body(rig)
   })
 }

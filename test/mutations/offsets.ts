@@ -6,6 +6,7 @@ const RULES = 'src/core/offsets/rules.js'
 const COORDINATOR = 'src/broker/offsets/offset-coordinator.js'
 const GROUP_START = 'src/client/group/group-start.js'
 const START_TESTS = 'test/groups/start.test.js'
+const TAKEOVER_TESTS = 'test/groups/takeover.test.js'
 const STORE_TESTS = 'test/core/offsets/offset-store.test.js'
 
 export const OFFSETS_MUTATIONS: readonly JudgedMutation[] = [
@@ -37,6 +38,20 @@ export const OFFSETS_MUTATIONS: readonly JudgedMutation[] = [
     find: 'function positionKey({ topicId, partition }) {',
     replace: 'function positionKey({ partition }, topicId) {',
     judge: { file: STORE_TESTS, test: 'another topic id' },
+  },
+  {
+    name: 'take over from a live member',
+    file: 'src/core/group/heartbeat-ages.js',
+    find: 'return this.hasLapsed(member, nowMs);',
+    replace: 'return true;',
+    judge: { file: TAKEOVER_TESTS, test: 'by 60000 ms' },
+  },
+  {
+    name: 'count a stall of the broker against its members',
+    file: 'src/core/group/heartbeat-ages.js',
+    find: 'nowMs - this.leadingAtMs > 1.5 * LEADING_CHECK_MS',
+    replace: 'this.leadingAtMs < 0',
+    judge: { file: TAKEOVER_TESTS, test: 'after a stall' },
   },
   {
     name: "start added partitions at 'latest'",

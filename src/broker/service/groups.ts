@@ -1,9 +1,14 @@
-// Appends group messages to the assignments topic and serves each group its own changes.
+// Appends group messages to the assignments topic and serves each group its own changes. When a
+// member finds peers that timed out before it joined, this evicts them in its name.
 
 import { utf8 } from '../../base/bytes.ts'
 import { ByteWriter } from '../../base/cursor.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import type { GroupState } from '../../core/group/group-state.ts'
 import { GROUPS_SECTION, type GroupTable } from '../../core/group/group-table.ts'
+import { HeartbeatAges, LEADING_CHECK_MS, RECONNECT_MS } from '../../core/group/heartbeat-ages.ts'
 import {
+  type GroupMessage,
   type GroupUpdate,
   type PublishRequest,
   type PublishResult,
@@ -13,17 +18,20 @@ import {
 import { writeGroupMessage } from '../../model/group-membership-codec.ts'
 import { checkGroupName } from '../../model/group-name.ts'
 import type { GroupMember } from '../../model/offsets.ts'
+import { SYSTEM_PARTITIONS } from '../../model/state-section.ts'
 import { ASSIGNMENTS_TOPIC, groupPartition } from '../../model/system-topics.ts'
+import type { Timer } from '../../ports/clock.ts'
 import type { GroupsApi } from '../api/groups.ts'
+import { msUntilAlignedTick } from '../common/aligned-tick.ts'
 import type { BrokerPorts } from '../common/options.ts'
 import { timeoutCounter } from '../common/timeouts.ts'
 import type { SystemTopics } from '../system/system-topics.ts'
 
 /** Idle watches end at multiples of this, so that one wake-up answers many. */
 const EXPIRY_STEP_MS = 100
-/** How long members have to reconnect after a roll or fail-over before they count as timed out. */
-const RECONNECT_MS = 5000
-/** The longest outage that is excused in this way. */
+/** A heartbeat that takes this long counts as an outage of the log. */
+const SLOW_HEARTBEAT_MS = 1000
+/** The longest outage before a roll or fail-over after which members still count as live. */
 const OUTAGE_MS_MAX = 60_000
 
 type View<T> = (table: GroupTable, nextOffset: number) => T
@@ -37,10 +45,18 @@ export class GroupService {
   private readonly ports: BrokerPorts
   /** Bounded by the listeners' limits on requests in flight. */
   private readonly watchers = new Map<string, Set<View<void>>>()
+  /** By partition. */
+  private readonly ages = Array.from({ length: SYSTEM_PARTITIONS }, () => new HeartbeatAges())
+  private timer: Timer
 
   constructor(topics: SystemTopics, ports: BrokerPorts) {
     this.topics = topics
     this.ports = ports
+    this.timer = this.scheduleCheck()
+  }
+
+  stop(): void {
+    this.timer.cancel()
   }
 
   /** The members whose session has not timed out. Rejects with NOT_LEADER on other brokers. */
@@ -61,7 +77,9 @@ export class GroupService {
         const excused = heartbeatMs < openedAtMs && nowMs - openedAtMs < RECONNECT_MS
         return nowMs - heartbeatMs < timeoutMs + (excused ? OUTAGE_MS_MAX : 0)
       }
+      const [ages, monotonicMs] = [this.agesOf(group), this.ports.clock.monotonic()]
       return [...state.members.values()]
+        .filter((member) => !ages.hasTimedOut(member, monotonicMs))
         .filter(({ heartbeatTimeMs, profile }) => isLive(heartbeatTimeMs, profile.sessionTimeoutMs))
         .sort((a, b) => a.memberId - b.memberId)
         .map(({ memberId, profile, topics }) => ({
@@ -82,27 +100,61 @@ export class GroupService {
     message,
   }: PublishRequest): Promise<PublishResult> {
     checkGroupName(group)
-    const w = new ByteWriter()
-    writeGroupMessage(w, message)
-    const offset = await this.topics.append(
-      ASSIGNMENTS_TOPIC,
-      groupPartition(group),
-      utf8(group),
-      w.finish(),
-    )
+    const offset = await this.append(group, message)
     return this.read(group, (table, nextOffset) => {
       const state = table.get(group)
       if (state === undefined || state.version === offset)
         for (const notify of this.watchers.get(group) ?? []) notify(table, nextOffset)
       if (message.kind === 'evict')
         this.reportEviction(group, offset, table.updateSince(group, offset - 1, nextOffset))
+      const memberId = state?.senderOf(message)?.memberId ?? -1
+      if (state !== undefined && (message.kind === 'join' || message.kind === 'heartbeat'))
+        this.evictPredecessors(group, state, memberId)
       return {
         offset,
-        memberId: state?.senderOf(message)?.memberId ?? -1,
+        memberId,
         update: table.updateSince(group, version, nextOffset),
         silent: state?.silentSince(previousHeartbeat) ?? [],
       }
     })
+  }
+
+  private async append(group: string, message: GroupMessage): Promise<number> {
+    const { clock } = this.ports
+    const ages = this.agesOf(group)
+    const startMs = clock.monotonic()
+    const w = new ByteWriter()
+    writeGroupMessage(w, message)
+    try {
+      const timeMs =
+        message.kind === 'join'
+          ? await this.read(group, (table) =>
+              table.joinTime(clock.wall(), (member) => ages.hasLapsed(member, startMs)),
+            )
+          : clock.wall()
+      const partition = groupPartition(group)
+      return await this.topics.append(ASSIGNMENTS_TOPIC, partition, utf8(group), w.finish(), timeMs)
+    } catch (error) {
+      if (error instanceof EastGuardError && error.retriable) ages.onOutage(clock.monotonic())
+      throw error
+    } finally {
+      if (message.kind === 'heartbeat' && clock.monotonic() - startMs > SLOW_HEARTBEAT_MS)
+        ages.onOutage(clock.monotonic())
+    }
+  }
+
+  /**
+   * A member can measure a peer's silence only from its own join, so one that lives for less than
+   * a session timeout would never get a crashed peer's partitions.
+   */
+  private evictPredecessors(group: string, state: GroupState, memberId: number): void {
+    const [ages, nowMs] = [this.agesOf(group), this.ports.clock.monotonic()]
+    const targets = state.silentSince(memberId, (member) => ages.hasTimedOut(member, nowMs))
+    if (targets.length === 0) return
+    const message = { kind: 'evict', memberId, targets } as const
+    this.publish({ group, version: state.version, previousHeartbeat: -1, message }).catch(
+      (err: unknown) => this.ports.log.debug('could not evict members; retrying', { group, err }),
+    )
   }
 
   /** Several members may evict the same peer; only the message that took effect is reported. */
@@ -143,6 +195,27 @@ export class GroupService {
   }
 
   private read<T>(group: string, view: View<T>): Promise<T> {
-    return this.topics.read(ASSIGNMENTS_TOPIC, groupPartition(group), GROUPS_SECTION, view)
+    const partition = groupPartition(group)
+    return this.topics.read(ASSIGNMENTS_TOPIC, partition, GROUPS_SECTION, (table, nextOffset) => {
+      this.ages[partition]?.observe(nextOffset, this.ports.clock.monotonic())
+      return view(table, nextOffset)
+    })
+  }
+
+  private agesOf(group: string): HeartbeatAges {
+    return this.ages[groupPartition(group)] as HeartbeatAges
+  }
+
+  /** Dates the heartbeats from before a restart or fail-over, even if no request arrives. */
+  private scheduleCheck(): Timer {
+    const { clock } = this.ports
+    return clock.after(msUntilAlignedTick(clock, LEADING_CHECK_MS), () => {
+      for (const [partition, ages] of this.ages.entries()) {
+        if (!this.topics.leads(ASSIGNMENTS_TOPIC, partition)) continue
+        ages.onLeading(clock.monotonic())
+        ages.observe(this.topics.firstOpenOffset(ASSIGNMENTS_TOPIC, partition), clock.monotonic())
+      }
+      this.timer = this.scheduleCheck()
+    })
   }
 }

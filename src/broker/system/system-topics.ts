@@ -81,6 +81,13 @@ export class SystemTopics {
     return (range && openOf(range))?.openedAtMs ?? 0
   }
 
+  /** The first offset of the partition's open segment, according to local metadata. */
+  firstOpenOffset(name: string, partition: number): number {
+    const topic = this.known(name)
+    const range = topic && activeRange(topic, partition)
+    return (range && openOf(range)?.firstOffsets[partition - range.firstPartition]) ?? 0
+  }
+
   leads(name: string, partition: number): boolean {
     const topic = this.known(name)
     return (
@@ -97,10 +104,11 @@ export class SystemTopics {
     partition: number,
     key: Uint8Array,
     value: Uint8Array,
+    timeMs: number = this.context.clock.wall(),
   ): Promise<number> {
     const leader = this.localLeader(await this.ensure(name), partition)
     const builder = new BatchBuilder(BATCH_HEADER_BYTES + recordBytesMax(key, value))
-    builder.append(key, value, [], this.context.clock.wall())
+    builder.append(key, value, [], timeMs)
     const batch = builder.finish()
     const hash = xxh32(key)
     return new Promise((resolve, reject) => {

@@ -101,11 +101,12 @@ export class GroupState {
   }
 
   /** The members whose latest heartbeat precedes `offset`. */
-  silentSince(offset: number): LastHeartbeat[] {
+  silentSince(offset: number, only?: (member: GroupMember) => boolean): LastHeartbeat[] {
     const silent: LastHeartbeat[] = []
-    for (const { memberId, heartbeatOffset } of this.members.values()) {
+    for (const member of this.members.values()) {
+      const { memberId, heartbeatOffset } = member
       if (heartbeatOffset >= offset) break
-      silent.push({ memberId, heartbeatOffset })
+      if (only?.(member) !== false) silent.push({ memberId, heartbeatOffset })
     }
     return silent
   }

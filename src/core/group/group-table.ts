@@ -11,6 +11,7 @@ import { RecordReader } from '../../model/batch/decode.ts'
 import type { Entry } from '../../model/entry.ts'
 import type {
   GroupChange,
+  GroupMember,
   GroupMessage,
   GroupUpdate,
   MemberProfile,
@@ -62,6 +63,19 @@ export class GroupTable implements StateSection {
     if (version >= group.state.version) return { changes: [] }
     if (version < group.recentFrom) return group.state.snapshot()
     return { changes: group.recent.filter(({ offset }) => offset > version) }
+  }
+
+  /**
+   * The latest time up to `wallMs` with which a join drops no group that may still deliver. After a
+   * clock jump, such a group would look abandoned, and its partitions would get second owners.
+   */
+  joinTime(wallMs: number, hasLapsed: (member: GroupMember) => boolean): number {
+    let latestMs = wallMs
+    for (const { timeMs, state } of this.groups.values()) {
+      if (latestMs - timeMs < ABANDONED_MS || [...state.members.values()].every(hasLapsed)) continue
+      latestMs = timeMs + ABANDONED_MS - 1
+    }
+    return latestMs
   }
 
   apply(entry: Entry): EastGuardError | undefined {

@@ -56,6 +56,6 @@ export class Liveness {
   }
 }
 
-function timeoutOf({ sessionTimeoutMs }: MemberProfile, takeover: boolean): number {
+export function timeoutOf({ sessionTimeoutMs }: MemberProfile, takeover: boolean): number {
   return takeover ? Math.min(sessionTimeoutMs, TAKEOVER_MS) : sessionTimeoutMs
 }

@@ -1,0 +1,79 @@
+// How long ago the heartbeats in one partition of the assignments topic were appended, as a lower
+// bound on its leader's monotonic clock. The records' own timestamps come from wall clocks, which
+// can jump, and so cannot show that a lease has ended.
+
+import { type GroupMember, SESSION_TIMEOUT_MS_MAX } from '../../model/group-membership.ts'
+import { timeoutOf } from './liveness.ts'
+
+/** Ages are understated by at most this much. */
+const RESOLUTION_MS = 250
+/** How often `onLeading` is due. */
+export const LEADING_CHECK_MS = 1000
+/** How long members have to reconnect after an outage before they count as timed out. */
+export const RECONNECT_MS = 5000
+
+/** The records before `nextOffset` were in the log at `atMs`. */
+interface Checkpoint {
+  readonly openedMs: number
+  atMs: number
+  nextOffset: number
+}
+
+export class HeartbeatAges {
+  /** Oldest first. */
+  private readonly checkpoints: Checkpoint[] = []
+  private availableSinceMs = Infinity
+  private leadingAtMs = -Infinity
+
+  /** The records before `nextOffset` are committed. */
+  observe(nextOffset: number, nowMs: number): void {
+    const { checkpoints } = this
+    const last = checkpoints.at(-1)
+    if (last !== undefined && nextOffset <= last.nextOffset) return
+    if (last !== undefined && nowMs - last.openedMs < RESOLUTION_MS) {
+      last.atMs = nowMs
+      last.nextOffset = nextOffset
+      return
+    }
+    checkpoints.push({ openedMs: nowMs, atMs: nowMs, nextOffset })
+    while (nowMs - (checkpoints[1]?.atMs ?? nowMs) > SESSION_TIMEOUT_MS_MAX) checkpoints.shift()
+  }
+
+  /** This broker leads the partition. A missed call means that it did not, or did not run. */
+  onLeading(nowMs: number): void {
+    if (this.missedCheck(nowMs)) this.onOutage(nowMs)
+    this.leadingAtMs = nowMs
+  }
+
+  /** Members may have been unable to send heartbeats until now. */
+  onOutage(nowMs: number): void {
+    this.availableSinceMs = nowMs
+  }
+
+  /** Whether the member has certainly stopped delivering. */
+  hasLapsed({ heartbeatOffset, profile, replaced }: GroupMember, nowMs: number): boolean {
+    return nowMs - this.appendedBy(heartbeatOffset) >= timeoutOf(profile, replaced)
+  }
+
+  /** Like `hasLapsed`, but only time in which the log took heartbeats counts. */
+  hasTimedOut(member: GroupMember, nowMs: number): boolean {
+    const neededMs = Math.max(RECONNECT_MS, timeoutOf(member.profile, member.replaced))
+    if (this.missedCheck(nowMs) || nowMs - this.availableSinceMs < neededMs) return false
+    return this.hasLapsed(member, nowMs)
+  }
+
+  private missedCheck(nowMs: number): boolean {
+    return nowMs - this.leadingAtMs > 1.5 * LEADING_CHECK_MS
+  }
+
+  /** The time of the first checkpoint that includes the offset. */
+  private appendedBy(offset: number): number {
+    let [low, high] = [0, this.checkpoints.length]
+    while (low < high) {
+      const middle = (low + high) >> 1
+      if ((this.checkpoints[middle] as Checkpoint).nextOffset > offset) high = middle
+      else low = middle + 1
+    }
+    return this.checkpoints[low]?.atMs ?? Infinity
+  }
+}
