@@ -367,7 +367,7 @@ export class RangeLeader implements RangeRole {
   }
 
   enqueue(held: QueuedProduce): void {
-    const fault = this.copy.fault ?? this.rollRejection()
+    const fault = this.copy.writeFault ?? this.rollRejection()
     if (fault !== undefined) {
       held.sink.refused(held.slot, fault.code, fault.message, fault.redirect)
       return

@@ -107,6 +107,13 @@ export class RangeReplica implements SegmentListener {
     return { topic: this.topic.name, range: this.range.range, segment: this.open.segment }
   }
 
+  /** The error that writes get. Damage is final only if no other replica can take over. */
+  get writeFault(): Fault | undefined {
+    const { fault, open } = this
+    if (fault?.code !== 'DAMAGED' || open.replicas.length === 1) return fault
+    return { code: 'NOT_LEADER', message: `${fault.message}; waiting for an intact replica` }
+  }
+
   /** Number of entries in the local copy of the open segment. */
   get end(): number {
     return this.log?.end ?? this.context.store.find(this.key)?.end ?? 0
@@ -277,9 +284,10 @@ export class RangeReplica implements SegmentListener {
     this.status = status
     this.fault = fault
     this.context.replicaIndex.update(this, false)
-    const { code, message, redirect } = fault
+    const refusal = this.writeFault ?? fault
+    const { code, message, redirect } = refusal
     this.pending.clear((sink, slot) => sink.refused(slot, code, message, redirect))
-    this.role.onEnded(fault)
+    this.role.onEnded(refusal)
     this.context.watched.delete(this)
     this.watchers.wakeAll()
   }

@@ -1,0 +1,54 @@
+// Writes to a leader that restarts with a cut write-ahead log, on whole brokers in virtual time.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { CompactionCluster, TOPIC } from '../../../src/sim/compaction/cluster.ts'
+import type { Machine } from '../../../src/sim/machine.ts'
+import { watched } from '../../sim/run.ts'
+
+const CRASH = { keepUnsynced: false } as const
+
+/** The other replicas return several seconds after the leader. */
+async function afterDamage(
+  replicationFactor: number,
+  body: (cluster: CompactionCluster, send: (value: string) => Promise<unknown>) => Promise<void>,
+): Promise<void> {
+  const { violations } = await watched((loop) => {
+    const cluster = new CompactionCluster(1, loop, 65_536)
+    const producer = cluster.client.producer()
+    const send = (value: string): Promise<unknown> => producer.send({ topic: TOPIC, value })
+    return cluster.run({ partitions: 1, cleanupPolicy: 'delete', replicationFactor }, async () => {
+      await send('before')
+      await cluster.pause(2000)
+      const replicas = cluster.topic?.ranges[0]?.segments.at(-1)?.replicas ?? []
+      for (const [index, node] of replicas.entries()) {
+        const machine = cluster.machines.find(({ nodeId }) => nodeId === node) as Machine
+        machine.kill(CRASH, index === 0 ? 100 : 8000, 'crashes')
+        if (index > 0) continue
+        const { disk } = machine
+        for (const path of disk.paths().filter((one) => one.startsWith('wal/')))
+          disk.replace(path, disk.bytesOf(path).slice(0, 4096))
+      }
+      await body(cluster, send)
+    })
+  })
+  assert.deepEqual(violations, [])
+}
+
+test('sends and offset lookups are retried until an intact replica returns', () =>
+  afterDamage(2, async (cluster, send) => {
+    const pending: Promise<unknown>[] = []
+    const values = ['1', '2', '3', '4', '5', '6']
+    for (const value of values) {
+      pending.push(send(value), cluster.client.admin().listOffsets(TOPIC, 'latest'))
+      await Promise.race([cluster.pause(1000), Promise.all(pending).then(() => cluster.pause(1000))])
+    }
+    await Promise.all(pending)
+    assert.deepEqual(
+      (await cluster.scan()).map(({ value }) => value),
+      ['before', ...values],
+    )
+  }))
+
+test('a send fails with DAMAGED if there is no other replica', () =>
+  afterDamage(1, (_, send) => assert.rejects(send('after'), { code: 'DAMAGED' })))
