@@ -180,7 +180,10 @@ export interface ConsumerOptions {
   readonly partitions?: readonly number[]
   /** Default 'earliest'. */
   readonly from?: ConsumeFrom
-  /** Stop at the end offsets as of the consumer's start. Default false: wait for new records. */
+  /**
+   * Stop at the end offsets as of the consumer's start, or at later ones if compaction replaces
+   * unread records meanwhile. Default false: wait for new records.
+   */
   readonly stopAtEnd?: boolean
   readonly keySpan?: KeySpan
   /** Prefetch limit. Batches are not split, so one batch may exceed it. Default 8 MiB. */

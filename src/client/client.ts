@@ -32,6 +32,7 @@ import { ExactlyOncePipeline } from './pipeline/pipeline.ts'
 import type { ClientPorts } from './ports.ts'
 import { BatchingProducer } from './producer/producer.ts'
 import { producerSettings } from './producer/settings.ts'
+import { ReadToEnd } from './read-to-end.ts'
 import { deserializing } from './record-conversion.ts'
 import { RunningConsumer } from './run/running-consumer.ts'
 import type { Deserializers, Serializers } from './serialization.ts'
@@ -112,7 +113,7 @@ export class EastGuardClient implements Client {
     const isGroup = 'group' in settings
     const consumer = isGroup
       ? new RunningConsumer(this.cluster, settings, onClosed)
-      : new LogConsumer(this.cluster, settings, onClosed)
+      : new (settings.stopAtEnd ? ReadToEnd : LogConsumer)(this.cluster, settings, onClosed)
     Object.assign(consumer, deserializing(consumer, isGroup ? settings.reading : settings))
     this.open.add(consumer)
     return consumer

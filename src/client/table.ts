@@ -4,12 +4,18 @@ import { Buffer } from 'node:buffer'
 import { types } from 'node:util'
 import { EastGuardError } from '../base/errors.ts'
 import type { TopicId } from '../model/ids.ts'
+import { compactionPolicy } from '../model/policy.ts'
+import type { Consumer } from './api.ts'
 import { invalidArgument, optionalObject } from './arguments.ts'
 import type { Cluster } from './cluster.ts'
 import { LogConsumer } from './consumer/consumer.ts'
 import { type ConsumerSettings, consumerSettings } from './consumer/settings.ts'
 import { checkNames } from './names.ts'
+import { ReadToEnd, wasTooSlow } from './read-to-end.ts'
 import type { Table, TableOptions } from './table-api.ts'
+import { deadlineIn } from './timing.ts'
+
+const LOAD_ATTEMPTS = 3
 
 export class TopicTable implements Table {
   readonly ready: Promise<void>
@@ -19,9 +25,12 @@ export class TopicTable implements Table {
   private readonly onClosed: () => void
   /** Keyed by the key's bytes as Latin-1. */
   private readonly values = new Map<string, Uint8Array>()
+  /** By partition, the next offset to apply. */
   private readonly offsets: Record<number, number> = {}
   private topicId: TopicId | undefined
-  private consumer: LogConsumer | undefined
+  private consumer: Consumer | undefined
+  /** When the last complete read of the topic began. */
+  private loadedAtMs = 0
   private failure: { readonly error: unknown } | undefined
 
   constructor(cluster: Cluster, topic: string, options: TableOptions, onClosed: () => void) {
@@ -36,7 +45,7 @@ export class TopicTable implements Table {
     this.onChange = onChange
     this.onClosed = onClosed
     this.ready = this.load()
-    this.ready.then(() => this.read(false)).catch((error: unknown) => this.stop(error))
+    this.ready.then(() => this.follow()).catch((error: unknown) => this.stop(error))
   }
 
   get size(): number {
@@ -78,34 +87,69 @@ export class TopicTable implements Table {
     return this.values
   }
 
-  /**
-   * A gap may be a record that was overwritten after the read fixed its end offsets, so its key may
-   * be missing. The table is complete once a read has seen no gap.
-   */
   private async load(): Promise<void> {
-    while ((await this.read(true)) > 0);
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await this.scan()
+      } catch (error) {
+        if (attempt === LOAD_ATTEMPTS || !wasTooSlow(error)) throw error
+      }
+    }
   }
 
-  /** Returns the number of offsets that had no record. */
-  private async read(stopAtEnd: boolean): Promise<number> {
-    this.current()
-    const { cluster, topicId, offsets } = this
-    const settings = { ...this.settings, ...(topicId && { topicId }), from: { offsets }, stopAtEnd }
-    const consumer = new LogConsumer(cluster, settings, () => {})
+  /** Reads the whole topic, applies the new records and removes the keys that are gone. */
+  private async scan(): Promise<void> {
+    const { cluster, offsets } = this
+    const gone = new Set(this.current().keys())
+    this.loadedAtMs = cluster.ports.clock.monotonic()
+    const consumer = new ReadToEnd(cluster, { ...this.pinned(), stopAtEnd: true }, () => {})
     this.consumer = consumer
-    let gaps = 0
-    for await (const { records } of consumer.batches()) {
-      gaps -= records.length
-      for (const { key, value } of records) if (key !== null) this.apply(key, value)
+    for await (const { partition, records, nextOffset } of consumer.batches()) {
+      const applied = offsets[partition] ?? 0
+      for (const { key, value, offset } of records) {
+        if (key === null) continue
+        if (gone.size > 0) gone.delete(Buffer.from(key).toString('latin1'))
+        if (offset >= applied) this.apply(key, value)
+      }
+      offsets[partition] = Math.max(applied, nextOffset)
     }
     this.current()
-    this.topicId ??= cluster.routeIfKnown(settings.topic)?.view.topicId
-    for (const partition of consumer.partitions()) {
-      const position = consumer.position(partition) ?? 0
-      gaps += position - (offsets[partition] ?? 0)
-      offsets[partition] = position
+    for (const key of gone) this.apply(Buffer.from(key, 'latin1'), null)
+    for (const partition of consumer.partitions())
+      offsets[partition] = consumer.position(partition) ?? 0
+  }
+
+  private async follow(): Promise<void> {
+    const { cluster, offsets } = this
+    for (;;) {
+      this.current()
+      const consumer = new LogConsumer(cluster, { ...this.pinned(), from: { offsets } }, () => {})
+      this.consumer = consumer
+      for await (const { partition, records, nextOffset } of consumer.batches()) {
+        const hasGap = nextOffset - (offsets[partition] ?? 0) > records.length
+        if (hasGap && (await this.mayHaveMissedTombstone())) break
+        for (const { key, value } of records) if (key !== null) this.apply(key, value)
+        offsets[partition] = nextOffset
+      }
+      await this.load()
     }
-    return gaps
+  }
+
+  /** Whether a tombstone that was written since the last load can have expired. */
+  private async mayHaveMissedTombstone(): Promise<boolean> {
+    const { cluster } = this
+    const { clock } = cluster.ports
+    const deadline = deadlineIn(clock, cluster.settings.requestTimeoutMs)
+    const { policy } = (await cluster.route(this.settings.topic, deadline)).view
+    return clock.monotonic() - this.loadedAtMs >= compactionPolicy(policy).deleteRetentionMs
+  }
+
+  /** The settings for a further read, which must not go to a recreated topic. */
+  private pinned(): ConsumerSettings {
+    const { settings, cluster } = this
+    if (this.consumer !== undefined)
+      this.topicId ??= cluster.routeIfKnown(settings.topic)?.view.topicId
+    return this.topicId === undefined ? settings : { ...settings, topicId: this.topicId }
   }
 
   private apply(key: Uint8Array, value: Uint8Array | null): void {

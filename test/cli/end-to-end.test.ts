@@ -185,17 +185,21 @@ test('compact leaves the keys that no tombstone has deleted', async () => {
   await eg([
     'create-topic',
     'kv',
+    '--partitions',
+    '1',
     '--config',
     'cleanup.policy=compact',
     '--config',
     'delete_retention_ms=0',
   ])
   const file = join(dir, 'keys.txt')
-  await writeFile(file, 'a\t1\nb\t2\nc\t3\na\t4\n')
+  await writeFile(file, 'a\t1\nb\t2\nc\t3\n')
   await eg(['produce', 'kv', '--key-field', '1', '--file', file])
   await writeFile(file, 'b\r\n')
   await eg(['produce', 'kv', '--tombstone', '--file', file])
   await eg(['publish', 'kv', 'c', '--tombstone'])
+  // A tombstone would stay as the last record.
+  await eg(['publish', 'kv', 'a', 'a\t4'])
   assert.match((await eg(['compact', 'kv'])).out.toString(), /compacted topic kv/)
   const { out } = await eg(['consume', 'kv', '--json'])
   assert.match(out.toString(), /^[^\n]*"a\\t4"[^\n]*\n$/)

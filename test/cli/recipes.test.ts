@@ -10,8 +10,9 @@ import { after, test } from 'node:test'
 import { promisify } from 'node:util'
 import { compileFormat } from '../../src/cli/commands/record-format.ts'
 import { withProfile } from '../../src/cli/profiles.ts'
-import { EastGuard } from '../../src/index.ts'
+import { type ConsumerOptions, EastGuard } from '../../src/index.ts'
 import { startBroker } from '../../src/testing.ts'
+import { pause } from '../support/time.ts'
 import { Rig } from './rig.ts'
 
 const broker = await startBroker()
@@ -160,4 +161,34 @@ test('the bash script completes commands, options and choices', async () => {
   assert.equal(complete('consume produce --unt'), '--until')
   assert.equal(complete('perf produce t --codec z'), 'zstd')
   assert.equal(complete("consume t -p ''"), complete("consume t --partition ''"))
+})
+
+test('a consume that compaction overtakes has every key, or fails with --until', async () => {
+  await cli('create-topic overtaken -p 1 --config cleanup_policy=compact')
+  const overwrite = (): Promise<string> => cli('produce overtaken -K:', 'a:1\nb:2\n')
+  const slow = new Rig()
+  slow.connect = () => {
+    const client = new EastGuard({ seeds: [broker.address] })
+    const open = client.consumer.bind(client)
+    return Object.assign(client, {
+      consumer(options: ConsumerOptions) {
+        const consumer = open(options)
+        consumer.pause()
+        void (async () => {
+          while (consumer.partitions().length === 0) await pause(10)
+          await overwrite()
+          await cli('compact overtaken')
+          consumer.resume()
+        })()
+        return consumer
+      },
+    })
+  }
+  await overwrite()
+  const whole = await slow.run('consume overtaken -f %o%k'.split(' '))
+  assert.deepEqual([whole.code, whole.out], [0, '2a3b'])
+  const bounded = await slow.run('consume overtaken --until now'.split(' '))
+  assert.notEqual(bounded.code, 0)
+  assert.match(bounded.err, /compacted during the read/)
+  assert.equal(await cli('consume overtaken --until now -f %o%k'), '4a5b')
 })

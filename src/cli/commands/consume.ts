@@ -71,8 +71,9 @@ export function addConsumeCommand(program: Command, context: () => CommandContex
     .addHelpText(
       'after',
       `
-Without a count or --follow, consume stops at the end offsets as of its start. It fails if
---timeout-ms expires before the count is reached, or if a partition cannot be read to its end.
+Without a count or --follow, consume stops at the end offsets as of its start, or at later
+ones if compaction replaces unread records meanwhile. It fails if --timeout-ms
+expires before the count is reached, or if a partition cannot be read to its end.
 With --group, [from] applies only to partitions without a committed offset.
 At the interactive prompt a count does not wait, unless latest, --follow or --timeout-ms is given.`,
     )
@@ -100,11 +101,11 @@ async function consume(
   const write = recordWriter(out, options)
   // Fail fast on an unreachable cluster or unknown topic; the consumer would keep retrying.
   const { timeoutMs = Infinity } = options
-  await client.admin().describeTopic(topic, {
+  const view = await client.admin().describeTopic(topic, {
     ...call,
     timeoutMs: Math.min(call.timeoutMs ?? Infinity, timeoutMs),
   })
-  const window = await resolveWindow(context, topic, options)
+  const window = await resolveWindow(context, view, start, options)
   const countWaits = !context.atPrompt || start === 'latest' || options.timeoutMs !== undefined
   const endless =
     options.follow === true || (count !== undefined && countWaits && options.until === undefined)
@@ -140,7 +141,9 @@ async function consume(
     notice.cancel()
     progress?.stop()
   }
-  if (count === undefined || left === 0) return
+  if (left === 0) return
+  await window.verify?.()
+  if (count === undefined) return
   if (endless) {
     throw new EastGuardError(
       'TIMEOUT',

@@ -40,8 +40,11 @@ test('sends and offset lookups are retried until an intact replica returns', () 
     const pending: Promise<unknown>[] = []
     const values = ['1', '2', '3', '4', '5', '6']
     for (const value of values) {
-      pending.push(send(value), cluster.client.admin().listOffsets(TOPIC, 'latest'))
-      await Promise.race([cluster.pause(1000), Promise.all(pending).then(() => cluster.pause(1000))])
+      pending.push(
+        send(value),
+        cluster.client.admin().listOffsets(TOPIC, 'latest', { timeoutMs: 60_000 }),
+      )
+      await Promise.race([cluster.pause(1000), Promise.all(pending)])
     }
     await Promise.all(pending)
     assert.deepEqual(
