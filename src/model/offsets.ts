@@ -8,8 +8,8 @@ export type GroupKind = (typeof GROUP_KINDS)[number]
 
 export const NO_OFFSET = -1
 /**
- * The metadata of NO_OFFSET in the partitions that a topic's first reset left out. It tells them
- * from partitions that were added later.
+ * The metadata of NO_OFFSET in the partitions that a topic's first reset left out, or that a Kafka
+ * client cleared. It tells them from partitions that were added later.
  */
 export const NOT_STARTED = 'not started'
 export const COMMIT_METADATA_BYTES_MAX = 4096

@@ -34,6 +34,8 @@ export interface OffsetsApi {
   advance(context: RequestContext, request: AdvanceRequest): Promise<boolean>
   /** Undefined for an unknown group. */
   fetch(context: RequestContext, group: string): Promise<GroupOffsets | undefined>
+  /** Like `fetch`, with the negative offsets that Kafka clients committed. */
+  fetchForKafka(context: RequestContext, group: string): Promise<GroupOffsets | undefined>
   /** Like `fetch`, with a native group's live members. Rejects with UNKNOWN_GROUP. */
   describe(context: RequestContext, group: string): Promise<GroupOffsets>
   /** Rejects with UNKNOWN_GROUP or GROUP_ACTIVE. */

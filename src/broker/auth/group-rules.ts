@@ -48,6 +48,7 @@ export const OFFSET_RULES: Rules<OffsetsApi> = {
   ),
   advance: requires(([request]) => consuming(request.group, [request])),
   fetch: describing,
+  fetchForKafka: describing,
   describe: describing,
   delete: audited(([group]) => [onGroup('delete', group)]),
   deleteOffsets: audited(

@@ -7,6 +7,7 @@ import type { Clock } from '../../ports/clock.ts'
 import type { RecordsApi } from '../api/records.ts'
 import { type RequestContext, requestContext } from '../api/request-context.ts'
 import type { MetadataLog } from '../metadata/types.ts'
+import { forNative } from '../offsets/negative-offsets.ts'
 import type { OffsetCoordinator } from '../offsets/offset-coordinator.ts'
 import { Trend } from './trend.ts'
 
@@ -60,9 +61,9 @@ export class GroupLagMeter {
   /** Undefined if a partition is unavailable, because a partial sum would look like progress. */
   private async lagOf({ positions }: GroupState): Promise<number | undefined> {
     const { metadata, records } = this.deps
-    const committed = [...positions.values()].filter(
-      ({ topicId, offset }) => offset !== NO_OFFSET && metadata.state.topics.has(topicId),
-    )
+    const committed = [...positions.values()]
+      .map((each) => forNative(each, metadata.state))
+      .filter(({ topicId, offset }) => offset !== NO_OFFSET && metadata.state.topics.has(topicId))
     let lag = 0
     while (committed.length > 0) {
       const chunk = committed.splice(-CONCURRENT_LOOKUPS)

@@ -96,6 +96,7 @@ export class RequestMeter {
         ...offsets,
         commit: this.timed('commit_offsets', offsets.commit.bind(offsets)),
         fetch: this.timed('fetch_offsets', offsets.fetch.bind(offsets)),
+        fetchForKafka: this.timed('fetch_offsets', offsets.fetchForKafka.bind(offsets)),
       },
     }
   }

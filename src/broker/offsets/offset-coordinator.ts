@@ -31,6 +31,7 @@ import { groupPartition, OFFSETS_TOPIC } from '../../model/system-topics.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { SystemTopics } from '../system/system-topics.ts'
+import { forNative, fromKafka } from './negative-offsets.ts'
 
 interface Dependencies {
   readonly systemTopics: SystemTopics
@@ -39,6 +40,9 @@ interface Dependencies {
   /** The native members whose sessions have not expired. */
   nativeMembers(group: string): Promise<readonly GroupMember[]>
 }
+
+/** Only a Kafka client may commit an offset below NO_OFFSET. */
+type Sender = 'native' | 'kafka'
 
 export class OffsetCoordinator {
   private readonly deps: Dependencies
@@ -53,20 +57,22 @@ export class OffsetCoordinator {
     await this.append({ ...request, type: 'claim' })
     return this.read(request.group, (state) => {
       if (state === undefined) throw unknownGroup(request.group)
-      const offsets = request.partitions.map((claimed) => withoutEpoch(positionOf(state, claimed)))
+      const offsets = request.partitions.map((claimed) =>
+        forNative(withoutEpoch(positionOf(state, claimed)), this.deps.metadata.state),
+      )
       return { incarnation: state.header.incarnation, offsets }
     })
   }
 
-  async commit(request: CommitRequest): Promise<void> {
-    await this.checkOffsets(request.offsets)
-    await this.append({ ...request, type: 'commit' })
+  async commit(request: CommitRequest, sender: Sender = 'native'): Promise<void> {
+    const offsets = await this.toStored(request.offsets, sender)
+    await this.append({ ...request, offsets, type: 'commit' })
   }
 
-  async reset(request: ResetRequest): Promise<void> {
-    await this.checkOffsets(request.offsets)
+  async reset(request: ResetRequest, sender: Sender = 'native'): Promise<void> {
+    const offsets = await this.toStored(request.offsets, sender)
     const version = await this.inactiveVersion(request.group)
-    await this.append({ ...request, type: 'reset', version })
+    await this.append({ ...request, offsets, type: 'reset', version })
   }
 
   async advance(request: AdvanceRequest): Promise<boolean> {
@@ -93,6 +99,7 @@ export class OffsetCoordinator {
     return this.read(group, (state) => state?.header)
   }
 
+  /** The offsets as stored. See negative-offsets.ts. */
   async fetch(group: string): Promise<GroupOffsets | undefined> {
     const [header, positions] = await this.read(
       group,
@@ -106,6 +113,15 @@ export class OffsetCoordinator {
       return { ...withoutEpoch(position), topic }
     })
     return { ...header, offsets }
+  }
+
+  /** The result of `fetch` for anyone but a Kafka client. Works on any broker. */
+  async nativeView(found: GroupOffsets): Promise<GroupOffsets> {
+    const negative = found.offsets.filter(({ offset }) => offset < NO_OFFSET)
+    if (negative.length === 0) return found
+    await this.topicsOf(negative)
+    const offsets = found.offsets.map((each) => forNative(each, this.deps.metadata.state))
+    return { ...found, offsets: offsets.filter(({ offset }) => offset !== NO_OFFSET) }
   }
 
   async delete(group: string): Promise<void> {
@@ -176,9 +192,21 @@ export class OffsetCoordinator {
     )
   }
 
-  private async checkOffsets(offsets: readonly OffsetCommit[]): Promise<void> {
+  private async toStored<T extends OffsetCommit>(
+    offsets: readonly T[],
+    sender: Sender,
+  ): Promise<readonly T[]> {
+    await this.checkOffsets(offsets, sender === 'kafka' ? -Infinity : NO_OFFSET)
+    if (sender === 'native') return offsets
+    return offsets.map((commit) => fromKafka(commit, this.deps.metadata.state))
+  }
+
+  private async checkOffsets(
+    offsets: readonly OffsetCommit[],
+    least: number = NO_OFFSET,
+  ): Promise<void> {
     for (const { offset, metadata } of offsets) {
-      if (!Number.isSafeInteger(offset) || offset < NO_OFFSET) {
+      if (!Number.isSafeInteger(offset) || offset < least) {
         throw new EastGuardError('INVALID_ARGUMENT', `${offset} is not a valid offset`)
       }
       if (metadata !== '')

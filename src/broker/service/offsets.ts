@@ -15,6 +15,7 @@ import { SYSTEM_PARTITIONS } from '../../model/state-section.ts'
 import { groupPartition, OFFSETS_TOPIC } from '../../model/system-topics.ts'
 import { fetchOffsets } from '../../wire/native/group-offsets.ts'
 import type { OffsetsApi } from '../api/offsets.ts'
+import { forKafka } from '../offsets/negative-offsets.ts'
 import type { OffsetCoordinator } from '../offsets/offset-coordinator.ts'
 import { type BodyCodec, jsonCodec, jsonMethod } from '../routing/method.ts'
 import { findLeader, type LeaderCallDeps, leaderCall } from '../system/leader-call.ts'
@@ -41,10 +42,14 @@ export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): Offs
       local.deleteOffsets(q.group, q.partitions),
   )
   const read = forwarded(deps, 'fetch', ({ group }) => local.fetch(group), FETCH_RESPONSE)
-  const fetch: OffsetsApi['fetch'] = async (context, group) => {
+  const stored: OffsetsApi['fetch'] = async (context, group) => {
     checkGroupName(group)
     if ((await systemTopics.find(OFFSETS_TOPIC)) === undefined) return undefined
     return read(context, { group })
+  }
+  const fetch: OffsetsApi['fetch'] = async (context, group) => {
+    const found = await stored(context, group)
+    return found && local.nativeView(found)
   }
   return {
     async findCoordinator(_context, group) {
@@ -57,6 +62,10 @@ export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): Offs
     reset: forwarded(deps, 'reset', (request: ResetRequest) => local.reset(request)),
     advance: forwarded(deps, 'advance', (request: AdvanceRequest) => local.advance(request)),
     fetch,
+    async fetchForKafka(context, group) {
+      const found = await stored(context, group)
+      return found && { ...found, offsets: found.offsets.map(forKafka) }
+    },
     async describe(context, group) {
       const found = await fetch(context, group)
       if (found === undefined) throw unknownGroup(group)

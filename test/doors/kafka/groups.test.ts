@@ -214,3 +214,43 @@ test('native tools describe and reset a Kafka group, and a stopped group switche
     assert.equal((await committed(client))[0], 3)
     assert.equal(await commit(client, next, 0), 0)
   }))
+
+test('negative offsets are returned as committed, and native members start -2 at the log start', () =>
+  withKafkaCluster(async (cluster) => {
+    const client = await setUp(cluster)
+    const { native } = cluster
+    const admin = native.admin()
+    for (const partition of [0, 1])
+      await native
+        .producer()
+        .sendBatch(['a', 'b', 'c'].map((value) => ({ topic: 't', partition, value })))
+    await admin.deleteRecords('t', 1, { partitions: [0] })
+    const member = await join(client)
+    for (const offset of [-1001, -2, -1]) {
+      assert.equal(await commit(client, member, offset), 0)
+      assert.equal((await committed(client))[0], offset)
+    }
+    await client.call(LEAVE_GROUP, member, 0)
+    const partitions = [-2, -1].map((committedOffset, partitionIndex) => ({
+      partitionIndex,
+      committedOffset,
+      committedMetadata: 'reset',
+    }))
+    await client.call(OFFSET_COMMIT, { groupId, topics: [{ name: 't', partitions }] })
+    const all = await client.call(OFFSET_FETCH, { groupId, topics: null }, 7)
+    assert.deepEqual(
+      all.topics[0]?.partitions.map((each) => [each.committedOffset, each.metadata]),
+      [
+        [-2, 'reset'],
+        [-1, 'reset'],
+      ],
+    )
+    const described = await admin.describeGroup(groupId)
+    assert.deepEqual([described.partitions.map((each) => each.committed), described.lag], [[1], 2])
+    const seen: string[] = []
+    const options = { group: groupId, topic: 't', from: 'latest', stopAtEnd: true } as const
+    for await (const { partition, offset } of native.consumer(options))
+      seen.push(`${partition}:${offset}`)
+    assert.deepEqual(seen, ['0:1', '0:2'])
+    assert.deepEqual(await committed(client), [3, 3])
+  }))

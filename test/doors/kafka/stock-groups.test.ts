@@ -169,6 +169,21 @@ test('kafkajs and @platformatic/kafka groups share partitions and resume on a ne
       ['3', '3', '3', '3'],
     )
   }
+  const reset = { groupId: classic.name, topic }
+  for (const [earliest, offset] of [
+    [true, '0'],
+    [false, '3'],
+  ] as const) {
+    await classicAdmin.resetOffsets({ ...reset, earliest })
+    const [resolved] = await classicAdmin.fetchOffsets({
+      groupId: classic.name,
+      resolveOffsets: true,
+    })
+    assert.deepEqual(
+      resolved?.partitions.map((each) => each.offset),
+      Array(PARTITIONS).fill(offset),
+    )
+  }
   await classicAdmin.deleteGroups(names)
   assert.deepEqual(await admin.listGroups(), [])
 })

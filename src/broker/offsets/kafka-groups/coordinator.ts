@@ -131,7 +131,7 @@ export class KafkaGroupCoordinator {
     const { group, generationId: epoch } = request
     try {
       if (epoch < 0) {
-        await this.store.reset({ group, kind: 'kafka', offsets: commits })
+        await this.store.reset({ group, kind: 'kafka', offsets: commits }, 'kafka')
         return 'NONE'
       }
       const stored = await this.read(group)
@@ -142,7 +142,10 @@ export class KafkaGroupCoordinator {
       )
       if (status !== 'NONE') return status
       const offsets = commits.map((commit) => ({ ...commit, epoch }))
-      await this.store.commit({ group, incarnation: stored.incarnation, rewind: true, offsets })
+      await this.store.commit(
+        { group, incarnation: stored.incarnation, rewind: true, offsets },
+        'kafka',
+      )
       return 'NONE'
     } catch (error) {
       const code = error instanceof EastGuardError ? error.code : undefined

@@ -1,5 +1,5 @@
 import { utf8 } from '../../../base/bytes.ts'
-import { COMMIT_METADATA_BYTES_MAX, NO_OFFSET } from '../../../model/offsets.ts'
+import { COMMIT_METADATA_BYTES_MAX } from '../../../model/offsets.ts'
 import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { OFFSET_COMMIT } from '../../../wire/kafka/messages/offset-commit.ts'
 import { groupFailure, partitionError } from '../groups.ts'
@@ -12,14 +12,13 @@ export const offsetCommit: Handler = handler(OFFSET_COMMIT, async (request, sess
   const topics = await mapInChunks(session, request.topics, async ({ name, partitions }) => {
     const topic = await findTopic(session, { name })
     const checked = partitions.map(
-      ({ partitionIndex: partition, committedOffset, committedMetadata }) => {
+      ({ partitionIndex: partition, committedOffset: offset, committedMetadata }) => {
         const metadata = committedMetadata ?? ''
         const isTooLarge = metadata !== '' && utf8(metadata).length > COMMIT_METADATA_BYTES_MAX
         const errorCode = isTooLarge
           ? KAFKA_ERROR.OFFSET_METADATA_TOO_LARGE
           : partitionError(topic, partition)
         if (errorCode !== undefined || 'errorCode' in topic) return { partition, errorCode }
-        const offset = Math.max(committedOffset, NO_OFFSET)
         return { partition, commit: { topicId: topic.topicId, partition, offset, metadata } }
       },
     )

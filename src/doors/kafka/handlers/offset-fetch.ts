@@ -30,7 +30,7 @@ async function fetchGroup(
   const commits = new Map<string, Map<number, CommittedOffset>>()
   let errorCode: number = KAFKA_ERROR.NONE
   try {
-    for (const commit of (await broker.offsets.fetch(context, groupId))?.offsets ?? []) {
+    for (const commit of (await broker.offsets.fetchForKafka(context, groupId))?.offsets ?? []) {
       const ofTopic = commits.get(commit.topic) ?? new Map<number, CommittedOffset>()
       commits.set(commit.topic, ofTopic.set(commit.partition, commit))
     }
