@@ -12,8 +12,6 @@ export interface Scan {
   readonly records: readonly TextRecord[]
   readonly startMs: number
   readonly endMs: number
-  /** As of the end of the scan. */
-  readonly logStarts: readonly number[]
 }
 
 interface Write extends TextRecord {
@@ -24,8 +22,8 @@ interface Write extends TextRecord {
 export class Model {
   readonly writes: Write[] = []
 
-  /** Call once all writes are acknowledged. */
-  fault(scan: Scan, deleteRetentionMs: number): string | undefined {
+  /** Call once all writes are acknowledged. `retentionMs` is Infinity if records do not expire. */
+  fault(scan: Scan, retentionMs: number, deleteRetentionMs: number): string | undefined {
     const written = new Set(this.writes.map(show))
     const positions = new Map<number, number>()
     for (const record of scan.records) {
@@ -39,7 +37,7 @@ export class Model {
     for (const [key, newest] of new Map(sent.map((write) => [write.key, write]))) {
       const found = seen.get(key)
       if (found?.offset === newest.offset || newest.ackedMs >= scan.startMs) continue
-      if (newest.offset < (scan.logStarts[newest.partition] ?? 0)) continue
+      if (scan.endMs - newest.sentMs >= retentionMs) continue
       if (newest.value !== null) return `the live record ${show(newest)} is missing`
       if (scan.endMs - newest.sentMs < deleteRetentionMs)
         return `the tombstone ${show(newest)} was dropped early`

@@ -14,6 +14,7 @@ import { Model, type Scan } from './model.ts'
 
 const KINDS = ['crash', 'outage', 'crash-at-seal', 'isolate', 'split', 'merge', 'compact'] as const
 const FAULTS_END_MS = 30_000
+const RETENTION_MS = 20_000
 const DELETE_RETENTION_MS = 5000
 const PARTITIONS = 4
 const KEYS = 120
@@ -48,7 +49,7 @@ export function compactionPlan(seed: number): CompactionPlan {
       deleteRetentionMs: DELETE_RETENTION_MS,
       minCleanableRatio: 0.2,
       minCompactionLagMs: 1500 * rng.below(2),
-      retentionMs: 20_000,
+      retentionMs: RETENTION_MS,
       cleanupPolicy: seed % 3 === 0 ? 'compact,delete' : 'compact',
     },
     steps: Array.from({ length: 12 }, (_, i) => ({
@@ -84,6 +85,10 @@ class CompactionRun extends CompactionCluster {
     this.plan = plan
   }
 
+  private get expires(): boolean {
+    return this.plan.policy.cleanupPolicy !== 'compact'
+  }
+
   async workload(): Promise<void> {
     const { clock } = this.world
     for (const step of this.plan.steps) clock.after(step.atMs, () => void this.take(step))
@@ -108,7 +113,11 @@ class CompactionRun extends CompactionCluster {
     if (this.topic?.ranges.length !== this.topic?.active.length)
       this.violation('a sealed range remains')
     for (const scan of this.scans) {
-      const fault = this.model.fault(scan, DELETE_RETENTION_MS)
+      const fault = this.model.fault(
+        scan,
+        this.expires ? RETENTION_MS : Infinity,
+        DELETE_RETENTION_MS,
+      )
       if (fault !== undefined) return this.violation(`the scan at ${scan.startMs}: ${fault}`)
     }
   }
@@ -145,18 +154,10 @@ class CompactionRun extends CompactionCluster {
 
   private async recordScan(client: Client): Promise<Scan> {
     const { clock } = this.world
-    const expires = this.plan.policy.cleanupPolicy !== 'compact'
     const startMs = clock.monotonic()
-    const records = await this.scan({ onOffsetOutOfRange: expires ? 'earliest' : 'error' }, client)
-    const endMs = clock.monotonic()
-    // Lets `topic` catch up.
-    await this.pause(10)
-    const scan = {
-      records,
-      startMs,
-      endMs,
-      logStarts: (expires && this.topic?.logStartOffsets) || [],
-    }
+    const onOffsetOutOfRange = this.expires ? 'earliest' : 'error'
+    const records = await this.scan({ onOffsetOutOfRange }, client)
+    const scan = { records, startMs, endMs: clock.monotonic() }
     this.scans.push(scan)
     return scan
   }
