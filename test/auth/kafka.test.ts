@@ -5,6 +5,7 @@ import { test } from 'node:test'
 import { concatBytes, EMPTY, fromUtf8, utf8 } from '../../src/base/bytes.ts'
 import { showGrant } from '../../src/model/access/grants.ts'
 import { clientFinal, clientFirst } from '../../src/model/access/scram.ts'
+import { requestFrame } from '../../src/sim/combined/kafka-client.ts'
 import { KAFKA_ERROR } from '../../src/wire/kafka/errors.ts'
 import { ALTER_USER_SCRAM_CREDENTIALS } from '../../src/wire/kafka/messages/alter-user-scram-credentials.ts'
 import { API_VERSIONS } from '../../src/wire/kafka/messages/api-versions.ts'
@@ -17,7 +18,6 @@ import { OFFSET_COMMIT } from '../../src/wire/kafka/messages/offset-commit.ts'
 import { SASL_AUTHENTICATE } from '../../src/wire/kafka/messages/sasl-authenticate.ts'
 import { SASL_HANDSHAKE } from '../../src/wire/kafka/messages/sasl-handshake.ts'
 import { KafkaWriter } from '../../src/wire/kafka/primitives.ts'
-import { requestFrame } from '../doors/kafka/client.ts'
 import {
   ACL,
   ANY_ACL,

@@ -1,12 +1,14 @@
 // All mutations, each with its judge, by the names that `npm run mutations -- --judge` takes.
 
 import { CLUSTER_MUTATIONS, SHARDS_MUTATIONS } from './cluster.ts'
+import { COMBINED_MUTATIONS } from './combined.ts'
 import { COMPACTION_MUTATIONS } from './compaction.ts'
 import { ELASTIC_MUTATIONS } from './elastic.ts'
 import { EXACTLY_ONCE_MUTATIONS } from './exactly-once.ts'
 import { GROUP_MUTATIONS } from './groups.ts'
 import {
   CLUSTER,
+  COMBINED,
   GROUPS,
   type Judge,
   MEMBERSHIP,
@@ -38,6 +40,7 @@ export const SETS: Readonly<Record<string, readonly JudgedMutation[]>> = {
   replication: REPLICATION_MUTATIONS,
   'kafka-groups': KAFKA_GROUP_MUTATIONS,
   compaction: COMPACTION_MUTATIONS,
+  combined: judgedBy(COMBINED, COMBINED_MUTATIONS),
   elastic: ELASTIC_MUTATIONS,
   'exactly-once': EXACTLY_ONCE_MUTATIONS,
   groups: judgedBy(GROUPS, GROUP_MUTATIONS),

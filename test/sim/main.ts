@@ -1,4 +1,4 @@
-// npm run sim -- --scenario storage|cluster|membership|replication --seed S [--count N]
+// npm run sim -- --scenario NAME --seed S [--count N]
 //                [--keep STEPS] [--trace]            run one seed, or part of its plan
 //                [--save FILE] [--plan FILE]         save a minimised plan, or run a saved one
 //
@@ -87,10 +87,10 @@ const command = new Command('sim')
   .description('Runs the whole broker and its clients in a simulated world, seed after seed.')
   .option(
     '--scenario <name>',
-    'what is simulated: storage, one broker on a disk that fails; cluster, brokers and a network that fails; membership, brokers that come and go; replication, brokers that hold records and lose them',
+    `one of ${Object.keys(SCENARIOS).join(', ')}; see src/sim/README.md`,
     (name) => {
       if (name in SCENARIOS) return name
-      throw new InvalidArgumentError(`there are ${Object.keys(SCENARIOS).join(' and ')}`)
+      throw new InvalidArgumentError(`there are ${Object.keys(SCENARIOS).join(', ')}`)
     },
     'storage',
   )

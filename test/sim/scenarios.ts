@@ -4,6 +4,8 @@
 import { createHash } from 'node:crypto'
 import { type ClusterPlan, clusterPlan } from '../../src/sim/cluster/plan.ts'
 import { runCluster } from '../../src/sim/cluster/scenario.ts'
+import { type CombinedPlan, combinedPlan } from '../../src/sim/combined/plan.ts'
+import { runCombined } from '../../src/sim/combined/scenario.ts'
 import {
   type CompactionPlan,
   compactionPlan,
@@ -99,6 +101,10 @@ export const SCENARIOS: Readonly<Record<string, Scenario>> = {
   compaction: {
     planOf: compactionPlan,
     run: (plan) => watched((loop) => runCompaction(plan as CompactionPlan, loop)),
+  },
+  combined: {
+    planOf: combinedPlan,
+    run: (plan) => watched((loop) => runCombined(plan as CombinedPlan, loop)),
   },
   elastic: { ...replication, planOf: elasticPlan },
 }

@@ -4,7 +4,7 @@ import { fromUtf8 } from '../../base/bytes.ts'
 import type { Client, ConsumerOptions } from '../../client/api.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { SEGMENT_TIMING } from '../../core/segment/types.ts'
-import { MIB, type TopicPolicy } from '../../model/policy.ts'
+import type { TopicPolicy } from '../../model/policy.ts'
 import { keyText, storageNumber } from '../../model/segment-key.ts'
 import { METADATA_TIMING } from '../cluster/machines.ts'
 import { brokerHost } from '../cluster/step.ts'
@@ -13,7 +13,7 @@ import { membershipOf } from '../membership/brokers.ts'
 import { connect } from '../replication/client.ts'
 import { HEADER_PAGE_BYTES, segmentOf } from '../replication/files.ts'
 import { type Loop, Simulation } from '../simulation.ts'
-import { brokerSettings } from '../storage/machine.ts'
+import { brokerSettings, SMALL_FILES } from '../storage/machine.ts'
 import type { TextRecord } from './model.ts'
 
 export const TOPIC = 'changelog'
@@ -21,15 +21,6 @@ export const BROKERS = 4
 const WARM_UP_MS = 5000
 const RUN_MS_MAX = 300_000
 const WATCH_MS = 5
-const SIZES = {
-  walFileBytes: MIB,
-  walFilesMax: 8,
-  blockBytes: 16 * 1024,
-  flushAgeMs: 10_000,
-  cacheBytes: 4 * MIB,
-  unflushedBytesMax: 4 * MIB,
-  journalFileBytes: MIB,
-}
 
 export class CompactionCluster extends Simulation {
   readonly machines: readonly Machine[]
@@ -45,7 +36,7 @@ export class CompactionCluster extends Simulation {
     this.machines = Array.from({ length: BROKERS }, (_, broker) => {
       const host = brokerHost(broker)
       const settings = {
-        ...brokerSettings(host, SIZES),
+        ...brokerSettings(host, SMALL_FILES),
         metadataShards: 1,
         metadataTiming: METADATA_TIMING,
         segmentTiming: { ...SEGMENT_TIMING, repairDelayMs: 3000 },

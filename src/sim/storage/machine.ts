@@ -2,7 +2,7 @@
 
 import { REPLICATION_DEFAULTS } from '../../broker/common/options.ts'
 import type { NativeListenerSettings } from '../../doors/native/settings.ts'
-import { minInsyncDefault, POLICY_DEFAULTS } from '../../model/policy.ts'
+import { MIB, minInsyncDefault, POLICY_DEFAULTS } from '../../model/policy.ts'
 import type { ServerSettings } from '../../server/types.ts'
 import { Machine, type Watcher } from '../machine.ts'
 import type { World } from '../world.ts'
@@ -27,6 +27,16 @@ export const LISTENER_SETTINGS: NativeListenerSettings = {
 
 /** The broker settings that vary by seed. */
 type SizeSettings = StoragePlan['settings']
+
+export const SMALL_FILES: SizeSettings = {
+  walFileBytes: MIB,
+  walFilesMax: 8,
+  blockBytes: 16 * 1024,
+  flushAgeMs: 10_000,
+  cacheBytes: 4 * MIB,
+  unflushedBytesMax: 4 * MIB,
+  journalFileBytes: MIB,
+}
 
 export function brokerSettings(host: string, sizes: SizeSettings): ServerSettings {
   return {

@@ -3,11 +3,12 @@ import { test } from 'node:test'
 import { EMPTY, fromHex, toHex, utf8 } from '../../../src/base/bytes.ts'
 import { prng } from '../../../src/base/prng.ts'
 import { HANDLERS } from '../../../src/doors/kafka/requests.ts'
+import { requestFrame } from '../../../src/sim/combined/kafka-client.ts'
 import { API_VERSIONS } from '../../../src/wire/kafka/messages/api-versions.ts'
 import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
 import { seedCount } from '../../support/seed-count.ts'
 import { randomMessage, versionsOf } from '../../wire/kafka/random-message.ts'
-import { requestFrame, withKafkaCluster } from './client.ts'
+import { withKafkaCluster } from './client.ts'
 import { withTopic } from './partition.ts'
 
 test('a bad request costs only its own connection', () =>

@@ -1,40 +1,22 @@
 // A minimal Kafka client, and three brokers with Kafka listeners, in virtual time.
 
 import assert from 'node:assert/strict'
-import { concatBytes } from '../../../src/base/bytes.ts'
 import { EastGuardClient } from '../../../src/client/client.ts'
 import { FrameReader } from '../../../src/model/frame-reader.ts'
 import type { Address, Connection } from '../../../src/ports/streams.ts'
 import { startServer } from '../../../src/server/server.ts'
 import type { RunningBroker, ServerSettings } from '../../../src/server/types.ts'
 import { brokerHost } from '../../../src/sim/cluster/step.ts'
+import { decodeResponse, requestFrame } from '../../../src/sim/combined/kafka-client.ts'
 import { membershipOf } from '../../../src/sim/membership/brokers.ts'
 import { brokerSettings } from '../../../src/sim/storage/machine.ts'
 import { simWorld, type World } from '../../../src/sim/world.ts'
-import { decode, encode } from '../../../src/wire/kafka/codec.ts'
-import { isFlexible } from '../../../src/wire/kafka/frame.ts'
-import { API_VERSIONS } from '../../../src/wire/kafka/messages/api-versions.ts'
-import { KafkaReader, KafkaWriter, totalBytes } from '../../../src/wire/kafka/primitives.ts'
 import type { ApiSchema, Decoded, Encodable } from '../../../src/wire/kafka/schema.ts'
 import { driven } from '../../ports/support.ts'
 import { SIZES } from '../../server/brokers.ts'
 
 const DEADLINE_MS = 300_000
 const KAFKA = { port: 9092, advertisePort: 0, requestBytesMax: 2 ** 22, autoCreateTopics: true }
-
-export function requestFrame<A extends ApiSchema>(
-  api: A,
-  version: number,
-  body: Encodable<A['request']>,
-  correlationId: number = 0,
-): Uint8Array {
-  const w = new KafkaWriter().u32(0).u16(api.key).u16(version).i32(correlationId).string('test')
-  w.flexible = isFlexible(api, version)
-  if (w.flexible) w.uvarint(0)
-  encode<A['request']>(w, api.request, version, body)
-  w.setU32(0, totalBytes(w.parts()) - 4)
-  return concatBytes(w.parts())
-}
 
 export class RawClient {
   readonly socket: Connection
@@ -70,12 +52,8 @@ export class RawClient {
     const id = this.nextId++
     const frame = await this.exchange(requestFrame(api, version, body, id))
     assert.ok(frame, `the broker closed the connection on ${api.name}`)
-    const r = new KafkaReader(frame)
-    assert.equal(r.i32(), id, 'responses are in request order')
-    r.flexible = isFlexible(api, version)
-    if (r.flexible && api.key !== API_VERSIONS.key) r.taggedFields()
-    const response = decode<A['response']>(r, api.response, version)
-    r.done()
+    const { correlationId, response } = decodeResponse(api, version, frame)
+    assert.equal(correlationId, id, 'responses are in request order')
     return response
   }
 }

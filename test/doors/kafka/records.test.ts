@@ -5,6 +5,7 @@ import { concatBytes, EMPTY, toHex } from '../../../src/base/bytes.ts'
 import { type SequencedBatch, SequenceGaps } from '../../../src/doors/kafka/sequence-gaps.ts'
 import { batchesIn } from '../../../src/model/batch/decode.ts'
 import { batchCrcMatches } from '../../../src/model/batch/header.ts'
+import { requestFrame } from '../../../src/sim/combined/kafka-client.ts'
 import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
 import { FETCH } from '../../../src/wire/kafka/messages/fetch.ts'
 import { INIT_PRODUCER_ID } from '../../../src/wire/kafka/messages/init-producer-id.ts'
@@ -12,7 +13,7 @@ import { LIST_OFFSETS } from '../../../src/wire/kafka/messages/list-offsets.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
 import { PRODUCE } from '../../../src/wire/kafka/messages/produce.ts'
 import { gzipBatch } from '../../support/batches.ts'
-import { requestFrame, withKafkaCluster } from './client.ts'
+import { withKafkaCluster } from './client.ts'
 import {
   batchAt,
   first,

@@ -1,0 +1,138 @@
+// The brokers of the combined scenario, each with a Kafka listener, and their faults.
+
+import type { Topic } from '../../core/metadata/types.ts'
+import { SEGMENT_TIMING } from '../../core/segment/types.ts'
+import { MIB } from '../../model/policy.ts'
+import type { ServerSettings } from '../../server/types.ts'
+import { FaultInjector } from '../cluster/faults.ts'
+import { METADATA_TIMING } from '../cluster/machines.ts'
+import { brokerHost } from '../cluster/step.ts'
+import { Machine } from '../machine.ts'
+import { membershipOf } from '../membership/brokers.ts'
+import { Operator } from '../membership/operator.ts'
+import { type MachineClock, plannedClock } from '../ports/own-clock.ts'
+import { DataFaults } from '../replication/data-faults.ts'
+import { brokerSettings, SMALL_FILES } from '../storage/machine.ts'
+import type { Context, Workload } from './context.ts'
+import { KAFKA_PORT } from './kafka-client.ts'
+import { memberHost } from './plan.ts'
+import type { Step } from './step.ts'
+
+export class Brokers implements Workload {
+  readonly machines: readonly Machine[]
+  private readonly context: Context
+  private readonly faults: FaultInjector
+  private readonly dataFaults: DataFaults
+  private readonly operator: Operator
+  private readonly wrongClock: MachineClock
+  private slowJournalUntilMs = 0
+
+  constructor(context: Context) {
+    const { plan, world } = context
+    const clocks = plan.brokers.map(plannedClock)
+    this.context = context
+    this.wrongClock = clocks[plan.wrongClock] as MachineClock
+    const machines = clocks.map((clock, broker) => {
+      const host = brokerHost(broker)
+      // A lone broker that starts with a wrong clock has nothing to compare it with.
+      const onStart = (): void => (clocks.length === 1 ? this.setClockError(0) : undefined)
+      const settings = (): ServerSettings => this.settingsOf(host)
+      return new Machine(world, { host, settings, clock, onStart, startMsMax: Infinity }, context)
+    })
+    this.machines = machines
+    const members = plan.groups.flatMap(({ name, members: length }) =>
+      Array.from({ length }, (_, slot) => memberHost(name, slot)),
+    )
+    const hosts = [...machines.map(({ host }) => host), ...members, 'writer', 'scanner', 'admin']
+    const { ports } = world.process('operator')
+    const shared = { world, machines, watcher: context }
+    const ignore = (): void => {}
+    this.operator = new Operator({ ports, brokers: machines.length, watcher: context })
+    this.faults = new FaultInjector({ ...shared, hosts, onDiskLost: ignore })
+    this.dataFaults = new DataFaults({
+      ...shared,
+      operator: this.operator,
+      onFilesLost: ignore,
+      onFlipped: ignore,
+    })
+  }
+
+  /** The newest metadata of a topic. For aiming faults and counting, never for a check. */
+  metadataOf(name: string): Topic | undefined {
+    let newest: Topic | undefined
+    for (const { shards } of this.machines) {
+      for (let shard = 0; shard < (shards?.count ?? 0); shard++) {
+        const topic = shards?.copyOf(shard).state.topicsByName.get(name)
+        if (topic !== undefined && topic.version > (newest?.version ?? -1)) newest = topic
+      }
+    }
+    return newest
+  }
+
+  take(step: Step): void {
+    const { context } = this
+    if (step.kind === 'fault') this.faults.take(step.fault)
+    else if (step.kind === 'full' || step.kind === 'drain') {
+      if (this.dataFaults.take({ ...step, kind: step.kind })) context.count(step.kind)
+    } else if (step.kind === 'slow-metadata') this.slowJournals(step.journalMs, step.forMs)
+    else if (
+      step.kind === 'wrong-clock' &&
+      this.machines[context.plan.wrongClock]?.ready === true
+    ) {
+      this.setClockError(step.byMs)
+      context.world.clock.after(step.forMs, () => this.setClockError(0))
+      context.count(step.kind)
+    }
+  }
+
+  /** Delays metadata commands between their proposal and their effect. */
+  slowJournals(writeMs: number, forMs: number): void {
+    const { context } = this
+    this.slowJournalUntilMs = context.nowMs() + forMs
+    for (const { disk } of this.machines) {
+      disk.before = ({ kind, path }) =>
+        kind === 'write' && path.startsWith('journal') && context.nowMs() < this.slowJournalUntilMs
+          ? context.sleep(writeMs)
+          : undefined
+    }
+  }
+
+  async recover(): Promise<void> {
+    const { context, faults, operator } = this
+    this.slowJournalUntilMs = 0
+    this.setClockError(0)
+    this.dataFaults.calm()
+    faults.clearFaults()
+    for (const [kind, times] of faults.hits) context.count(kind, times)
+    // A timed-out drain may apply after it was undone. The operator's polling corrects that.
+    operator.start()
+    while (!this.machines.every(({ ready }) => ready)) await context.sleep(100)
+  }
+
+  private setClockError(errorMs: number): void {
+    const byMs = errorMs - this.wrongClock.wallShiftMs
+    if (byMs !== 0) this.machines[this.context.plan.wrongClock]?.setWall(byMs)
+  }
+
+  private settingsOf(host: string): ServerSettings {
+    const { brokers, compaction } = this.context.plan
+    return {
+      ...brokerSettings(host, SMALL_FILES),
+      displayName: host,
+      defaultReplicationFactor: Math.min(3, brokers.length),
+      metadataShards: 2,
+      metadataTiming: METADATA_TIMING,
+      segmentTiming: { ...SEGMENT_TIMING, repairDelayMs: 3000 },
+      leaseSyncMs: 250,
+      membership: membershipOf([0], 60_000),
+      compaction,
+      kafka: {
+        port: KAFKA_PORT,
+        advertiseHost: host,
+        advertisePort: 0,
+        requestBytesMax: 4 * MIB,
+        autoCreateTopics: false,
+      },
+    }
+  }
+}

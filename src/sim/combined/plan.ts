@@ -1,0 +1,126 @@
+// The cluster, topics and groups of a run, drawn from its seed. episodes.ts draws the steps.
+
+import { type Prng, prng } from '../../base/prng.ts'
+import { MIB, type TopicPolicy } from '../../model/policy.ts'
+import { type ClockPlan, drawnClock } from '../ports/own-clock.ts'
+import { drawSteps, oneOf } from './episodes.ts'
+import type { Cleanup, TimedStep } from './step.ts'
+
+export interface TopicPlan {
+  readonly name: string
+  readonly policy: Partial<TopicPolicy> &
+    Cleanup &
+    Pick<TopicPolicy, 'partitions' | 'retentionBytes' | 'segmentBytes'>
+  /** The largest value. 0: only a pipeline writes the topic. */
+  readonly valueBytes: number
+  readonly codec: 'none' | 'gzip'
+}
+
+export interface GroupPlan {
+  readonly name: string
+  readonly kind: 'native' | 'kafka' | 'pipeline'
+  readonly topics: readonly string[]
+  readonly members: number
+  readonly from: 'earliest' | 'latest'
+  readonly onOffsetOutOfRange: 'earliest' | 'latest'
+  readonly startMs: number
+}
+
+export interface Setup {
+  readonly brokers: readonly ClockPlan[]
+  /** The broker whose wall clock can be wrong. Retention does not tolerate two of them. */
+  readonly wrongClock: number
+  readonly compaction: { readonly memoryBytes: number; readonly bytesPerSecond: number }
+  readonly topics: readonly TopicPlan[]
+  readonly groups: readonly GroupPlan[]
+}
+
+export interface CombinedPlan extends Setup {
+  readonly seed: number
+  readonly steps: readonly TimedStep[]
+}
+
+export const OUTPUT_TOPIC = 'output'
+export const DEAD_LETTER_TOPIC = 'rejected'
+const KIB = 1024
+const HOUR_MS = 3_600_000
+const INPUTS = ['plain', 'aged', 'sized', 'keyed']
+
+export function combinedPlan(seed: number): CombinedPlan {
+  const rng = prng(seed)
+  const brokers = oneOf(rng, [1, 3, 4, 4])
+  const setup = {
+    brokers: Array.from({ length: brokers }, () => drawnClock(rng)),
+    wrongClock: rng.below(brokers),
+    compaction: {
+      memoryBytes: oneOf(rng, [400, 64 * KIB]),
+      bytesPerSecond: oneOf(rng, [400 * KIB, 4 * MIB]),
+    },
+    topics: drawTopics(rng),
+    groups: drawGroups(rng),
+  }
+  return { seed, ...setup, steps: drawSteps(rng, setup) }
+}
+
+function drawTopics(rng: Prng): TopicPlan[] {
+  const topic = (name: string, valueBytes: number, policy: Partial<TopicPolicy>): TopicPlan => ({
+    name,
+    valueBytes,
+    // The checker knows the stored size of uncompressed records only.
+    codec: policy.retentionBytes === undefined ? oneOf(rng, ['none', 'none', 'gzip']) : 'none',
+    policy: {
+      partitions: 1 + rng.below(3),
+      maxRanges: 3,
+      cleanupPolicy: 'delete',
+      retentionMs: -1,
+      retentionBytes: -1,
+      segmentBytes: 64 * KIB,
+      segmentMs: oneOf(rng, [2000, 4000, HOUR_MS]),
+      deleteRetentionMs: oneOf(rng, [0, 3000, 6000]),
+      minCompactionLagMs: oneOf(rng, [0, 0, 2000]),
+      minCleanableRatio: oneOf(rng, [0.1, 0.5]),
+      ...policy,
+    },
+  })
+  return [
+    topic('plain', 100, {}),
+    topic('aged', 100, { retentionMs: 3000 + rng.below(10_000) }),
+    topic('sized', 24 * KIB, {
+      cleanupPolicy: oneOf(rng, ['delete', 'delete', 'compact,delete']),
+      retentionBytes: MIB,
+      segmentBytes: oneOf(rng, [128 * KIB, 1024 * MIB]),
+      ...(rng.below(3) === 0 && { splitBytesPerSecond: 32 * KIB, splitWindowMs: 2000 }),
+    }),
+    topic('keyed', 400, {
+      cleanupPolicy: oneOf(rng, ['compact', 'compact,delete']),
+      retentionMs: 10_000 + rng.below(10_000),
+      segmentEntries: 8 + rng.below(24),
+      maxCompactionLagMs: oneOf(rng, [-1, 4000]),
+    }),
+    topic(OUTPUT_TOPIC, 0, { segmentMs: 10_000 }),
+    topic(DEAD_LETTER_TOPIC, 0, { partitions: 1, segmentMs: HOUR_MS }),
+  ]
+}
+
+function drawGroups(rng: Prng): GroupPlan[] {
+  const group = (name: string, kind: GroupPlan['kind'], topics: number): GroupPlan => ({
+    name,
+    kind,
+    topics: [...new Set(Array.from({ length: topics }, () => oneOf(rng, INPUTS)))],
+    members: 1 + rng.below(2),
+    from: 'earliest',
+    onOffsetOutOfRange: 'earliest',
+    startMs: rng.below(4000),
+  })
+  const either = (): 'earliest' | 'latest' => oneOf(rng, ['earliest', 'latest'])
+  return [
+    { ...group('tail', 'native', 2), from: 'latest', onOffsetOutOfRange: either() },
+    { ...group('skip', 'native', 2), from: either(), onOffsetOutOfRange: 'latest' },
+    group('classic', 'kafka', 2),
+    { ...group('copy', 'pipeline', 1), from: either() },
+  ]
+}
+
+export function memberHost(group: string, slot: number): string {
+  return `${group}-${slot + 1}`
+}

@@ -1,0 +1,30 @@
+// Bugs where retention, compaction and groups meet. The first four were in release 0.1.0.
+
+import type { Mutation } from './storage.ts'
+
+export const COMBINED_MUTATIONS: readonly Mutation[] = [
+  {
+    name: 'size retention drops segments until the topic is below its limit',
+    file: 'src/broker/maintenance/retention.js',
+    find: 'newerBytes(range, index) >= retentionBytes',
+    replace: 'newerBytes(range, index - 1) > retentionBytes',
+  },
+  {
+    name: 'a drop applies to a compaction output that its proposer did not see',
+    file: 'src/core/metadata/retention.js',
+    find: 'named?.has(storageNumber(one)) === false',
+    replace: 'false',
+  },
+  {
+    name: "each member resolves from: 'latest' for itself",
+    file: 'src/client/group/group-start.js',
+    find: 'const started = await this.startOnce(topic, deadline);',
+    replace: 'const started = false;',
+  },
+  {
+    name: 'a position that moves without a delivery is forgotten',
+    file: 'src/client/group/topic-reader.js',
+    find: 'this.consumer !== consumer || reading === undefined',
+    replace: 'true',
+  },
+]

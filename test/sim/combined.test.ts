@@ -1,0 +1,32 @@
+// The combined scenario under many seeds.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { SOAK, seedCount } from '../support/seed-count.ts'
+import { findNothing, sameHere } from './checks.ts'
+
+const SEEDS = seedCount(60, 2)
+const IN_EVERY_RUN = ['acknowledged', 'native records', 'kafka records', 'pipeline outputs']
+const IN_SOME_RUNS = [
+  'deletions',
+  'policy changes',
+  'added partitions',
+  'splits',
+  'merges',
+  'drain',
+  'full',
+  'wrong-clock',
+  'kill',
+  'races',
+  'resets to earliest',
+  'resets to latest',
+  'member crash',
+  'member pause',
+]
+
+test('readers and groups miss only what the policy allows, and what must go is removed', async () => {
+  const { counts, digests } = await findNothing('combined', SEEDS)
+  for (const name of IN_EVERY_RUN) assert.ok((counts[name] ?? 0) > 100 * SEEDS, `too few ${name}`)
+  for (const name of SOAK ? IN_SOME_RUNS : []) assert.ok((counts[name] ?? 0) > 0, `no ${name}`)
+  if (SOAK) await sameHere('combined', digests, 1, 300)
+})
