@@ -1,7 +1,8 @@
 // Runs the programs and the SDK of a built checkout: this one, or that of a release.
 
-import { spawnSync } from 'node:child_process'
-import { resolve } from 'node:path'
+import { execFileSync, spawnSync } from 'node:child_process'
+import { existsSync, mkdirSync, rmSync, writeFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type * as sdk from '../../src/index.ts'
 import { type BrokerProcess, spawnBroker } from '../support/broker-process.ts'
@@ -24,6 +25,20 @@ const FLAGS = [
   '--host-label=compat',
 ]
 
+/** Builds a commit of this repository below build/, once, and returns the checkout. */
+export function buildCommit(commit: string): string {
+  const root = resolve('build/releases', commit)
+  const built = join(root, 'built')
+  if (existsSync(built)) return root
+  rmSync(root, { recursive: true, force: true })
+  mkdirSync(root, { recursive: true })
+  const input = execFileSync('git', ['archive', commit], { maxBuffer: 2 ** 28 })
+  execFileSync('tar', ['-x'], { cwd: root, input })
+  execFileSync('make', ['build'], { cwd: root })
+  writeFileSync(built, '')
+  return root
+}
+
 export async function load<Module>(root: string, path: string): Promise<Module> {
   return (await import(pathToFileURL(resolve(root, path)).href)) as Module
 }
@@ -42,9 +57,10 @@ export async function withBroker<T>(
   dataDir: string,
   signal: 'SIGTERM' | 'SIGKILL',
   body: (seeds: [string], broker: BrokerProcess) => Promise<T>,
+  flags: readonly string[] = [],
 ): Promise<T> {
   const program = { path: resolve(root, 'build/bin/eastguard.js'), words: [] }
-  const broker = await spawnBroker({ dataDir, program, flags: FLAGS })
+  const broker = await spawnBroker({ dataDir, program, flags: [...FLAGS, ...flags] })
   try {
     await broker.ready(60_000)
     return await body([`127.0.0.1:${broker.port}`], broker)

@@ -1,6 +1,7 @@
 // Reads and writes the fixtures in test/compat/fixtures, which has one folder per release.
 
 import {
+  existsSync,
   mkdirSync,
   mkdtempSync,
   readdirSync,
@@ -15,14 +16,22 @@ import { gunzipSync, gzipSync } from 'node:zlib'
 
 export const FIXTURES = 'test/compat/fixtures'
 
-export function releases(): string[] {
-  return readdirSync(FIXTURES).filter((name) => /^\d/.test(name))
+/** The releases, or those that have the given fixture. */
+export function releases(fixture: string = ''): string[] {
+  return readdirSync(FIXTURES).filter(
+    (name) => /^\d/.test(name) && existsSync(join(FIXTURES, name, fixture)),
+  )
 }
+
+const tempDirs: string[] = []
+process.once('exit', () => {
+  for (const dir of tempDirs) rmSync(dir, { recursive: true, force: true })
+})
 
 /** A new directory that is removed when the process exits. */
 export function tempDir(parent: string = tmpdir()): string {
   const dir = mkdtempSync(join(parent, 'eastguard-compat-'))
-  process.once('exit', () => rmSync(dir, { recursive: true, force: true }))
+  tempDirs.push(dir)
   return dir
 }
 

@@ -1,11 +1,12 @@
 // Records the compatibility fixtures of a release from its built checkout.
 
-import { mkdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { mkdirSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { Command } from 'commander'
 import { buildSync } from 'esbuild'
 import { within } from '../support/time.ts'
 import { load, type Sdk, withBroker } from './checkout.ts'
+import { FEATURES, writeFeatures } from './features.ts'
 import { FIXTURES, fileWith, pack, tempDir } from './fixtures.ts'
 import { POLICY, STORED, write } from './records.ts'
 import { surfaceOf } from './surface.ts'
@@ -16,6 +17,18 @@ export { readResponse, requestFrame } from './wire/native/header.js'
 export { fetch } from './wire/native/fetch.js'
 export { hello } from './wire/native/hello.js'
 export { resumeSearch } from './wire/native/resume-search.js'
+`
+
+const FORMATS_ENTRY = `
+export { CAPABILITIES } from './broker/capabilities.js'
+export { GROUPS_SECTION } from './core/group/group-table.js'
+export { decodeCommand, encodeCommand } from './core/metadata/command-codec.js'
+export { apply, emptyState } from './core/metadata/machine.js'
+export { decodeSnapshot, encodeSnapshot } from './core/metadata/snapshot.js'
+export { OFFSETS_SECTION } from './core/offsets/offset-store.js'
+export { RangeState } from './core/producers/range-state.js'
+export { SOURCES_SECTION } from './core/producers/source-positions.js'
+export { POLICY_KEYS } from './model/policy-keys.js'
 `
 
 /** The restart seals the first segments. The kill leaves the last writes in the WAL only. */
@@ -52,12 +65,12 @@ async function writeDataDir(root: string): Promise<string> {
   return dir
 }
 
-function bundleClient(root: string): string {
+function bundle(root: string, contents: string, name: string): string {
   const dir = tempDir()
   buildSync({
-    stdin: { contents: CLIENT_ENTRY, resolveDir: join(root, 'build/src') },
+    stdin: { contents, resolveDir: join(root, 'build/src') },
     absWorkingDir: root,
-    outfile: join(dir, 'client.mjs'),
+    outfile: join(dir, name),
     bundle: true,
     format: 'esm',
     platform: 'node',
@@ -68,14 +81,16 @@ function bundleClient(root: string): string {
 
 const { args } = new Command('node build/test/compat/main.js')
   .argument('<checkout>', 'a built checkout of the release')
+  .argument('<version>', 'the name of the release, such as 0.1.0')
   .parse()
-const checkout = resolve(...args)
-const manifest = readFileSync(join(checkout, 'package.json'), 'utf8')
-const { version } = JSON.parse(manifest) as { version: string }
+const [path = '', version = ''] = args
+const checkout = resolve(path)
 const target = join(FIXTURES, version)
 // Fails if the folder exists: the fixtures of a release are never overwritten.
 mkdirSync(target)
 writeFileSync(join(target, 'data-dir.json.gz'), pack(await writeDataDir(checkout)))
-writeFileSync(join(target, 'client.json.gz'), pack(bundleClient(checkout)))
+writeFileSync(join(target, 'client.json.gz'), pack(bundle(checkout, CLIENT_ENTRY, 'client.mjs')))
+writeFileSync(join(target, 'formats.json.gz'), pack(bundle(checkout, FORMATS_ENTRY, 'formats.mjs')))
+writeFileSync(join(target, FEATURES), pack(await writeFeatures(checkout)))
 writeFileSync(join(target, 'surface.txt'), `${(await surfaceOf(checkout, version)).join('\n')}\n`)
 console.log(`Wrote ${target}`)

@@ -1,9 +1,11 @@
 // Observes the public surface of a built checkout from outside, as one fact per line.
 
 import { readFileSync, writeFileSync } from 'node:fs'
+import { connect } from 'node:net'
 import { join } from 'node:path'
 import { load, type Output, run, type Sdk, withBroker } from './checkout.ts'
-import { fileWith, pathsIn, tempDir, unpack } from './fixtures.ts'
+import { FEATURES, withSecuredBroker } from './features.ts'
+import { fileWith, pathsIn, releases, tempDir, unpack } from './fixtures.ts'
 import { typeFacts } from './type-facts.ts'
 
 /** Run in this order against the data fixture. The last two fail. */
@@ -23,6 +25,37 @@ const CLIENT_COMMANDS = [
   'delete-topic t --yes',
   'describe-topic missing',
   'no-such-command',
+]
+
+/** Run in this order against the fixture with groups and users. */
+const FEATURE_COMMANDS = [
+  'list-groups',
+  'describe-group native',
+  'describe-group kafka',
+  'reset-offsets native earliest',
+  'delete-group late --yes',
+  'merge-ranges split 4 5',
+  'split-range split 6',
+  'compact compacted',
+  'delete-records copied 1 --yes',
+  'scrub compacted',
+  'health',
+  'list-users',
+  'list-grants',
+  'list-tokens app',
+  'create-token app',
+  'whoami',
+]
+
+const HTTP_READS = [
+  '/v1/cluster',
+  '/v1/whoami',
+  '/v1/topics',
+  '/v1/topics/split',
+  '/v1/topics/compacted/records',
+  '/v1/topics/missing',
+  '/v1/groups',
+  '/v1/groups/kafka',
 ]
 
 async function exportFacts(root: string): Promise<string[]> {
@@ -129,6 +162,48 @@ async function brokerFacts(root: string, release: string): Promise<string[]> {
   return [...facts, `exit [server, SIGTERM] ${await stopped.exited}`]
 }
 
+/** The commands, Kafka versions and HTTP API of a release that has groups and users. */
+async function featureFacts(root: string, release: string): Promise<string[]> {
+  if (!releases(FEATURES).includes(release)) return []
+  return await withSecuredBroker(root, unpack(release, FEATURES), 'SIGTERM', async (broker) => {
+    const cli = `eg-cli --json --seeds ${broker.seeds[0]} --user admin --password-file ${broker.passwordFile}`
+    const facts = FEATURE_COMMANDS.flatMap((command) =>
+      outputFacts(command, run(root, `${cli} ${command}`)),
+    )
+    const { token } = await broker.client.access().createToken('admin')
+    const get = (path: string): Promise<Response> =>
+      fetch(`http://127.0.0.1:${broker.process.httpPort}${path}`, {
+        headers: { authorization: `Bearer ${token}` },
+      })
+    const { paths } = (await (await get('/v1/openapi.json')).json()) as {
+      paths: Record<string, object>
+    }
+    for (const [path, methods] of Object.entries(paths))
+      facts.push(...Object.keys(methods).map((method) => `route ${method} ${path}`))
+    for (const path of HTTP_READS)
+      facts.push(...jsonFacts(`json [GET ${path}] `, await (await get(path)).json()))
+    facts.push(...metricFacts(await (await get('/metrics')).text()))
+    return [...facts, ...(await kafkaFacts(broker.kafkaPort))]
+  })
+}
+
+/** Each version that ApiVersions 0 advertises. */
+async function kafkaFacts(port: number): Promise<string[]> {
+  const socket = connect(port, '127.0.0.1')
+  socket.write(Buffer.from('0000000a001200000000000bffff', 'hex'))
+  let bytes = Buffer.alloc(0)
+  for await (const chunk of socket) {
+    bytes = Buffer.concat([bytes, chunk as Buffer])
+    if (bytes.length >= 4 && bytes.length >= 4 + bytes.readUInt32BE()) break
+  }
+  const facts: string[] = []
+  for (let at = 14; at < bytes.length; at += 6) {
+    for (let version = bytes.readInt16BE(at + 2); version <= bytes.readInt16BE(at + 4); version++)
+      facts.push(`kafka api ${bytes.readInt16BE(at)} version ${version}`)
+  }
+  return facts
+}
+
 function metricFacts(text: string): string[] {
   const types = text.match(/(?<=^# TYPE )eastguard_.*/gm) ?? []
   const labels = [...text.matchAll(/^(eastguard_\w+)\{(.*)\}/gm)].flatMap(([, name, pairs]) =>
@@ -173,6 +248,7 @@ export async function surfaceOf(
     ...exitConstantFacts(root),
     ...fileToolFacts(root, release),
     ...(await brokerFacts(root, release)),
+    ...(await featureFacts(root, release)),
   ]
   return [...new Set(facts)].sort()
 }

@@ -8,6 +8,7 @@ import { ByteWriter } from '../../src/base/cursor.ts'
 import { CAPABILITIES, type Capabilities } from '../../src/broker/capabilities.ts'
 import { EastGuardClient } from '../../src/client/client.ts'
 import { featureLevel } from '../../src/core/metadata/features.ts'
+import { OFFSETS_SECTION } from '../../src/core/offsets/offset-store.ts'
 import { CLUSTER_SHARD } from '../../src/model/shards.ts'
 import type { Datagrams } from '../../src/ports/datagrams.ts'
 import { startServer } from '../../src/server/server.ts'
@@ -19,6 +20,7 @@ import { simWorld, type World } from '../../src/sim/world.ts'
 import { PLAIN_BYTES_MAX, readPacket } from '../../src/wire/swim/packet.ts'
 import { readSyncAnswer, writeSyncAnswer } from '../../src/wire/swim/sync.ts'
 import { SWIM_VERSION } from '../../src/wire/swim/version.ts'
+import { onCluster, TOPIC } from '../broker/maintenance/cluster.ts'
 import { driven } from '../ports/support.ts'
 import { seedCount } from '../support/seed-count.ts'
 import { SIZES } from './brokers.ts'
@@ -193,3 +195,18 @@ test('a membership sync from a newer release is read without its new fields', ()
   const answer = { kind: 'sync-refused', reason: 'old-life', boot: 7 } as const
   assert.deepEqual(readSyncAnswer(withNewerFields(writeSyncAnswer(answer))), answer)
 })
+
+onCluster(
+  'a record of a system topic waits for its feature level',
+  { featureLevel: 1 },
+  async ({ admin }) => {
+    const reset = () => admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC })
+    Object.assign(OFFSETS_SECTION, { levelOf: () => 2 })
+    await assert.rejects(
+      reset().finally(() => Reflect.deleteProperty(OFFSETS_SECTION, 'levelOf')),
+      { code: 'UNSUPPORTED_VERSION' },
+    )
+    assert.deepEqual(await admin.listGroups(), [])
+    await reset()
+  },
+)

@@ -37,6 +37,10 @@ interface Given {
   readonly places?: readonly Place[]
   /** Their disks take faults. */
   readonly faulty?: boolean
+  /** Each broker has a Kafka listener. */
+  readonly kafka?: boolean
+  /** The `eastguard` script that the brokers start with. Default: this build's. */
+  readonly program?: string
 }
 
 export interface LocalClusterOptions extends Given {
@@ -51,21 +55,29 @@ export class LocalBroker {
   readonly clusterPort: number
   readonly dataDir: string
   readonly place: Place
+  readonly httpPort: number
+  readonly kafkaPort: number
+  /** The `eastguard` script for the next start. */
+  program: string | undefined
   process: BrokerProcess | undefined
   private faulty: FaultyBroker | undefined
-  private readonly httpPort: number
   private readonly given: Given
   private paused = false
 
   static async make(name: string, dir: string, given: Given, place: Place): Promise<LocalBroker> {
-    const ports = [await freePort(), await freePort(), await freePort()] as const
+    const ports = [
+      await freePort(),
+      await freePort(),
+      await freePort(),
+      given.kafka === true ? await freePort() : 0,
+    ] as const
     return new LocalBroker(name, join(dir, name), ports, given, place)
   }
 
   private constructor(
     name: string,
     dataDir: string,
-    [port, clusterPort, httpPort]: readonly [number, number, number],
+    [port, clusterPort, httpPort, kafkaPort]: readonly [number, number, number, number],
     given: Given,
     place: Place,
   ) {
@@ -75,6 +87,8 @@ export class LocalBroker {
     this.port = port
     this.clusterPort = clusterPort
     this.httpPort = httpPort
+    this.kafkaPort = kafkaPort
+    this.program = given.program
     this.given = given
   }
 
@@ -100,6 +114,7 @@ export class LocalBroker {
       `--join-seed-nodes=${seeds.map(({ clusterAddress }) => clusterAddress).join(',')}`,
       `--host-label=${name}`,
       `--display-name=${name}`,
+      ...(given.kafka === true ? [`--kafka-port=${this.kafkaPort}`] : []),
     ]
     const options = { dataDir, place, flags: [...own, ...flags], nodeFlags }
     const ports = { port, httpPort }
@@ -107,7 +122,13 @@ export class LocalBroker {
       this.faulty = await spawnFaultyBroker(options, ports)
       this.process = this.faulty
     } else {
-      this.process = await spawnBroker(options, ports)
+      this.process = await spawnBroker(
+        {
+          ...options,
+          ...(this.program !== undefined && { program: { path: this.program, words: [] } }),
+        },
+        ports,
+      )
     }
   }
 

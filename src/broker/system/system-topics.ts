@@ -12,13 +12,16 @@ import { BATCH_HEADER_BYTES } from '../../model/batch/header.ts'
 import { MIB, type TopicPolicy } from '../../model/policy.ts'
 import { type Redirect, redirectError } from '../../model/redirect.ts'
 import {
+  batchLevel,
   type SectionType,
   type StateSection,
   SYSTEM_PARTITIONS,
 } from '../../model/state-section.ts'
 import { ACKS_ALL, type ProduceSink } from '../common/sinks.ts'
+import { requireFeatureLevel } from '../metadata/feature-level.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { RangeLeader } from '../range/leader.ts'
+import { sectionTypesOf } from '../range/section-types.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 
 /** Small segments bound the replay on a restore. Snapshots make sealed segments redundant. */
@@ -110,6 +113,8 @@ export class SystemTopics {
     const builder = new BatchBuilder(BATCH_HEADER_BYTES + recordBytesMax(key, value))
     builder.append(key, value, [], timeMs)
     const batch = builder.finish()
+    const level = batchLevel(sectionTypesOf(leader.copy.topic), batch)
+    requireFeatureLevel(this.context.metadata, { feature: `this record of ${name}`, level })
     const hash = xxh32(key)
     return new Promise((resolve, reject) => {
       const sink: ProduceSink = {

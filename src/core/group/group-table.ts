@@ -28,6 +28,7 @@ import {
   type SectionType,
   type StateSection,
 } from '../../model/state-section.ts'
+import { BASE_FEATURE_LEVEL } from '../../model/versions.ts'
 import { GroupState } from './group-state.ts'
 
 /** A group whose members all crashed is dropped after this long. Far above any session timeout. */
@@ -187,7 +188,7 @@ export class GroupTable implements StateSection {
 
 export const GROUPS_SECTION: SectionType<GroupTable> = {
   id: 2,
-  version: 1,
+  levels: [BASE_FEATURE_LEVEL],
   create: () => new GroupTable(),
   decode: (r) => GroupTable.decode(r),
 }

@@ -17,6 +17,7 @@ import {
   type SectionType,
   type StateSection,
 } from '../../model/state-section.ts'
+import { BASE_FEATURE_LEVEL } from '../../model/versions.ts'
 import { decodeCommand } from './commands.ts'
 import { type Change, decide, type GroupState, type Position, positionKey } from './rules.ts'
 
@@ -129,7 +130,7 @@ export class OffsetStore implements StateSection {
 
 export const OFFSETS_SECTION: SectionType<OffsetStore> = {
   id: 1,
-  version: 1,
+  levels: [BASE_FEATURE_LEVEL],
   create: () => new OffsetStore(),
   decode: (r) => OffsetStore.decode(r),
 }

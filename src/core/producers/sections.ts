@@ -69,8 +69,9 @@ export class Sections {
     const all = this.all()
     w.u32(all.length)
     for (const [type, partition, section] of all) {
-      const start = w.u16(type.id).u16(type.version).u32(partition).u32(0).size
-      yield* section.encode(w)
+      const version = versionFor(type, section)
+      const start = w.u16(type.id).u16(version).u32(partition).u32(0).size
+      yield* section.encode(w, version)
       w.setU32(start - 4, w.size - start)
     }
   }
@@ -80,7 +81,12 @@ export class Sections {
     for (let left = r.count(HEADER_BYTES); left > 0; left--) {
       const [id, version, partition] = [r.u16(), r.u16(), r.u32()]
       const [type, sections] = [...this.byType].find(([known]) => known.id === id) ?? []
-      if (type === undefined || sections === undefined || version < 1 || version > type.version) {
+      if (
+        type === undefined ||
+        sections === undefined ||
+        version < 1 ||
+        version > type.levels.length
+      ) {
         throw new Truncated(`unsupported range state section ${id}, version ${version}`)
       }
       if (partition < from || partition >= to || sections.has(partition)) {
@@ -97,8 +103,9 @@ export class Sections {
     for (const [type, partition, section] of source.all()) {
       if (partition < from || partition >= to) continue
       const w = new ByteWriter(section.encodedBytes)
-      yield* section.encode(w)
-      const copy = yield* type.decode(new ByteReader(w.finish()), type.version)
+      const version = versionFor(type, section)
+      yield* section.encode(w, version)
+      const copy = yield* type.decode(new ByteReader(w.finish()), version)
       this.byType.get(type)?.set(partition, copy)
     }
   }
@@ -108,4 +115,9 @@ export class Sections {
       .flatMap(([type, sections]) => [...sections].map((each) => [type, ...each] as const))
       .sort((a, b) => a[0].id - b[0].id || a[1] - b[1])
   }
+}
+
+/** The newest version that needs no higher feature level than the section's content. */
+function versionFor({ levels }: SectionType, { level = levels[0] ?? 0 }: StateSection): number {
+  return levels.findLastIndex((needed) => needed <= level) + 1
 }

@@ -11,6 +11,7 @@ import type { Entry } from '../../model/entry.ts'
 import { MIB } from '../../model/policy.ts'
 import { isAfter, isPipelineBatch, type SourcePosition, spanOf } from '../../model/source-span.ts'
 import type { SectionType, StateSection } from '../../model/state-section.ts'
+import { BASE_FEATURE_LEVEL } from '../../model/versions.ts'
 import { mix, type VerdictFacts } from './producer-table.ts'
 import type { Sections } from './sections.ts'
 import type { Verdict } from './types.ts'
@@ -57,7 +58,7 @@ class SourcePositions implements StateSection {
 
 export const SOURCES_SECTION: SectionType<SourcePositions> = {
   id: 3,
-  version: 1,
+  levels: [BASE_FEATURE_LEVEL],
   appliesTo: isPipelineBatch,
   create: () => new SourcePositions(),
   *decode(r) {

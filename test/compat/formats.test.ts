@@ -1,0 +1,167 @@
+// Runs each release's metadata state machine and range state beside the current ones. At that
+// release's feature level both must read the same bytes and reach the same state.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { utf8 } from '../../src/base/bytes.ts'
+import { ByteWriter } from '../../src/base/cursor.ts'
+import { type Prng, prng } from '../../src/base/prng.ts'
+import type { CAPABILITIES } from '../../src/broker/capabilities.ts'
+import { GROUPS_SECTION } from '../../src/core/group/group-table.ts'
+import * as commands from '../../src/core/metadata/command-codec.ts'
+import * as machine from '../../src/core/metadata/machine.ts'
+import * as snapshots from '../../src/core/metadata/snapshot.ts'
+import { encodeCommand, type OffsetCommand } from '../../src/core/offsets/commands.ts'
+import { OFFSETS_SECTION } from '../../src/core/offsets/offset-store.ts'
+import { RangeState } from '../../src/core/producers/range-state.ts'
+import { BatchBuilder } from '../../src/model/batch/encode.ts'
+import type { GroupMessage } from '../../src/model/group-membership.ts'
+import { writeGroupMessage } from '../../src/model/group-membership-codec.ts'
+import { POLICY_PROPERTIES, policyKeyName, policyRequirement } from '../../src/model/policy-keys.ts'
+import { batchLevel, type SectionType } from '../../src/model/state-section.ts'
+import { createTopic, policy, randomCommand, topic } from '../core/metadata/support.ts'
+import { seedCount } from '../support/seed-count.ts'
+import { load } from './checkout.ts'
+import { releases, unpack } from './fixtures.ts'
+
+type Released = typeof commands &
+  typeof machine &
+  typeof snapshots & {
+    readonly CAPABILITIES: typeof CAPABILITIES
+    readonly POLICY_KEYS: readonly string[]
+    readonly RangeState: typeof RangeState
+    readonly GROUPS_SECTION: SectionType
+    readonly OFFSETS_SECTION: SectionType
+  }
+
+const FORMATS = 'formats.json.gz'
+
+function offsetsRecord(group: string, offset: number, chance: Prng): Uint8Array {
+  const place = { topicId: topic(1), partition: chance.below(3) }
+  const position = { ...place, offset: chance.below(20) - 2, metadata: 'm', epoch: chance.below(4) }
+  const [incarnation, version] = [1 + chance.below(3), Math.max(0, offset - chance.below(3))]
+  const all: OffsetCommand[] = [
+    { type: 'claim', group, partitions: [position] },
+    { type: 'commit', group, incarnation, rewind: chance.below(2) === 0, offsets: [position] },
+    {
+      type: 'reset',
+      group,
+      version,
+      kind: chance.below(2) === 0 ? 'kafka' : 'native',
+      offsets: [position],
+    },
+    { type: 'advance', group, expected: chance.below(3) - 1, ...position },
+    { type: 'save', group, version, generation: position.epoch, record: utf8('r'), members: [] },
+    { type: 'remove', group, version, partitions: [place] },
+    { type: 'delete', group, version },
+    { type: 'touch', group },
+    { type: 'expire', group, activeAtMs: version },
+  ]
+  return encodeCommand(all[chance.below(all.length)] as OffsetCommand, offset)
+}
+
+function groupRecord(_group: string, offset: number, chance: Prng): Uint8Array {
+  const earlier = (): number => chance.below(offset + 1)
+  const topics = [{ name: 't', topicId: topic(1), partitions: 3 }]
+  const partitions = [{ topicId: topic(1), partition: chance.below(3), epoch: earlier() }]
+  const instanceId = chance.below(2) === 0 ? '' : 'static'
+  const profile = {
+    consumerId: `c${earlier()}`,
+    instanceId,
+    clientName: 'n',
+    sessionTimeoutMs: 1000,
+  }
+  const memberId = earlier()
+  const all: GroupMessage[] = [
+    { kind: 'join', profile, topics, rejoin: chance.below(2) === 0 },
+    { kind: 'heartbeat', memberId },
+    { kind: 'leave', memberId },
+    { kind: 'subscribe', memberId, topics },
+    { kind: 'evict', memberId, targets: [{ memberId: earlier(), heartbeatOffset: earlier() }] },
+    { kind: 'acquire', memberId, partitions },
+    { kind: 'release', memberId, partitions },
+  ]
+  const w = new ByteWriter()
+  writeGroupMessage(w, all[chance.below(all.length)] as GroupMessage)
+  return w.finish()
+}
+
+for (const release of releases(FORMATS)) {
+  // Below build/, so that the bundle finds its dependencies in node_modules.
+  const old = await load<Released>(unpack(release, FORMATS, 'build'), 'formats.mjs')
+  const { featureLevel } = old.CAPABILITIES
+
+  test(`${release} applies every command of its level alike, and cannot read the others`, () => {
+    const gated = new Set<string>()
+    for (let seed = 0; seed < seedCount(400, 30); seed++) {
+      const chance = prng(seed)
+      const [ours, theirs] = [machine.emptyState(), old.emptyState()]
+      for (let index = 1; index <= 200; index++) {
+        const command = randomCommand(ours, chance)
+        const bytes = commands.encodeCommand(command)
+        const { feature, level } = commands.requirementOf(command)
+        if (level > featureLevel) {
+          gated.add(feature)
+          assert.throws(() => old.decodeCommand(bytes), Error, feature)
+          continue
+        }
+        machine.apply(ours, commands.decodeCommand(bytes), index)
+        old.apply(theirs, old.decodeCommand(bytes), index)
+      }
+      const snapshot = snapshots.encodeSnapshot(ours)
+      assert.deepEqual(snapshot, old.encodeSnapshot(theirs), `seed ${seed}`)
+      assert.deepEqual(old.encodeSnapshot(old.decodeSnapshot(snapshot)), snapshot)
+    }
+    assert.ok(gated.size >= 4, `only ${[...gated].join(', ')} were gated`)
+  })
+
+  test(`exactly the policy keys that ${release} lacks need a higher level`, () => {
+    for (const key of POLICY_PROPERTIES) {
+      const isGated = policyRequirement({ [key]: 1 }).level > featureLevel
+      assert.equal(isGated, !old.POLICY_KEYS.includes(policyKeyName(key)), key)
+    }
+  })
+
+  test(`a snapshot that ${release} cannot read has a newer version`, () => {
+    const state = machine.emptyState()
+    machine.apply(state, createTopic({ policy: policy({ maxCompactionLagMs: 5 }) }), 1)
+    assert.throws(() => old.decodeSnapshot(snapshots.encodeSnapshot(state)), /snapshot version 6/)
+  })
+
+  for (const [name, type, oldType, recordOf] of [
+    ['offsets', OFFSETS_SECTION, old.OFFSETS_SECTION, offsetsRecord],
+    ['membership', GROUPS_SECTION, old.GROUPS_SECTION, groupRecord],
+  ] as const) {
+    test(`${release} derives the same range state from ${name} records of its level`, () => {
+      const digests = new Set<number>()
+      for (let seed = 0; seed < seedCount(3000, 400); seed++) {
+        const chance = prng(seed)
+        const ours = new RangeState(0, [0], 1000, [type])
+        const theirs = new old.RangeState(0, [0], 1000, [oldType])
+        for (let offset = 0; offset < 20; ) {
+          const group = chance.below(5) === 0 ? 'other' : 'group'
+          const builder = new BatchBuilder(1024)
+          builder.append(utf8(group), recordOf(group, offset, chance), [], chance.below(2e8))
+          const batch = builder.finish()
+          if (batchLevel([type], batch) > featureLevel) continue
+          const numbers = { entryNumber: offset, baseOffset: offset, logTimeMs: offset++ }
+          const fixed = {
+            partition: 0,
+            recordCount: 1,
+            highWatermark: 0,
+            leastKeyHash: 0,
+            greatestKeyHash: 0,
+          }
+          for (const state of [ours, theirs]) {
+            state.append({ ...numbers, ...fixed, batch })
+            state.commit(offset)
+          }
+          assert.equal(ours.digest(), theirs.digest(), `seed ${seed}, offset ${offset}`)
+          digests.add(ours.sections.digest(0))
+        }
+        assert.deepEqual(ours.encode(), theirs.encode(), `seed ${seed}`)
+      }
+      assert.ok(digests.size > 500, `the records led to only ${digests.size} states`)
+    })
+  }
+}

@@ -1,0 +1,106 @@
+// Upgrades three broker processes from the previous release under load, with one rollback. The
+// release is built from git, and its SDK shares the load and the native group with the current one.
+
+import assert from 'node:assert/strict'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { Kafka, logLevel } from 'kafkajs'
+import { EastGuard } from '../../src/index.ts'
+import { type LocalBroker, LocalCluster, SMALL_WAL } from '../support/local-cluster.ts'
+import { pause, within } from '../support/time.ts'
+import { buildCommit, load as loadModule, type Sdk } from './checkout.ts'
+import { COMPACTED, LIMIT_BYTES, LIMITED, Load } from './upgrade-load.ts'
+
+/** Release 0.1.0. */
+const PREVIOUS = '8a8702ba'
+const FLAGS = [SMALL_WAL, '--metadata-shards=8', '--retention-check-ms=1s']
+const EXIT_REFUSED = 3
+
+async function featureLevelAt({ httpPort }: LocalBroker): Promise<number> {
+  const text = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text()
+  return Number(/^eastguard_feature_level(?:\{.*\})? (\d+)/m.exec(text)?.[1])
+}
+
+test('a rolling upgrade with a rollback loses and skips nothing', async (t) => {
+  const release = buildCommit(PREVIOUS)
+  const previous = join(release, 'build/bin/eastguard.js')
+  const old = await loadModule<Sdk>(release, 'build/src/index.js')
+  const cluster = await LocalCluster.form({
+    brokers: 3,
+    flags: FLAGS,
+    kafka: true,
+    program: previous,
+  })
+  const [a, b, c] = cluster.brokers as [LocalBroker, LocalBroker, LocalBroker]
+  const load = new Load()
+  const oldClient = new old.EastGuard({ seeds: cluster.seeds })
+  const client = new EastGuard({ seeds: cluster.seeds })
+  t.after(async () => {
+    await load
+      .close()
+      .finally(() => Promise.all([client.close(), oldClient.close()]))
+      .finally(() => cluster.close())
+  })
+  const admin = client.admin()
+
+  const restart = async (broker: LocalBroker, program: string | undefined, level: number) => {
+    assert.equal(await broker.end('SIGTERM'), 0)
+    broker.program = program
+    await cluster.start(broker)
+    await broker.ready()
+    await cluster.until('the cluster settles', 120_000)
+    await load.progress(4000)
+    for (const one of cluster.brokers) assert.equal(await featureLevelAt(one), level, one.name)
+    t.diagnostic(
+      `${broker.name} runs ${program === undefined ? 'this build' : PREVIOUS}; ${load.written.length} records`,
+    )
+  }
+  const limitLag = () => admin.alterTopic(COMPACTED, { maxCompactionLagMs: 4000 })
+
+  // Small segments, because the previous release can keep one segment less than the limit.
+  const shape = { partitions: 4, replicationFactor: 3, segmentBytes: 256 * 1024 }
+  await oldClient
+    .admin()
+    .createTopic(LIMITED, { policy: { ...shape, retentionBytes: LIMIT_BYTES } })
+  await oldClient.admin().createTopic(COMPACTED, {
+    policy: { ...shape, cleanupPolicy: 'compact', segmentMs: 2000, minCleanableRatio: 0.05 },
+  })
+  const brokers = cluster.brokers.map(({ kafkaPort }) => `127.0.0.1:${kafkaPort}`)
+  await load.joinKafka(
+    new Kafka({ brokers, logLevel: logLevel.NOTHING, retry: { retries: 60, maxRetryTime: 1000 } }),
+  )
+  for (const [name, one] of Object.entries({ old: oldClient, new: client })) {
+    load.joinNative(one)
+    load.produce(name, one)
+  }
+  await within(180_000, 'retention by size begins', async () => {
+    await load.progress(1000)
+    return (await admin.describeTopic(LIMITED)).logStartOffsets.every((offset) => offset > 0)
+  })
+
+  await restart(a, undefined, 1)
+  // An upgraded broker names the feature level, and an older one does not know the key.
+  await assert.rejects(limitLag(), { code: /^(UNSUPPORTED_VERSION|INVALID_POLICY)$/ })
+  await restart(b, undefined, 1)
+  for (const topic of [COMPACTED, LIMITED]) await admin.splitRange(topic, 0)
+  await admin.compactTopic(COMPACTED)
+  await restart(b, previous, 1)
+  await restart(c, undefined, 1)
+  await restart(b, undefined, 2)
+  await limitLag()
+  await load.progress(4000)
+
+  assert.equal(await c.end('SIGTERM'), 0)
+  c.program = previous
+  await cluster.start(c)
+  assert.equal(await c.ended(), EXIT_REFUSED, c.process?.log())
+  c.program = undefined
+  await cluster.start(c)
+  await c.ready()
+  await cluster.until('the cluster settles', 120_000)
+  await load.progress(4000)
+
+  await load.stopProducing()
+  await pause(4000)
+  await load.verify(client)
+})
