@@ -3,12 +3,7 @@
 import { EastGuardError } from '../base/errors.ts'
 import { groupActive, positionKey, unknownGroup } from '../core/offsets/rules.ts'
 import { checkGroupName } from '../model/group-name.ts'
-import {
-  type CommittedOffset,
-  type GroupOffsets,
-  NO_OFFSET,
-  NOT_STARTED,
-} from '../model/offsets.ts'
+import type { CommittedOffset, GroupOffsets } from '../model/offsets.ts'
 import * as wire from '../wire/native/group-offsets.ts'
 import { flagArgument, offsetAtArgument } from './admin-arguments.ts'
 import {
@@ -103,31 +98,13 @@ export async function resetOffsets(
   if (!dryRun) {
     const what = `resetting the offsets of group '${group}'`
     await cluster.checkSeeds(what, deadline)
-    const isFirst = chosen !== undefined && !current.some(({ topic }) => topic === only)
-    const others = isFirst ? await notStarted(cluster, offsets, deadline) : []
-    const request = { group, kind: 'native', offsets: [...offsets, ...others] } as const
-    await cluster.call(what, wire.resetOffsets, request, deadline)
+    await cluster.call(what, wire.resetOffsets, { group, kind: 'native', offsets }, deadline)
   }
   const before = new Map(current.map((commit) => [positionKey(commit), commit.offset]))
   return offsets.map((next) => {
     const { topic, partition, offset } = next
     return { topic, partition, previous: before.get(positionKey(next)) ?? null, offset }
   })
-}
-
-/** Marks the other partitions of the topic, so that a consumer's `from` still applies to them. */
-async function notStarted(
-  cluster: Cluster,
-  offsets: readonly CommittedOffset[],
-  deadline: Deadline,
-): Promise<CommittedOffset[]> {
-  const [first] = offsets
-  if (first === undefined) return []
-  const { policy } = (await cluster.route(first.topic, deadline)).view
-  const chosen = new Set(offsets.map(({ partition }) => partition))
-  return Array.from({ length: policy.partitions }, (_, partition) => partition)
-    .filter((partition) => !chosen.has(partition))
-    .map((partition) => ({ ...first, partition, offset: NO_OFFSET, metadata: NOT_STARTED }))
 }
 
 async function resolveTarget(

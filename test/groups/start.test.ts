@@ -106,6 +106,19 @@ test("'latest' applies to the partitions that a first reset left out, but not to
     assert.deepEqual(await readToEnd(rig), ['t:0:1', 't:3:0'])
   }))
 
+test('concurrent first resets of single partitions all take effect', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 5, 2)
+    await Promise.all(
+      numbers(4).map((partition) =>
+        rig.client
+          .admin()
+          .resetOffsets('g', { offset: 1 }, { topic: 't', partitions: [partition] }),
+      ),
+    )
+    assert.deepEqual(await readToEnd(rig), ['t:0:1', 't:1:1', 't:2:1', 't:3:1'])
+  }))
+
 test("'latest' applies after members that committed nothing, and beside them", () =>
   withGroups(async (rig) => {
     await rig.create('t', 2, 1)

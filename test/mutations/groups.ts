@@ -37,6 +37,12 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
     replace: 'function positionKey({ topicId, partition }) { topicId = topicId.slice(0, 4);',
   },
   {
+    name: "let each member resolve 'latest' for itself",
+    file: 'src/client/group/group-start.js',
+    find: '!started || metadata === NOT_STARTED',
+    replace: 'true',
+  },
+  {
     name: 'commit past an unfinished deferred record',
     file: 'src/client/group/owned-partition.js',
     find: 'first?.offset ?? Infinity',

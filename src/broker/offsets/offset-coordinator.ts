@@ -8,7 +8,14 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { encodeCommand, type OffsetCommand } from '../../core/offsets/commands.ts'
 import { checkSize, GROUP_BYTES_MAX, OFFSETS_SECTION } from '../../core/offsets/offset-store.ts'
-import { type GroupState, groupActive, positionOf, unknownGroup } from '../../core/offsets/rules.ts'
+import {
+  type GroupState,
+  groupActive,
+  positionKey,
+  positionOf,
+  unknownGroup,
+} from '../../core/offsets/rules.ts'
+import { GROUP_PARTITIONS_MAX } from '../../model/group-membership.ts'
 import { checkGroupName } from '../../model/group-name.ts'
 import type { TopicId } from '../../model/ids.ts'
 import {
@@ -20,6 +27,7 @@ import {
   type GroupMember,
   type GroupOffsets,
   NO_OFFSET,
+  NOT_STARTED,
   type OffsetCommit,
   type ResetRequest,
   type SaveGroupRequest,
@@ -46,6 +54,8 @@ type Sender = 'native' | 'kafka'
 
 export class OffsetCoordinator {
   private readonly deps: Dependencies
+  /** The latest native reset of each group, while it runs. */
+  private readonly resets = new Map<string, Promise<void>>()
 
   constructor(deps: Dependencies) {
     this.deps = deps
@@ -71,8 +81,36 @@ export class OffsetCoordinator {
 
   async reset(request: ResetRequest, sender: Sender = 'native'): Promise<void> {
     const offsets = await this.toStored(request.offsets, sender)
-    const version = await this.inactiveVersion(request.group)
-    await this.append({ ...request, offsets, type: 'reset', version })
+    const { group } = request
+    const run = async (): Promise<void> => {
+      const version = await this.inactiveVersion(group)
+      const others = sender === 'native' ? await this.leftOut(group, offsets) : []
+      await this.append({ ...request, offsets: [...offsets, ...others], type: 'reset', version })
+    }
+    if (sender === 'kafka') return run()
+    // One at a time, or a reset could mark a partition that another has just set.
+    const done = (this.resets.get(group) ?? Promise.resolve()).then(run, run)
+    this.resets.set(group, done)
+    await done.finally(() => {
+      if (this.resets.get(group) === done) this.resets.delete(group)
+    })
+  }
+
+  /** Marks the partitions that a topic's first reset omits, so that `from` still applies to them. */
+  private leftOut(group: string, offsets: readonly OffsetCommit[]): Promise<OffsetCommit[]> {
+    return this.read(group, (state) => {
+      const unread = new Set(offsets.map(({ topicId }) => topicId))
+      for (const { topicId, offset } of state?.positions.values() ?? [])
+        if (offset !== NO_OFFSET) unread.delete(topicId)
+      const given = new Set(offsets.map(positionKey))
+      return [...unread].flatMap((topicId) => {
+        const count = this.deps.metadata.state.topics.get(topicId)?.policy.partitions ?? 0
+        if (count > GROUP_PARTITIONS_MAX) return []
+        return Array.from({ length: count }, (_, partition) => ({ topicId, partition }))
+          .filter((id) => !given.has(positionKey(id)))
+          .map((id) => ({ ...id, offset: NO_OFFSET, metadata: NOT_STARTED }))
+      })
+    })
   }
 
   async advance(request: AdvanceRequest): Promise<boolean> {

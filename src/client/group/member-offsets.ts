@@ -172,7 +172,8 @@ export class MemberOffsets {
       try {
         await commitOffsets(this.cluster, { group, incarnation, rewind, offsets }, deadline)
       } catch (error) {
-        if (oneTopic && isFenced(error)) for (const { owned } of some) owned.fenced = true
+        // A claim is retried instead: it may include partitions that were released meanwhile.
+        if (oneTopic && isFenced(error)) for (const { owned } of some) owned.fenced = owned.assigned
         throw error
       }
       for (const { owned, offset } of some) owned.committed = offset

@@ -10,6 +10,8 @@ export class PartitionHistory {
   stored = 0
   /** The highest epoch that was assigned. */
   epoch = -1
+  /** The group may start anywhere, but only once. Cleared by the first assignment. */
+  startsAnywhere = false
   private readonly fail: (what: string) => void
   private readonly processedAhead = new Set<number>()
   private readonly owners = new Map<
@@ -23,6 +25,8 @@ export class PartitionHistory {
 
   onAssigned(epoch: number, start: number): void {
     if (this.owners.has(epoch)) this.fail(`epoch ${epoch} was assigned twice`)
+    if (this.startsAnywhere) this.processed = start
+    this.startsAnywhere = false
     if (start > this.processed)
       this.fail(`epoch ${epoch} starts at ${start} and skips offset ${this.processed}`)
     this.owners.set(epoch, { start, next: start, committed: start })
@@ -53,7 +57,7 @@ export class PartitionHistory {
   onFetched(offset: number): void {
     if (offset < this.stored)
       this.fail(`the committed offset moved back from ${this.stored} to ${offset}`)
-    if (offset > this.processed)
+    if (offset > this.processed && !this.startsAnywhere)
       this.fail(`offset ${offset} is committed, but ${this.processed} is unprocessed`)
     this.stored = offset
   }
@@ -72,6 +76,8 @@ export class PartitionHistory {
 
 export class GroupChecker {
   readonly counts: Record<string, number> = {}
+  /** Whether any member has been assigned a partition. */
+  hasStarted = false
   private readonly watcher: Watcher
   private readonly histories = new Map<string, PartitionHistory>()
 

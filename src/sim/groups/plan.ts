@@ -26,6 +26,8 @@ export interface GroupPlan {
   readonly seed: number
   /** Only brokers fail, so no member may be evicted. */
   readonly healthyMembers: boolean
+  /** Topics then change only after the first assignment, and nothing new may be skipped. */
+  readonly fromLatest: boolean
   readonly slots: readonly SlotPlan[]
   readonly steps: readonly (GroupStep & { readonly atMs: number })[]
 }
@@ -51,7 +53,13 @@ export function groupPlan(seed: number): GroupPlan {
     steps.push({ ...memberStep(rng, healthyMembers), atMs })
   for (let atMs = 3000 + rng.below(5000); atMs < FAULTS_END_MS; atMs += 7000 + rng.below(8000))
     steps.push({ kind: 'fault', fault: brokerFault(rng, healthyMembers), atMs })
-  return { seed, healthyMembers, slots, steps: steps.sort((a, b) => a.atMs - b.atMs) }
+  return {
+    seed,
+    healthyMembers,
+    fromLatest: seed % 2 === 1,
+    slots,
+    steps: steps.sort((a, b) => a.atMs - b.atMs),
+  }
 }
 
 function memberStep(rng: Prng, healthy: boolean): GroupStep {

@@ -105,6 +105,11 @@ class GroupSimulation extends Simulation {
     const { clock } = this.world
     await this.pause(WARM_UP_MS)
     for (const topic of TOPICS) await this.create(topic)
+    for (const topic of this.plan.fromLatest ? TOPICS : []) {
+      const { topicId } = await this.retry(() => this.client.admin().describeTopic(topic))
+      for (let partition = 0; partition < PARTITIONS; partition++)
+        this.checker.of({ topicId, partition }).startsAnywhere = true
+    }
     new Observer(this.world.process('observer').ports, this.checker).start()
     for (const step of this.plan.steps) clock.after(step.atMs, () => this.take(step))
     const producer = this.client.producer({ acks: 'all' })
@@ -155,6 +160,7 @@ class GroupSimulation extends Simulation {
   }
 
   private async changeTopic(kind: 'recreate' | 'add-partitions'): Promise<void> {
+    if (this.plan.fromLatest && !this.checker.hasStarted) return
     const admin = this.client.admin()
     this.say(`topics: ${kind}`)
     this.faults.hit(kind)

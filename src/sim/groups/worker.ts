@@ -44,6 +44,7 @@ export class Worker {
     this.consumer = this.client.consumer({
       group: GROUP,
       pattern: /^orders-/,
+      from: plan.fromLatest ? 'latest' : 'earliest',
       // Leaves finished records uncommitted when a member fails.
       autoCommitIntervalMs: 5000,
       metadataRefreshMs: 1000,
@@ -101,6 +102,7 @@ export class Worker {
 
   private onAssigned(partitions: readonly AssignedPartition[]): void {
     this.wasAssigned = true
+    this.checker.hasStarted = true
     for (const each of partitions) {
       const name = `${each.topic}:${each.partition}`
       this.sim.say(`${this.host} is assigned ${name} at ${each.offset}, epoch ${each.epoch}`)
