@@ -41,6 +41,19 @@ export class GapTracker {
     progress.hasRecord = true
   }
 
+  /** The records are of one partition. */
+  onRecords(records: readonly ConsumerRecord[]): void {
+    const [first] = records
+    const last = records.at(-1)
+    if (first === undefined || last === undefined) return
+    if (last.offset - first.offset >= records.length) {
+      for (const record of records) this.onRecord(record)
+      return
+    }
+    this.onRecord(first)
+    this.seek(last.partition, last.offset + 1)
+  }
+
   /** The read has arrived at `offset` without a further record. */
   reach(partition: number, offset: number): Progress {
     const progress = this.progress(partition)

@@ -61,9 +61,7 @@ export class ReadToEnd implements Consumer {
       [Symbol.asyncIterator]: () =>
         this.iterate(
           (consumer) => consumer.batches(),
-          ({ records }) => {
-            for (const record of records) this.tracker.onRecord(record)
-          },
+          ({ records }) => this.tracker.onRecords(records),
         ),
     }
   }
@@ -120,30 +118,31 @@ export class ReadToEnd implements Consumer {
     itemsOf: (consumer: LogConsumer) => AsyncIterable<T>,
     track: (item: T) => void,
   ): AsyncIterator<T, undefined> {
-    let { consumer } = this
-    let items = itemsOf(consumer)[Symbol.asyncIterator]()
-    const next = async (): Promise<Result<T>> => {
-      this.startMs ??= this.cluster.ports.clock.monotonic()
-      try {
-        for (;;) {
-          if (consumer !== this.consumer) {
-            consumer = this.consumer
-            items = itemsOf(consumer)[Symbol.asyncIterator]()
-          }
-          const { passes } = this
-          const result = await items.next()
-          if (result.done !== true) {
-            this.before ??= this.describeIfCompacted()
-            track(result.value)
-            return result
-          }
-          // An overlapping call may already have begun the next pass.
-          if (passes === this.passes && !(await (this.ending ??= this.endPass()))) return END
+    const fail = (error: unknown): never => {
+      this.onClosed()
+      throw error
+    }
+    // Built once per pass, because an async function would cost more than a small record.
+    const readerOf = (consumer: LogConsumer): (() => Promise<Result<T>>) => {
+      const items = itemsOf(consumer)[Symbol.asyncIterator]()
+      const onResult = (result: IteratorResult<T>): Result<T> | Promise<Result<T>> => {
+        if (result.done !== true) {
+          this.before ??= this.describeIfCompacted()
+          track(result.value)
+          return result
         }
-      } catch (error) {
-        this.onClosed()
-        throw error
+        // An overlapping call may already have begun the next pass.
+        if (consumer !== this.consumer) return next()
+        return (this.ending ??= this.endPass()).then((goesOn) => (goesOn ? next() : END), fail)
       }
+      return () => items.next().then(onResult, fail)
+    }
+    let pass = { consumer: this.consumer, read: readerOf(this.consumer) }
+    const next = (): Promise<Result<T>> => {
+      const { consumer } = this
+      this.startMs ??= this.cluster.ports.clock.monotonic()
+      if (pass.consumer !== consumer) pass = { consumer, read: readerOf(consumer) }
+      return pass.read()
     }
     return { next, return: () => this.close().then(() => END) }
   }

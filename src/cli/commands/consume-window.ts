@@ -66,7 +66,7 @@ export async function resolveWindow(
     clip: (batch, consumer) => {
       const end = ends.get(batch.partition) ?? 0
       const records = batch.records.filter(({ offset }) => offset < end)
-      for (const record of records) tracker.onRecord(record)
+      tracker.onRecords(records)
       const skipTo = latest.get(batch.partition) ?? 0
       if (batch.nextOffset >= end && skipTo > batch.nextOffset && 'seek' in consumer)
         consumer.seek(batch.partition, skipTo)

@@ -115,3 +115,27 @@ onCluster(
     assert.equal(table.has('a'), false)
   },
 )
+
+onCluster(
+  'overlapping calls and a paused partition carry over to the next pass',
+  {},
+  async (rig) => {
+    await rig.put('a=1 b=1')
+    const consumer = rig.client.consumer({ topic: TOPIC, stopAtEnd: true })
+    const records = consumer[Symbol.asyncIterator]()
+    await records.next()
+    consumer.pause()
+    await rig.client.producer().send({ topic: TOPIC, partition: 1, key: 'c', value: '1' })
+    await overwrite(rig, 'b=2')
+    consumer.resume([0])
+    const calls = [records.next(), records.next(), records.next()]
+    await rig.pause(2000)
+    assert.deepEqual([consumer.position(0), consumer.position(1)], [3, 0])
+    consumer.resume()
+    const results = await Promise.all(calls)
+    assert.deepEqual(
+      results.map((result) => (result.done === true ? 'end' : result.value.partition)),
+      [0, 1, 'end'],
+    )
+  },
+)
