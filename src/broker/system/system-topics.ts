@@ -3,7 +3,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { xxh32 } from '../../base/checksum.ts'
-import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
+import { EastGuardError } from '../../base/errors.ts'
 import { sleep } from '../../base/sleep.ts'
 import { activeRange, openOf } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
@@ -127,9 +127,7 @@ export class SystemTopics {
         },
         refused: (_slot, code, message, redirect) => {
           const moved = code === 'NOT_LEADER' && redirect !== undefined
-          reject(
-            moved ? redirectError(code, message, redirect) : replicaError(leader, code, message),
-          )
+          reject(moved ? redirectError(code, message, redirect) : new EastGuardError(code, message))
         },
       }
       leader.produce(partition, batch, hash, hash, ACKS_ALL, WAIT_MS, sink, 0)
@@ -152,9 +150,11 @@ export class SystemTopics {
     for (;;) {
       const leader = this.localLeader(await this.ensure(name), partition)
       const { copy } = leader
-      await copy.ensureLoaded()
-      const { state, fault, key } = copy
-      if (fault !== undefined) throw replicaError(leader, fault.code, fault.message)
+      await copy.ensureLoaded()?.catch((error: unknown) => {
+        if (copy.fault === undefined) throw error
+      })
+      const { state, writeFault: fault, key } = copy
+      if (fault !== undefined) throw new EastGuardError(fault.code, fault.message)
       if (leader.segment === undefined || !this.context.leased(key)) hooks.waits(key)
       else if (state !== undefined && leader.segment.mayAppend) {
         return view(state.sections.get(type, partition), state.committedOffset(partition))
@@ -185,10 +185,4 @@ export class SystemTopics {
     }
     return { segment: open.segment, brokers: this.context.reachable(open.replicas.slice(0, 1)) }
   }
-}
-
-/** A damaged leader is about to be replaced by a follower, so callers should retry. */
-function replicaError(leader: RangeLeader, code: ErrorCode, message: string): EastGuardError {
-  const failsOver = code === 'DAMAGED' && leader.followers.length > 0
-  return new EastGuardError(failsOver ? 'NOT_LEADER' : code, message)
 }

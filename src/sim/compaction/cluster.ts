@@ -30,13 +30,14 @@ export class CompactionCluster extends Simulation {
   /** The generations that were committed. */
   readonly generations: Set<number> = new Set()
 
-  constructor(seed: number, loop: Loop, memoryBytes: number) {
+  constructor(seed: number, loop: Loop, memoryBytes: number, defaultReplicationFactor: number = 1) {
     super(seed, loop)
     const { world } = this
     this.machines = Array.from({ length: BROKERS }, (_, broker) => {
       const host = brokerHost(broker)
       const settings = {
         ...brokerSettings(host, SMALL_FILES),
+        defaultReplicationFactor,
         metadataShards: 1,
         metadataTiming: METADATA_TIMING,
         segmentTiming: { ...SEGMENT_TIMING, repairDelayMs: 3000 },

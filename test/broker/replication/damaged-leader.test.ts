@@ -2,33 +2,37 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { OFFSETS_TOPIC } from '../../../src/model/system-topics.ts'
 import { CompactionCluster, TOPIC } from '../../../src/sim/compaction/cluster.ts'
 import type { Machine } from '../../../src/sim/machine.ts'
 import { watched } from '../../sim/run.ts'
 
 const CRASH = { keepUnsynced: false } as const
 
-/** The other replicas return several seconds after the leader. */
-async function afterDamage(
+/** Crashes the topic's replicas. The others return several seconds after the leader. */
+async function cutLeader(cluster: CompactionCluster, topic: string): Promise<void> {
+  const { ranges } = await cluster.client.admin().describeTopic(topic)
+  for (const [index, node] of (ranges[0]?.segments.at(-1)?.replicas ?? []).entries()) {
+    const machine = cluster.machines.find(({ nodeId }) => nodeId === node) as Machine
+    machine.kill(CRASH, index === 0 ? 100 : 8000, 'crashes')
+    if (index > 0) continue
+    const { disk } = machine
+    for (const path of disk.paths().filter((one) => one.startsWith('wal/')))
+      disk.replace(path, disk.bytesOf(path).slice(0, 4096))
+  }
+}
+
+async function afterWrite(
   replicationFactor: number,
   body: (cluster: CompactionCluster, send: (value: string) => Promise<unknown>) => Promise<void>,
 ): Promise<void> {
   const { violations } = await watched((loop) => {
-    const cluster = new CompactionCluster(1, loop, 65_536)
+    const cluster = new CompactionCluster(1, loop, 65_536, replicationFactor)
     const producer = cluster.client.producer()
     const send = (value: string): Promise<unknown> => producer.send({ topic: TOPIC, value })
     return cluster.run({ partitions: 1, cleanupPolicy: 'delete', replicationFactor }, async () => {
       await send('before')
       await cluster.pause(2000)
-      const replicas = cluster.topic?.ranges[0]?.segments.at(-1)?.replicas ?? []
-      for (const [index, node] of replicas.entries()) {
-        const machine = cluster.machines.find(({ nodeId }) => nodeId === node) as Machine
-        machine.kill(CRASH, index === 0 ? 100 : 8000, 'crashes')
-        if (index > 0) continue
-        const { disk } = machine
-        for (const path of disk.paths().filter((one) => one.startsWith('wal/')))
-          disk.replace(path, disk.bytesOf(path).slice(0, 4096))
-      }
       await body(cluster, send)
     })
   })
@@ -36,7 +40,8 @@ async function afterDamage(
 }
 
 test('sends and offset lookups are retried until an intact replica returns', () =>
-  afterDamage(2, async (cluster, send) => {
+  afterWrite(2, async (cluster, send) => {
+    await cutLeader(cluster, TOPIC)
     const pending: Promise<unknown>[] = []
     const values = ['1', '2', '3', '4', '5', '6']
     for (const value of values) {
@@ -54,4 +59,17 @@ test('sends and offset lookups are retried until an intact replica returns', () 
   }))
 
 test('a send fails with DAMAGED if there is no other replica', () =>
-  afterDamage(1, (_, send) => assert.rejects(send('after'), { code: 'DAMAGED' })))
+  afterWrite(1, async (cluster, send) => {
+    await cutLeader(cluster, TOPIC)
+    await assert.rejects(send('after'), { code: 'DAMAGED' })
+  }))
+
+test('a read of committed offsets is retried until an intact replica returns', () =>
+  afterWrite(2, async (cluster) => {
+    const consumer = cluster.client.consumer({ topic: TOPIC, group: 'g', stopAtEnd: true })
+    for await (const { offset } of consumer) assert.equal(offset, 0)
+    await cluster.pause(2000)
+    await cutLeader(cluster, OFFSETS_TOPIC)
+    const { partitions } = await cluster.client.admin().describeGroup('g', { timeoutMs: 60_000 })
+    assert.equal(partitions[0]?.committed, 1)
+  }))
