@@ -34,7 +34,8 @@ export function buildCommit(commit: string): string {
   mkdirSync(root, { recursive: true })
   const input = execFileSync('git', ['archive', commit], { maxBuffer: 2 ** 28 })
   execFileSync('tar', ['-x'], { cwd: root, input })
-  execFileSync('make', ['build'], { cwd: root })
+  execFileSync('npm', ['ci', '--no-audit', '--no-fund'], { cwd: root })
+  execFileSync('npm', ['run', '-s', 'build'], { cwd: root })
   writeFileSync(built, '')
   return root
 }

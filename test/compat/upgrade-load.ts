@@ -7,7 +7,7 @@ import { pause, within } from '../support/time.ts'
 
 export const COMPACTED = 'compacted'
 export const LIMITED = 'limited'
-export const TOPICS: string[] = [COMPACTED, LIMITED]
+const TOPICS = [COMPACTED, LIMITED]
 export const LIMIT_BYTES: number = 8 * 2 ** 20
 
 const VALUE_BYTES = 1000

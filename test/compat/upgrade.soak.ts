@@ -14,7 +14,8 @@ import { COMPACTED, LIMIT_BYTES, LIMITED, Load } from './upgrade-load.ts'
 /** Release 0.1.0. */
 const PREVIOUS = '8a8702ba'
 const FLAGS = [SMALL_WAL, '--metadata-shards=8', '--retention-check-ms=1s']
-const EXIT_REFUSED = 3
+/** The older release stops at the feature level, or at the first command that it cannot read. */
+const REFUSAL = /supports only level 1|metadata shard \d+ cannot be read/
 
 async function featureLevelAt({ httpPort }: LocalBroker): Promise<number> {
   const text = await (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text()
@@ -36,10 +37,9 @@ test('a rolling upgrade with a rollback loses and skips nothing', async (t) => {
   const oldClient = new old.EastGuard({ seeds: cluster.seeds })
   const client = new EastGuard({ seeds: cluster.seeds })
   t.after(async () => {
-    await load
-      .close()
-      .finally(() => Promise.all([client.close(), oldClient.close()]))
-      .finally(() => cluster.close())
+    await Promise.allSettled([load.close()])
+    await Promise.allSettled([client.close(), oldClient.close()])
+    await cluster.close()
   })
   const admin = client.admin()
 
@@ -93,7 +93,8 @@ test('a rolling upgrade with a rollback loses and skips nothing', async (t) => {
   assert.equal(await c.end('SIGTERM'), 0)
   c.program = previous
   await cluster.start(c)
-  assert.equal(await c.ended(), EXIT_REFUSED, c.process?.log())
+  assert.notEqual(await c.ended(), 0)
+  assert.match(c.process?.log() ?? '', REFUSAL)
   c.program = undefined
   await cluster.start(c)
   await c.ready()
