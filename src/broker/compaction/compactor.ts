@@ -157,10 +157,10 @@ export class Compactor {
     if (topic === undefined || tracked === undefined || this.deps.pacer.stopped) return
     const { clock } = this.deps.ports
     const led = topic.active.filter((range) => this.leads(topic, range))
-    const segments = topic.ranges.flatMap((range) =>
-      led.some((one) => overlap(one, range)) ? range.segments : [],
-    )
-    const { dueInMs, missedInMs } = lagDeadline(topic, segments, this.now())
+    const ranges = topic.ranges
+      .filter((range) => led.some((one) => overlap(one, range)))
+      .map((range) => ({ range, inputs: range.segments }))
+    const { dueInMs, missedInMs } = lagDeadline(topic, ranges, this.now())
     tracked.missedAtMs = clock.monotonic() + missedInMs
     tracked.lagTimer?.cancel()
     if (dueInMs >= this.options.retentionCheckMs) return
@@ -197,12 +197,14 @@ export class Compactor {
     const tracked = this.topics.get(topicId)
     if (tracked === undefined) return
     const { requested, failures } = tracked
-    const due = this.plans(this.topic(topicId)).filter(
+    const topic = this.topic(topicId)
+    const isLeader = topic?.active.some((range) => this.leads(topic, range)) === true
+    const due = (isLeader ? this.plans(topic) : []).filter(
       (plan) =>
         this.leads(plan.topic, plan) &&
         (isDirty(plan) ||
           hasPendingWork(plan, requested) ||
-          lagDeadline(plan.topic, inputsOf(plan), plan.now).dueInMs <= 0),
+          lagDeadline(plan.topic, plan.ranges, plan.now).dueInMs <= 0),
     )
     for (const partition of failures.keys()) {
       if (!due.some((plan) => plan.firstPartition === partition)) failures.delete(partition)

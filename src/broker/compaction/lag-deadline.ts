@@ -1,10 +1,11 @@
 // When `max_compaction_lag_ms` makes a job due. The leader rolls a segment halfway between the two
 // lags (range/segment-limits.ts), so a job that starts on time has the other half to finish.
 
-import type { Segment, Topic } from '../../core/metadata/types.ts'
+import type { Topic } from '../../core/metadata/types.ts'
 import { compactionLagLimit, compactionPolicy } from '../../model/policy.ts'
 import type { ClusterTime } from '../common/wall-clocks.ts'
 import { segmentTimes } from '../maintenance/segment-times.ts'
+import type { RangePlan } from './plan.ts'
 
 export interface LagDeadline {
   /** The time until a job should start; negative if it is due. */
@@ -15,10 +16,10 @@ export interface LagDeadline {
 
 const NONE: LagDeadline = { dueInMs: Infinity, missedInMs: Infinity }
 
-/** The earliest deadline among the sealed, uncompacted ones of `segments`. */
+/** The earliest deadline among the sealed, uncompacted inputs. */
 export function lagDeadline(
   topic: Topic,
-  segments: readonly Segment[],
+  ranges: readonly Pick<RangePlan, 'range' | 'inputs'>[],
   now: ClusterTime,
 ): LagDeadline {
   const maxMs = compactionLagLimit(topic.policy)
@@ -26,10 +27,12 @@ export function lagDeadline(
   const { minCompactionLagMs: minMs } = compactionPolicy(topic.policy)
   const timeOf = segmentTimes(topic, now.latestMs)
   let { dueInMs, missedInMs } = NONE
-  for (const segment of segments) {
-    const { generation, endEntry = 0 } = segment
-    if (generation !== undefined || endEntry === 0) continue
-    const { openedMs, sealedMs = now.latestMs } = timeOf(segment)
+  for (const { range, inputs } of ranges) {
+    const oldest = inputs.findIndex(
+      ({ generation, endEntry = 0 }) => generation === undefined && endEntry > 0,
+    )
+    if (oldest < 0) continue
+    const { openedMs, sealedMs = now.latestMs } = timeOf(range, oldest)
     const dueAtMs = Math.max(openedMs + (minMs + maxMs) / 2, sealedMs + minMs)
     dueInMs = Math.min(dueInMs, dueAtMs - now.latestMs)
     missedInMs = Math.min(missedInMs, sealedMs + maxMs - now.latestMs)

@@ -71,9 +71,9 @@ export function planJobs(topic: Topic, now: ClusterTime, assumeSettled: boolean 
   const { minCompactionLagMs: lagMs } = compactionPolicy(topic.policy)
   const timeOf = segmentTimes(topic, now.latestMs)
   const eligible = (range: Range): readonly Segment[] => {
-    const end = range.segments.findIndex((segment) => {
+    const end = range.segments.findIndex((segment, index) => {
       if (segment.state === 'open' || (segment.digest === '' && !assumeSettled)) return true
-      const { sealedMs = Infinity } = timeOf(segment)
+      const { sealedMs = Infinity } = timeOf(range, index)
       return segment.generation === undefined && lagMs > 0 && now.earliestMs - sealedMs < lagMs
     })
     return end < 0 ? range.segments : range.segments.slice(0, end)
@@ -93,8 +93,8 @@ export function planJobs(topic: Topic, now: ClusterTime, assumeSettled: boolean 
     if (ancestors.has(range)) return { range, inputs, outputs: [] }
     const sources = [...ancestors].filter((one) => overlap(one, range))
     const sizes = [...sources, range].flatMap((source) =>
-      eligible(source).map((input) => {
-        const { openedMs, sealedMs = now.latestMs } = timeOf(input)
+      eligible(source).map((input, index) => {
+        const { openedMs, sealedMs = now.latestMs } = timeOf(source, index)
         return { ...input, openedAtMs: openedMs, sealedMs }
       }),
     )

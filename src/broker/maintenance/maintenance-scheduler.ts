@@ -149,7 +149,8 @@ function rollOldSegments(runtime: TopicRuntime, { latestMs }: ClusterTime): void
     // The retention of a system topic only trims what its snapshots have made redundant.
     leader.rollWhenOld(system || retentionMs < 0 ? undefined : retentionMs)
     const { segment, copy } = leader
-    if (segment?.mayAppend === true && !timeOf(copy.open).isPlausible) leader.roll('old')
+    const { isPlausible } = timeOf(copy.range, copy.range.segments.length - 1)
+    if (segment?.mayAppend === true && !isPlausible) leader.roll('old')
   }
 }
 

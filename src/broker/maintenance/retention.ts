@@ -44,8 +44,8 @@ export function dropsOf(topic: Topic, now: ClusterTime, localBytes: LocalBytes):
   const { retentionMs, retentionBytes } = retentionLimits(topic.policy)
   const timeOf = segmentTimes(topic, now.latestMs)
   if (retentionMs >= 0) {
-    dropWhile(({ segments }, index) => {
-      const { sealedMs } = timeOf(segments[index] as Segment)
+    dropWhile((range, index) => {
+      const { sealedMs } = timeOf(range, index)
       return sealedMs !== undefined && now.earliestMs - sealedMs >= retentionMs
     })
   }
@@ -75,7 +75,7 @@ function bytesAfterSealing(
   bytesOf: LocalBytes,
 ): (range: Range, index: number) => number {
   const newestFirst = topic.ranges
-    .flatMap(({ range, segments }) => segments.map((one) => ({ range, one, ...timeOf(one) })))
+    .flatMap((of) => of.segments.map((one, i) => ({ range: of.range, one, ...timeOf(of, i) })))
     .sort((a, b) => b.openedMs - a.openedMs || b.one.segment - a.one.segment || b.range - a.range)
   const bytesFrom = new Map<Segment | undefined, number>()
   let total = 0

@@ -5,6 +5,7 @@
 // can only make records look younger than they are.
 
 import { rangeByNumber } from '../../core/metadata/lookup.ts'
+import { lastSegment } from '../../core/metadata/topic.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import { isPlausibleTime } from '../common/wall-clocks.ts'
 
@@ -16,9 +17,44 @@ interface SegmentTime {
   readonly sealedMs: number | undefined
 }
 
-export type SegmentTimes = (segment: Segment) => SegmentTime
+/** For the segment at an index of a range. */
+export type SegmentTimes = (range: Range, index: number) => SegmentTime
 
+/** Whether a range's opening times never decrease. Ranges are immutable. */
+const isOrdered = new WeakMap<Range, boolean>()
+
+/** `latestMs` comes from WallClocks. Visits all segments only after a clock error. */
 export function segmentTimes(topic: Topic, latestMs: number): SegmentTimes {
+  if (!topic.ranges.every((range) => needsNoCorrection(topic, range, latestMs)))
+    return correctedTimes(topic, latestMs)
+  return ({ segments, children }, index) => {
+    const next = segments[index + 1]
+    const successors = next
+      ? [next]
+      : relatives(topic, children).flatMap((child) => child.segments[0] ?? [])
+    const sealedMs =
+      successors.length === 0 ? undefined : Math.min(...successors.map((one) => one.openedAtMs))
+    const { openedAtMs } = segments[index] as Segment
+    return { openedMs: openedAtMs, isPlausible: true, sealedMs }
+  }
+}
+
+function needsNoCorrection(topic: Topic, range: Range, latestMs: number): boolean {
+  const { segments, parents } = range
+  if (!isOrdered.has(range)) {
+    const follows = (one: Segment, i: number): boolean =>
+      one.openedAtMs >= (segments[i - 1]?.openedAtMs ?? 0)
+    isOrdered.set(range, segments.every(follows))
+  }
+  const ends = relatives(topic, parents).map((parent) => lastSegment(parent).openedAtMs)
+  return (
+    isOrdered.get(range) === true &&
+    (segments[0] as Segment).openedAtMs >= Math.max(topic.createdAtMs, ...ends) &&
+    isPlausibleTime(lastSegment(range).openedAtMs, 0, latestMs)
+  )
+}
+
+function correctedTimes(topic: Topic, latestMs: number): SegmentTimes {
   const times = new Map<Segment, { -readonly [Key in keyof SegmentTime]: SegmentTime[Key] }>()
   const timeOf = (segment: Segment | undefined): SegmentTime | undefined =>
     segment && times.get(segment)
@@ -44,7 +80,7 @@ export function segmentTimes(topic: Topic, latestMs: number): SegmentTimes {
       nextMs = firstPlausibleMs(time)
     }
   }
-  return (segment) => times.get(segment) as SegmentTime
+  return ({ segments }, index) => timeOf(segments[index]) as SegmentTime
 }
 
 function firstPlausibleMs(time: SegmentTime | undefined): number | undefined {

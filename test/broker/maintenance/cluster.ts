@@ -1,7 +1,7 @@
 // Whole brokers and a client in virtual time, for tests of what brokers delete by themselves.
 
 import assert from 'node:assert/strict'
-import { mock, test } from 'node:test'
+import { type Mock, mock, test } from 'node:test'
 import { CAPABILITIES } from '../../../src/broker/capabilities.ts'
 import { ShardedLog } from '../../../src/broker/metadata/sharded-log.ts'
 import type { Admin, Client, ConsumerRecord } from '../../../src/client/api.ts'
@@ -16,6 +16,7 @@ import { membershipOf } from '../../../src/sim/membership/brokers.ts'
 import { connect } from '../../../src/sim/replication/client.ts'
 import { type Loop, Simulation } from '../../../src/sim/simulation.ts'
 import { brokerSettings } from '../../../src/sim/storage/machine.ts'
+import type { World } from '../../../src/sim/world.ts'
 import { SIZES } from '../../server/brokers.ts'
 import { watched } from '../../sim/run.ts'
 
@@ -34,6 +35,7 @@ export class Cluster extends Simulation {
   readonly client: Client
   readonly admin: Admin
   private readonly setup: Setup
+  private readonly processes: Mock<World['process']> = mock.method(this.world, 'process')
 
   constructor(loop: Loop, setup: Setup) {
     super(1, loop)
@@ -121,6 +123,13 @@ export class Cluster extends Simulation {
     return (await this.records())
       .map(({ key, value }) => [key, value].flatMap((part) => part?.toString() ?? []).join('='))
       .join(' ')
+  }
+
+  /** The gauge's value on each running broker. */
+  gauges(name: string): number[] {
+    return this.processes.mock.calls.flatMap(({ result }) =>
+      result?.alive === true ? (result.ports.metrics.readGauge(name) ?? []) : [],
+    )
   }
 
   async segments(): Promise<readonly SegmentView[]> {

@@ -127,6 +127,22 @@ onCluster(
 )
 
 onCluster(
+  'a missed max_compaction_lag_ms shows in a metric, and compaction catches up',
+  { ...LAG_SETUP, policy: { ...COMPACTED, maxCompactionLagMs: 2000 } },
+  async (cluster) => {
+    const delaySeconds = () => Math.max(...cluster.gauges('eastguard_compaction_delay_seconds'))
+    await cluster.put('a=secret a')
+    cluster.machines[2]?.kill({ keepUnsynced: false }, 20_000, 'crashes')
+    await cluster.pause(19_000)
+    assert.equal(await cluster.contents(), 'a=secret a')
+    assert.ok(delaySeconds() > 5 && delaySeconds() < 18, `${delaySeconds()} s`)
+    await cluster.waitFor('compaction', async () => (await cluster.contents()) === 'a', 15_000)
+    await cluster.pause(100)
+    assert.equal(delaySeconds(), 0)
+  },
+)
+
+onCluster(
   'at feature level 1, max_compaction_lag_ms is refused unless it is the default',
   { featureLevel: 1 },
   async ({ admin }) => {
