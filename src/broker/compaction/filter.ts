@@ -125,7 +125,9 @@ export class RecordFilter implements FilterState {
     if (this.keys.get(key) > offset) return false
     if (value !== null) return true
     // The last record stays, because many clients commit only the offsets of records that they get.
-    if (offset < tombstoneHorizon) return offset === dirtyEnd - 1
+    // It gets no deadline, which would make one job after another due.
+    if (offset === dirtyEnd - 1) return true
+    if (offset < tombstoneHorizon) return false
     this.keptTombstone = true
     return true
   }

@@ -259,3 +259,20 @@ onCluster(
     )
   },
 )
+
+onCluster(
+  'jobs end when several partitions end in expired tombstones',
+  { deleteRetentionMs: 2000 },
+  async (rig) => {
+    const producer = rig.client.producer()
+    for (const partition of [0, 1]) {
+      await producer.send({ topic: TOPIC, partition, key: 'a', value: null })
+      await rig.compact()
+      await rig.pause(1000)
+    }
+    await rig.pause(10_000)
+    const { size } = rig.generations
+    await rig.pause(10_000)
+    assert.equal(rig.generations.size, size)
+  },
+)
