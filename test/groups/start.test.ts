@@ -38,6 +38,23 @@ test('added partitions start at their beginning when a new member sees them firs
     assert.equal(new Set([...old.seen, ...added.seen]).size, 40)
   }))
 
+test('a start time does not apply to added partitions', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1)
+    const from = { timestampMs: 2000 }
+    const write = (partition: number): Promise<unknown> =>
+      rig.client
+        .producer()
+        .sendBatch(
+          [1000, 3000].map((timestamp) => ({ topic: 't', partition, value: 'v', timestamp })),
+        )
+    await write(0)
+    assert.deepEqual(await readToEnd(rig, { from }), ['t:0:1'])
+    await rig.client.admin().addPartitions('t', 2)
+    await write(1)
+    assert.deepEqual(await readToEnd(rig, { from }), ['t:1:0', 't:1:1'])
+  }))
+
 test('members that start together skip all older records', () =>
   withGroups(async (rig) => {
     for (const topic of ['t', 'tt']) await rig.create(topic, 8, 2)

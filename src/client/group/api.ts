@@ -36,8 +36,8 @@ export interface GroupConsumerOptions extends SharedOptions {
   /** Subscribes to all topics with a matching name, including those created later. */
   readonly pattern?: RegExp
   /**
-   * Where to start in a partition that has no committed offset. Default 'earliest'. With 'latest',
-   * partitions that are added later start at their beginning.
+   * Where to start in a partition that has no committed offset. Default 'earliest'. Partitions that
+   * are added after the group's first start are always read from their beginning.
    */
   readonly from?: OffsetAt
   /** Commit finished records periodically, on revocation and on close. Default true. */

@@ -1,9 +1,9 @@
 // Decides where a member starts in partitions without a committed offset.
 //
-// 'latest' applies once per topic: before any member claims a partition, one of them commits the
-// end offsets of all partitions in a single write. A partition that has no commit after that was
+// `from` applies once per topic: before any member claims a partition, one of them commits the
+// start offsets of all partitions in a single write. A partition that has no commit after that was
 // added later, so every member reads it from its beginning. A pattern's topics start together, so
-// that the same holds for a topic that is created later.
+// that the same holds for a topic that is created later. 'earliest' needs none of this.
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { GroupState } from '../../core/group/group-state.ts'
@@ -33,7 +33,7 @@ export class GroupStart {
   private readonly cluster: Cluster
   private readonly settings: GroupSettings
   private readonly session: GroupSession
-  /** The topics whose older records 'latest' may skip. */
+  /** The topics whose older records `from` may skip. */
   private readonly existing: Map<TopicId, SubscribedTopic>
   /** By topic id, or '' for a pattern. True once the group has its start offsets. */
   private readonly started = new Map<string, Promise<boolean>>()
@@ -66,12 +66,12 @@ export class GroupStart {
   /** Must resolve before this member claims a partition of the topic. */
   async prepare(topicId: TopicId, deadline: Deadline): Promise<StartRule> {
     const { from } = this.settings
-    if (from !== 'latest') return () => from
+    if (from === 'earliest') return () => from
     const topic = this.existing.get(topicId)
     if (topic === undefined) return () => 'earliest'
     const started = await this.startOnce(topic, deadline)
     return (partition, metadata) =>
-      partition < topic.partitions && (!started || metadata === NOT_STARTED) ? 'latest' : 'earliest'
+      partition < topic.partitions && (!started || metadata === NOT_STARTED) ? from : 'earliest'
   }
 
   private startOnce(topic: SubscribedTopic, deadline: Deadline): Promise<boolean> {
@@ -106,8 +106,12 @@ export class GroupStart {
     const { group } = this.settings
     const unread = await this.unreadTopics(topics, deadline)
     if (unread.length === 0) return
-    const ends = (await Promise.all(unread.map((topic) => this.endsOf(topic, deadline)))).flat()
-    const offsets = ends.map((end) => ({ ...end, epoch: this.epochBeforeOwner(end), metadata: '' }))
+    const starts = (await Promise.all(unread.map((topic) => this.startsOf(topic, deadline)))).flat()
+    const offsets = starts.map((each) => ({
+      ...each,
+      epoch: this.epochBeforeOwner(each),
+      metadata: '',
+    }))
     const claimed = await claimOffsets(cluster, { group, partitions: offsets }, deadline)
     if (claimed.offsets.some(({ offset }) => offset !== NO_OFFSET)) return
     const { incarnation } = claimed
@@ -129,14 +133,14 @@ export class GroupStart {
     return unread.length < topics.length && version > 0 ? [] : unread
   }
 
-  private async endsOf(
+  private async startsOf(
     { name, topicId, partitions }: SubscribedTopic,
     deadline: Deadline,
   ): Promise<(PartitionId & { readonly offset: number })[]> {
     const all = Array.from({ length: partitions }, (_, partition) => partition)
     const route = await pinnedRoute(this.cluster, name, topicId, all, deadline)
-    const ends = await offsetsAt(this.cluster, route, all, 'latest', deadline)
-    return ends.map(({ partition, offset }) => ({ topicId, partition, offset }))
+    const starts = await offsetsAt(this.cluster, route, all, this.settings.from, deadline)
+    return starts.map(({ partition, offset }) => ({ topicId, partition, offset }))
   }
 
   /**
