@@ -17,7 +17,7 @@ import { type Gap, GapTracker, isSealed } from './gaps.ts'
 import { deadlineIn } from './timing.ts'
 
 /** A reader that is slower than the writers would never finish. */
-const PASSES_MAX = 20
+export const PASSES_MAX = 20
 
 type Result<T> = IteratorResult<T, undefined>
 const END: Result<never> = { done: true, value: undefined }

@@ -2,11 +2,14 @@
 // positions change, that consumer is replaced by one that starts at the current positions.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { isCompacted } from '../../model/policy.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
 import type { Cluster } from '../cluster.ts'
 import { LogConsumer } from '../consumer/consumer.ts'
+import { PASSES_MAX } from '../read-to-end.ts'
 import { SuspensionMeter } from '../suspension.ts'
+import { deadlineIn } from '../timing.ts'
 import { isTransient } from './member-offsets.ts'
 import type { OwnedPartition } from './owned-partition.ts'
 import type { GroupSettings } from './settings.ts'
@@ -43,6 +46,9 @@ export class TopicReader {
   private consumer: LogConsumer | undefined
   private ready: ReadyBatch | undefined
   private waiting = false
+  /** Offsets without a record were passed since the latest end was reached. */
+  private sawGap = false
+  private passes = 1
   private retry: Timer | undefined
 
   constructor(cluster: Cluster, settings: GroupSettings, host: ReaderHost) {
@@ -84,7 +90,9 @@ export class TopicReader {
 
   private readyBatchOf(batch: ConsumerBatch): ReadyBatch | undefined {
     const owned = this.partitions.get(batch.partition)
-    return owned === undefined ? undefined : { owned, batch, at: 0 }
+    if (owned === undefined) return undefined
+    this.sawGap ||= batch.nextOffset - owned.position > batch.records.length
+    return { owned, batch, at: 0 }
   }
 
   /** Discards prefetched records and stops reading until the next `poll`. */
@@ -114,6 +122,7 @@ export class TopicReader {
       const { owned } = reading
       // The application's seek takes precedence.
       if (reading.seeks !== owned.seeks) return
+      this.sawGap ||= !isReset && position > owned.position
       if (isReset && this.settings.reading.onOffsetOutOfRange === 'latest') {
         owned.resetToLatest(position)
         this.host.onResetToLatest(owned)
@@ -141,8 +150,12 @@ export class TopicReader {
     const meter = this.isLimited ? new SuspensionMeter(this.cluster.ports.clock) : undefined
     try {
       const next = await consumer.nextBatch()
+      const isOvertaken =
+        next.done === true && this.consumer === consumer && (await this.mayBeOvertaken())
       if (this.consumer !== consumer) return
-      if (next.done === true) this.atEnd = consumer.partitions().length === this.partitions.size
+      if (isOvertaken) this.readOn()
+      else if (next.done === true)
+        this.atEnd = consumer.partitions().length === this.partitions.size
       else {
         this.ready = this.readyBatchOf(next.value)
         this.waiting = false
@@ -153,6 +166,32 @@ export class TopicReader {
     } finally {
       meter?.stop()
     }
+  }
+
+  /** Whether compaction may have replaced an unread record by one beyond the end. */
+  private async mayBeOvertaken(): Promise<boolean> {
+    const { cluster, sawGap, partitions } = this
+    const [owned] = partitions.values()
+    if (!sawGap || owned === undefined) return false
+    const deadline = deadlineIn(cluster.ports.clock, cluster.settings.requestTimeoutMs)
+    return isCompacted((await cluster.freshRoute(owned.topic, deadline)).view.policy)
+  }
+
+  /** Continues to the current end. */
+  private readOn(): void {
+    const [owned] = this.partitions.values()
+    this.sawGap = false
+    if (++this.passes <= PASSES_MAX) this.reset()
+    else
+      this.host.onError(
+        new EastGuardError(
+          'TIMEOUT',
+          `'${owned?.topic}' was compacted ${PASSES_MAX} times during the read`,
+          {
+            hint: 'run the group again; if this recurs, read faster or raise min_compaction_lag_ms',
+          },
+        ),
+      )
   }
 
   /** `limited`: the stand-alone consumer has applied `unavailableTimeoutMs` without a suspension. */

@@ -40,6 +40,19 @@ onCluster('a read to the end gets the keys that are overwritten meanwhile', {}, 
   assert.equal(seen, 'a=1 c=1 b=2 c=3 d=4')
 })
 
+onCluster("a group's read gets keys that are overwritten beyond its prefetch", {}, async (rig) => {
+  const keys = Array.from({ length: 8 }, (_, n) => `k${n}`)
+  const padding = '0'.repeat(3000)
+  for (const key of keys) await rig.put(`${key}=${padding}1`)
+  const options = { topic: TOPIC, group: 'g', stopAtEnd: true, prefetchBytes: 1024 }
+  const seen = new Set<string>()
+  for await (const { key } of rig.client.consumer(options)) {
+    if (seen.size === 0) await overwrite(rig, keys.map((one) => `${one}=2`).join(' '))
+    seen.add(fromUtf8(key ?? assert.fail('no key')))
+  }
+  assert.deepEqual([...seen].sort(), keys)
+})
+
 onCluster(
   'a read to the end survives a split and a change to the compact policy',
   { cleanupPolicy: 'delete' },
