@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SOAK, seedCount } from '../support/seed-count.ts'
-import { findNothing, sameHere } from './checks.ts'
+import { findNothing, sameHere, testBugbase } from './checks.ts'
 
 const SEEDS = seedCount(60, 2)
 const IN_EVERY_RUN = ['acknowledged', 'native records', 'kafka records', 'pipeline outputs']
@@ -30,3 +30,5 @@ test('readers and groups miss only what the policy allows, and what must go is r
   for (const name of SOAK ? IN_SOME_RUNS : []) assert.ok((counts[name] ?? 0) > 0, `no ${name}`)
   if (SOAK) await sameHere('combined', digests, 1, 300)
 })
+
+testBugbase('combined', 'test/bugbase/combined')

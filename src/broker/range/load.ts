@@ -20,6 +20,8 @@ export async function load(copy: RangeReplica): Promise<void> {
   try {
     await replayOpenSegment(copy)
   } catch (error) {
+    // A broker that has left the range's replicas has no snapshot of the new segment.
+    if (copy.status === 'gone') throw goneError(copy)
     const damaged = error instanceof EastGuardError && error.code === 'DAMAGED'
     if (!damaged || copy.fault !== undefined) throw error
     const unreadable = error.cause instanceof DiskError

@@ -18,24 +18,39 @@ function rangeAt(segment: number): Range {
   return { range: 0, firstPartition: 0, endPartition: 1, segments } as unknown as Range
 }
 
-test('a waiter woken by a roll loads the range state of the newly opened segment', () => {
-  const asked: string[] = []
+const TOPIC = { topicId: '0'.repeat(32), name: 't', policy: {} } as unknown as Topic
+
+function replicaWith(
+  loadState: (key: { readonly segment: number }, token: string) => Promise<undefined>,
+): RangeReplica {
   const context = {
     staged: new StagedSnapshots(),
     seals: { seal: () => {} },
     onSegmentClosed: () => {},
     reachable: () => [],
-    store: {
-      find: () => undefined,
-      loadState: (key: { readonly segment: number }, token: string) => {
-        asked.push(`${key.segment} ${token}`)
-        return new Promise(() => {})
-      },
-    },
+    replicaIndex: { update: () => {} },
+    watched: new Set(),
+    store: { find: () => undefined, loadState },
   } as unknown as RangeContext
-  const topic = { topicId: '0'.repeat(32), name: 't', policy: {} } as unknown as Topic
-  const copy = new RangeReplica(context, topic, rangeAt(1), false)
+  return new RangeReplica(context, TOPIC, rangeAt(1), false)
+}
+
+test('a waiter woken by a roll loads the range state of the newly opened segment', () => {
+  const asked: string[] = []
+  const copy = replicaWith((key, token) => {
+    asked.push(`${key.segment} ${token}`)
+    return new Promise(() => {})
+  })
   copy.watchers.add(0, { wake: () => void copy.ensureLoaded() })
-  assert.ok(copy.update(topic, rangeAt(2)))
+  assert.ok(copy.update(TOPIC, rangeAt(2)))
   assert.deepEqual(asked, ['2 token-2'])
+})
+
+test('a waiter is redirected, and not told of damage, when a roll takes the range elsewhere', async () => {
+  const copy = replicaWith(() => Promise.resolve(undefined))
+  let loading: Promise<void> | undefined
+  copy.watchers.add(0, { wake: () => void (loading ??= copy.ensureLoaded()) })
+  copy.update(TOPIC, rangeAt(2))
+  copy.stop('gone', { code: 'NOT_LEADER', message: 'the range has moved' })
+  await assert.rejects(async () => loading, { code: 'NOT_LEADER' })
 })
