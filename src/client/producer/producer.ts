@@ -258,17 +258,22 @@ export class BatchingProducer implements Producer {
     outgoing: PendingSend,
   ): Promise<void> {
     const { name } = topic.route.view
-    await this.sender.refresh(topic)
-    if ((record.partition ?? 0) >= topic.route.view.policy.partitions) {
-      // The refresh may have joined a lookup that started before the partition was added.
+    const { clock } = this.cluster.ports
+    const deadlineMs = clock.monotonic() + this.settings.deliveryTimeoutMs
+    const isUnknown = (): boolean => (record.partition ?? 0) >= topic.route.view.policy.partitions
+    // This may join a lookup that started before the partition was added.
+    let failure = await this.sender.refresh(topic)
+    while (isUnknown() && !outgoing.done) {
       this.cluster.forgetTopic(name)
-      await this.sender.refresh(topic)
+      failure = await this.sender.refresh(topic)
+      if (failure?.retriable !== true || clock.monotonic() >= deadlineMs) break
     }
     if (outgoing.done) this.release(outgoing, sizeBytes)
     else if (topic.gone) {
       const message = `the topic '${name}' was deleted`
       this.fail(outgoing, sizeBytes, new EastGuardError('UNKNOWN_TOPIC', message))
-    } else this.append(topic, record, sizeBytes, outgoing, true)
+    } else if (failure !== undefined && isUnknown()) this.fail(outgoing, sizeBytes, failure)
+    else this.append(topic, record, sizeBytes, outgoing, true)
   }
 
   private append(

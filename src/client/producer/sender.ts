@@ -34,7 +34,7 @@ export interface ProducerTopic {
   route: TopicRoute
   readonly acks: Acks
   /** The pending route refresh, if any. */
-  refreshing: Promise<void> | undefined
+  refreshing: Promise<EastGuardError | undefined> | undefined
   /** The topic was deleted, and possibly recreated under a new id. */
   gone: boolean
   readonly stallReporter: StallReporter
@@ -315,16 +315,16 @@ export class Sender {
     this.ready(lane)
   }
 
-  /** Reloads the route to detect new leaders or deletion. Also resolves if the lookup fails. */
-  refresh(topic: ProducerTopic): Promise<void> {
-    if (topic.gone) return Promise.resolve()
+  /** Reloads the route to detect new leaders or deletion. Resolves with the lookup's error, if any. */
+  refresh(topic: ProducerTopic): Promise<EastGuardError | undefined> {
+    if (topic.gone) return Promise.resolve(undefined)
     topic.refreshing ??= this.lookUp(topic).finally(() => {
       topic.refreshing = undefined
     })
     return topic.refreshing
   }
 
-  private lookUp(topic: ProducerTopic): Promise<void> {
+  private lookUp(topic: ProducerTopic): Promise<EastGuardError | undefined> {
     const { view } = topic.route
     const deadline = deadlineIn(this.cluster.ports.clock, this.cluster.settings.requestTimeoutMs)
     this.cluster.markRouteStale(topic.route)
@@ -336,12 +336,13 @@ export class Sender {
           const message = `the topic '${view.name}' was deleted and recreated`
           this.hooks.topicGone(topic, new EastGuardError('UNKNOWN_TOPIC', message))
         }
+        return undefined
       })
       .catch((error: unknown) => {
+        if (!(error instanceof EastGuardError)) return undefined
         // Other errors surface through the batches' own retries and deadlines.
-        if (error instanceof EastGuardError && error.code === 'UNKNOWN_TOPIC') {
-          this.hooks.topicGone(topic, error)
-        }
+        if (error.code === 'UNKNOWN_TOPIC') this.hooks.topicGone(topic, error)
+        return error
       })
   }
 
