@@ -57,6 +57,12 @@ export class Brokers implements Workload {
     })
   }
 
+  /** A lone broker cannot keep its wrong clock out of the segments' timestamps. */
+  get hasReliableTime(): boolean {
+    const { brokers, steps } = this.context.plan
+    return brokers.length > 1 || steps.every(({ kind }) => kind !== 'wrong-clock')
+  }
+
   /** The newest metadata of a topic. For aiming faults and counting, never for a check. */
   metadataOf(name: string): Topic | undefined {
     let newest: Topic | undefined

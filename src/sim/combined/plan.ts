@@ -52,10 +52,11 @@ export function combinedPlan(seed: number): CombinedPlan {
   const setup = {
     brokers: Array.from({ length: brokers }, () => drawnClock(rng)),
     wrongClock: rng.below(brokers),
-    compaction: {
-      memoryBytes: oneOf(rng, [400, 64 * KIB]),
-      bytesPerSecond: oneOf(rng, [400 * KIB, 4 * MIB]),
-    },
+    // Jobs that need many passes, or slow ones. Both together would take minutes.
+    compaction: oneOf(rng, [
+      { memoryBytes: 400, bytesPerSecond: 4 * MIB },
+      { memoryBytes: 64 * KIB, bytesPerSecond: 400 * KIB },
+    ]),
     topics: drawTopics(rng),
     groups: drawGroups(rng),
   }

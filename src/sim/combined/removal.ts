@@ -95,8 +95,12 @@ export function mayBeRemoved(
   return causes.includes('retention') && policies.some(limitsSize) ? 'by size' : 'no'
 }
 
-/** Describes the first record that a reader missed although nothing allowed its removal. */
-export function wrongRemoval(topic: TopicHistory): string | undefined {
+/**
+ * Describes the first record that a reader missed although nothing allowed its removal. Without
+ * reliable time, size retention keeps the right amount, but not always the newest of several ranges.
+ */
+export function wrongRemoval(topic: TopicHistory, hasReliableTime: boolean): string | undefined {
+  const keepsNewest = hasReliableTime || topic.partitions.length === 1
   /** By partition, the last offset that size retention must have removed. */
   const trimmed = new Map<number, number>()
   for (const { reader, atMs, causes, writes } of topic.gaps.toSorted((a, b) => a.atMs - b.atMs)) {
@@ -111,7 +115,7 @@ export function wrongRemoval(topic: TopicHistory): string | undefined {
       const left = topic.writes.filter(
         (one) =>
           one.sentMs <= atMs &&
-          one.storedMs >= write.sentMs &&
+          (one.storedMs >= write.sentMs || !keepsNewest) &&
           !one.refused &&
           (one.offset ?? Infinity) > (trimmed.get(one.partition) ?? -1),
       )

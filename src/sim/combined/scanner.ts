@@ -11,6 +11,8 @@ const REST_MS = 1500
 const SLOW_EVERY = 3
 const SLOW_BATCHES = 8
 const SLOW_BATCH_MS = 250
+/** A replica may serve replaced segments for this long, which shortens `delete_retention_ms`. */
+const REPLICA_LAG_MS = 2000
 
 export class Scanner implements Workload {
   private readonly context: Context
@@ -105,11 +107,12 @@ export class Scanner implements Workload {
   private checkKeys(reader: string, read: readonly Write[], startMs: number): void {
     const { context, topic } = this
     const received = byKey(read)
+    const mayMissDeletions = (topic.policy.deleteRetentionMs ?? Infinity) <= REPLICA_LAG_MS
     for (const [key, newest] of byKey(topic.writes.filter(({ storedMs }) => storedMs < startMs))) {
       const found = received.get(key)
       if ((found?.offset ?? -1) >= (newest.offset ?? 0)) continue
       if (mayBeRemoved(topic, newest, context.nowMs(), ['retention']) !== 'no') continue
-      if ((found?.value ?? null) === null && mayBeDeleted(newest)) continue
+      if (((found?.value ?? null) === null || mayMissDeletions) && mayBeDeleted(newest)) continue
       context.violation(`${reader} ended without ${topic.describe(newest)} or a later write`)
     }
   }

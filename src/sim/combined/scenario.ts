@@ -74,7 +74,7 @@ class CombinedRun extends Simulation implements Context {
     await this.until('the brokers are up', () => machines.every(({ ready }) => ready), RUN_MS_MAX)
     await this.untilAll('the workload', [this.work()], RUN_MS_MAX)
     for (const [name, topic] of this.topics) {
-      const wrong = wrongRemoval(topic)
+      const wrong = wrongRemoval(topic, this.brokers.hasReliableTime)
       if (wrong !== undefined) this.violation(wrong)
       const { nextGeneration = 1 } = this.brokers.metadataOf(name)?.compaction ?? {}
       this.count('compaction outputs', nextGeneration - 1)
@@ -107,9 +107,10 @@ class CombinedRun extends Simulation implements Context {
   private async settle(workloads: readonly Workload[]): Promise<string | undefined> {
     const untilMs = this.nowMs() + SETTLE_MS
     for (;;) {
+      const isLast = this.nowMs() > untilMs
       const results = await Promise.all(workloads.map(async (workload) => workload.pending?.()))
       const pending = results.find((result) => result !== undefined)
-      if (pending === undefined || this.nowMs() > untilMs) return pending
+      if (pending === undefined || isLast) return pending
       this.say(`waiting: ${pending}`)
       await this.pause(SETTLE_POLL_MS)
     }
