@@ -247,3 +247,18 @@ test('a record above the limit of the dead-letter topic is kept in parts', () =>
     })
     assert.equal((await admin.describeGroup(group)).lag, 0)
   }))
+
+test('concurrent handlers write keyless records to a compacted dead-letter topic', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 4, 25)
+    await rig.client
+      .admin()
+      .createTopic('dead', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
+    let calls = 0
+    await rig.client.consumer(GROUP).run({
+      concurrency: 16,
+      deadLetterTopic: 'dead',
+      eachRecord: () => rig.pause(calls++ % 7).then(() => assert.fail('failed')),
+    })
+    assert.equal((await readText(rig.client, 'dead')).length, 100)
+  }))

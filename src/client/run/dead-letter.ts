@@ -18,7 +18,7 @@ export interface DeadLetter {
 }
 
 /** What the dead-letter topic accepts. */
-export interface Destination {
+interface Destination {
   readonly recordBytesMax: number
   readonly needsKey: boolean
 }

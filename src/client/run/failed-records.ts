@@ -9,10 +9,8 @@ import { BatchingProducer } from '../producer/producer.ts'
 import { BATCH_OVERHEAD_BYTES, producerSettings } from '../producer/settings.ts'
 import type { TopicRoute } from '../route.ts'
 import { withRunningTime } from '../suspension.ts'
-import { type Destination, deadLetters } from './dead-letter.ts'
+import { deadLetters } from './dead-letter.ts'
 import type { FailureSettings } from './settings.ts'
-
-const ANYTHING: Destination = { recordBytesMax: Infinity, needsKey: false }
 
 export class FailedRecords {
   private readonly cluster: Cluster
@@ -21,6 +19,8 @@ export class FailedRecords {
   /** Needs no closing: every send is awaited, and an idle producer holds no timer. */
   private producer: BatchingProducer | undefined
   private topicVersion = -1
+  /** Set together with the producer: one keyless record would fail the others of its batch. */
+  private needsKey = false
 
   constructor(cluster: Cluster, group: string, settings: FailureSettings) {
     this.cluster = cluster
@@ -59,17 +59,15 @@ export class FailedRecords {
     err: unknown,
   ): Promise<void> {
     try {
-      await this.send(topic, record, err, ANYTHING)
+      await this.send(topic, record, err, Infinity)
     } catch (error) {
       if (!isRefusal(error)) throw error
       const { policy, version } = (await this.routeOf(topic)).view
       // A producer applies the limit that it saw first.
       if (version !== this.topicVersion) this.producer = undefined
       this.topicVersion = version
-      await this.send(topic, record, err, {
-        recordBytesMax: policy.maxMessageBytes - BATCH_OVERHEAD_BYTES,
-        needsKey: isCompacted(policy),
-      })
+      this.needsKey = isCompacted(policy)
+      await this.send(topic, record, err, policy.maxMessageBytes - BATCH_OVERHEAD_BYTES)
     }
   }
 
@@ -77,14 +75,17 @@ export class FailedRecords {
     topic: string,
     record: ConsumerRecord,
     err: unknown,
-    to: Destination,
+    recordBytesMax: number,
   ): Promise<void> {
     this.producer ??= new BatchingProducer(
       this.cluster,
       producerSettings({ acks: 'all', maxBatchBytes: BATCH_BYTES_MAX }),
       () => undefined,
     )
-    const letters = deadLetters(record, this.group, err, to)
+    const letters = deadLetters(record, this.group, err, {
+      recordBytesMax,
+      needsKey: this.needsKey,
+    })
     await this.producer.sendBatch(letters.map((letter) => ({ topic, ...letter })))
   }
 
