@@ -8,7 +8,7 @@ export type GroupKind = (typeof GROUP_KINDS)[number]
 
 export const NO_OFFSET = -1
 /**
- * The metadata of NO_OFFSET in the partitions that a topic's first reset left out, or that a Kafka
+ * The metadata of NO_OFFSET in the partitions that a first reset left out, or that a Kafka
  * client cleared. It tells them from partitions that were added later.
  */
 export const NOT_STARTED = 'not started'

@@ -101,6 +101,28 @@ test("a topic that comes to match the group's pattern starts at its beginning; a
     assert.deepEqual(await readToEnd(rig, { topics: ['t', 'other'] }), [])
   }))
 
+test('the first topic of a pattern starts at its beginning when a new member sees it first', () =>
+  withGroups(async (rig) => {
+    const old = rig.start({ ...LATEST, pattern: /^t/, metadataRefreshMs: 60_000 })
+    await rig.pause(500)
+    await rig.create('t', 1, 2)
+    assert.deepEqual(await readToEnd(rig, { pattern: /^t/ }), ['t:0:0', 't:0:1'])
+    assert.deepEqual(old.seen, [])
+  }))
+
+test("'latest' applies to the rest of a pattern after a reset of one topic, despite a crash", () =>
+  withGroups(async (rig) => {
+    for (const topic of ['t', 'tt']) await rig.create(topic, 2, 1)
+    for (const ms of numbers(40)) {
+      const options = { ...LATEST, group: `g${ms}`, pattern: /^t/, sessionTimeoutMs: 300 }
+      await rig.client.admin().resetOffsets(options.group, 'earliest', { topic: 't' })
+      const { process } = rig.start({ ...options, autoCommit: false })
+      await rig.pause(ms / 2)
+      process.kill()
+      assert.deepEqual(await readToEnd(rig, options), ['t:0:0', 't:1:0'], `${ms / 2} ms`)
+    }
+  }))
+
 test('a topic that is recreated under a member starts at its beginning for a new member too', () =>
   withGroups(async (rig) => {
     await rig.create('t', 1, 1)

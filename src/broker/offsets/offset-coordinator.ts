@@ -63,6 +63,7 @@ export class OffsetCoordinator {
 
   async claim(request: ClaimRequest): Promise<ClaimResult> {
     await this.checkPartitions(request.partitions)
+    if (hasOnlyResets(await this.load(request.group))) await this.markUnread(request)
     // Reading first would miss a commit of the previous owner that lands before the claim.
     await this.append({ ...request, type: 'claim' })
     return this.read(request.group, (state) => {
@@ -87,8 +88,11 @@ export class OffsetCoordinator {
       const others = sender === 'native' ? await this.leftOut(group, offsets) : []
       await this.append({ ...request, offsets: [...offsets, ...others], type: 'reset', version })
     }
-    if (sender === 'kafka') return run()
-    // One at a time, or a reset could mark a partition that another has just set.
+    await (sender === 'kafka' ? run() : this.inTurn(group, run))
+  }
+
+  /** One at a time, or a reset could mark a partition that another has just set. */
+  private async inTurn(group: string, run: () => Promise<void>): Promise<void> {
     const done = (this.resets.get(group) ?? Promise.resolve()).then(run, run)
     this.resets.set(group, done)
     await done.finally(() => {
@@ -99,17 +103,35 @@ export class OffsetCoordinator {
   /** Marks the partitions that a topic's first reset omits, so that `from` still applies to them. */
   private leftOut(group: string, offsets: readonly OffsetCommit[]): Promise<OffsetCommit[]> {
     return this.read(group, (state) => {
-      const unread = new Set(offsets.map(({ topicId }) => topicId))
-      for (const { topicId, offset } of state?.positions.values() ?? [])
-        if (offset !== NO_OFFSET) unread.delete(topicId)
       const given = new Set(offsets.map(positionKey))
-      return [...unread].flatMap((topicId) => {
+      return [...unreadTopics(state, offsets)].flatMap((topicId) => {
         const count = this.deps.metadata.state.topics.get(topicId)?.policy.partitions ?? 0
         if (count > GROUP_PARTITIONS_MAX) return []
         return Array.from({ length: count }, (_, partition) => ({ topicId, partition }))
           .filter((id) => !given.has(positionKey(id)))
-          .map((id) => ({ ...id, offset: NO_OFFSET, metadata: NOT_STARTED }))
+          .map(notStarted)
       })
+    })
+  }
+
+  /**
+   * Marks the topics without offsets in the first claim after a reset created the group. Until the
+   * claimant commits, they would look like topics that came to match its pattern later.
+   */
+  private markUnread({ group, partitions }: ClaimRequest): Promise<void> {
+    return this.inTurn(group, async () => {
+      const offsets = await this.read(group, (state) => {
+        if (!hasOnlyResets(state?.header)) return []
+        const unread = unreadTopics(state, partitions)
+        return partitions.filter(({ topicId }) => unread.has(topicId)).map(notStarted)
+      })
+      if (offsets.length === 0) return
+      try {
+        await this.append({ type: 'reset', group, kind: 'native', offsets, version: 0 })
+      } catch (error) {
+        // Another claim came first.
+        if (!(error instanceof EastGuardError) || error.code !== 'GROUP_ACTIVE') throw error
+      }
     })
   }
 
@@ -268,6 +290,25 @@ export class OffsetCoordinator {
       }
     }
   }
+}
+
+function hasOnlyResets(header: StoredGroup | undefined): boolean {
+  return header?.version === 0 && header.kind !== 'cursor'
+}
+
+/** The topics of these partitions for which the group has no offset. */
+function unreadTopics(
+  state: GroupState | undefined,
+  partitions: readonly TopicPartition[],
+): Set<TopicId> {
+  const unread = new Set(partitions.map(({ topicId }) => topicId))
+  for (const { topicId, offset } of state?.positions.values() ?? [])
+    if (offset !== NO_OFFSET) unread.delete(topicId)
+  return unread
+}
+
+function notStarted({ topicId, partition }: TopicPartition): OffsetCommit {
+  return { topicId, partition, offset: NO_OFFSET, metadata: NOT_STARTED }
 }
 
 function withoutEpoch({ topicId, partition, offset, metadata }: OffsetCommit): OffsetCommit {

@@ -53,8 +53,14 @@ export class GroupStart {
     this.existing = new Map(existing.map((topic) => [topic.topicId, topic]))
   }
 
-  /** A topic that a peer knows under another id was recreated while the group was reading it. */
+  /**
+   * Finds the topics that were created while the group was running: one that a peer knows under
+   * another id, and all of a pattern if a peer has no topic yet, and so has committed nothing.
+   */
   onJoined({ members }: GroupState): void {
+    const isPattern = this.settings.subscription instanceof RegExp
+    if (isPattern && [...members.values()].some(({ topics }) => topics.length === 0))
+      this.existing.clear()
     const ids = new Map([...this.existing.values()].map(({ name, topicId }) => [name, topicId]))
     for (const { topics } of members.values())
       for (const { name, topicId } of topics) {
