@@ -2,6 +2,7 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { GROUP_PARTITIONS_MAX } from '../../src/model/group-membership.ts'
 import { type App, type GroupRig, withGroups } from './support.ts'
 
 const SESSION = { sessionTimeoutMs: 10_000 }
@@ -93,4 +94,21 @@ test('a member that joins after a stall of the broker evicts nobody', () =>
     live.process.resume()
     await rig.pause(2000)
     assert.ok(!live.revoked.includes('lost 1'))
+  }))
+
+test('a crashed member keeps new ones out of a full group only until it times out', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1, 1)
+    await rig.create('large', GROUP_PARTITIONS_MAX)
+    await rig.start({ group: 'other', stopAtEnd: true }).ended
+    const { process, consumer } = rig.start({ ...SESSION, topic: 'large' })
+    consumer.pause()
+    await rig.pause(100)
+    process.kill()
+    const job = { ...SESSION, stopAtEnd: true }
+    assert.match(String(await rig.start(job).ended), /at most 32768 partitions/)
+    await rig.pause(20_000)
+    const jobs = [rig.start(job), rig.start(job)]
+    assert.deepEqual(await Promise.all(jobs.map(({ ended }) => ended)), [undefined, undefined])
+    assert.deepEqual(new Set(jobs.flatMap(({ seen }) => seen)), new Set(['t:0:0']))
   }))

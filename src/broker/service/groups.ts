@@ -100,7 +100,12 @@ export class GroupService {
     message,
   }: PublishRequest): Promise<PublishResult> {
     checkGroupName(group)
-    const offset = await this.append(group, message)
+    const offset = await this.append(group, message).catch(async (error: unknown) => {
+      const isFull = error instanceof EastGuardError && error.code === 'GROUP_FULL'
+      if (!isFull || message.kind !== 'join') throw error
+      await this.makeRoom(group)
+      return this.append(group, message)
+    })
     return this.read(group, (table, nextOffset) => {
       const state = table.get(group)
       if (state === undefined || state.version === offset)
@@ -155,6 +160,26 @@ export class GroupService {
     this.publish({ group, version: state.version, previousHeartbeat: -1, message }).catch(
       (err: unknown) => this.ports.log.debug('could not evict members; retrying', { group, err }),
     )
+  }
+
+  /** Evicts the timed-out members of a group that nobody can join. */
+  private async makeRoom(group: string): Promise<void> {
+    const [ages, nowMs] = [this.agesOf(group), this.ports.clock.monotonic()]
+    const request = await this.read(group, (table): PublishRequest | undefined => {
+      const state = table.get(group)
+      if (state === undefined) return undefined
+      const targets = state.silentSince(Infinity, (member) => ages.hasTimedOut(member, nowMs))
+      // The log takes an eviction only in the name of a member, which may be a target.
+      const sender = [...state.members.values()].findLast(({ replaced }) => !replaced)
+      if (sender === undefined || targets.length === 0) return undefined
+      const message = { kind: 'evict', memberId: sender.memberId, targets } as const
+      return { group, version: state.version, previousHeartbeat: -1, message }
+    })
+    if (request === undefined) return
+    await this.publish(request).catch((error: unknown) => {
+      // Another join has made room.
+      if (!(error instanceof EastGuardError) || error.code !== 'UNKNOWN_MEMBER') throw error
+    })
   }
 
   /** Several members may evict the same peer; only the message that took effect is reported. */
