@@ -262,3 +262,16 @@ test('concurrent handlers write keyless records to a compacted dead-letter topic
     })
     assert.equal((await readText(rig.client, 'dead')).length, 100)
   }))
+
+test('a handler that retries without limit does not hide an unreadable record', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1, 1)
+    await rig.writeUndecodable('t')
+    const running = rig.client.consumer({ ...GROUP, releaseTimeoutMs: 5000 }).run({
+      concurrency: 2,
+      retry: { attempts: Infinity },
+      eachRecord: () => assert.fail('unavailable'),
+    })
+    await assert.rejects(Promise.race([running, rig.pause(7000)]), { code: 'DECODE_FAILED' })
+    assert.equal((await rig.client.admin().describeGroup('g')).partitions[0]?.committed, 0)
+  }))

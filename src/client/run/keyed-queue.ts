@@ -1,5 +1,6 @@
 // Runs deferred deliveries concurrently, and those with the same key one at a time in order.
 
+import type { Clock, Timer } from '../../ports/clock.ts'
 import { type Abortable, unwatchAbort, watchAbort } from '../aborts.ts'
 import type { DeferredRecords } from '../group/api.ts'
 import { isDeserializerError } from '../record-conversion.ts'
@@ -24,7 +25,9 @@ const TASKS_MAX = 20_000
 const BYTES_MAX = 32 * 1024 * 1024
 
 export class KeyedQueue {
+  private readonly clock: Clock
   private readonly concurrency: number
+  private readonly failureWaitMs: number
   private readonly onError: (error: unknown) => void
   private readonly lastByKey = new Map<string, Queued>()
   private running = 0
@@ -33,12 +36,20 @@ export class KeyedQueue {
   private added = 0
   /** After a failure, the tasks from this serial on are not started. */
   private stopAt = Infinity
-  /** Reported when the queue is empty. */
+  /** Reported when the queue is empty, or when no task has ended for `failureWaitMs`. */
   private pendingFailure: unknown
+  private failureTimer: Timer | undefined
   private waiters: (() => void)[] = []
 
-  constructor(concurrency: number, onError: (error: unknown) => void) {
+  constructor(
+    clock: Clock,
+    concurrency: number,
+    failureWaitMs: number,
+    onError: (error: unknown) => void,
+  ) {
+    this.clock = clock
     this.concurrency = concurrency
+    this.failureWaitMs = failureWaitMs
     this.onError = onError
   }
 
@@ -78,7 +89,7 @@ export class KeyedQueue {
     if (serial >= this.stopAt) return
     this.stopAt = serial
     this.pendingFailure = error
-    if (this.isEmpty) this.onError(error)
+    this.checkFailure()
   }
 
   /** Resolves when the next task ends, or on `wake`. */
@@ -100,8 +111,23 @@ export class KeyedQueue {
     this.bytes -= task.bytes
     if (queued.next === undefined) this.lastByKey.delete(task.key)
     else void this.runKey(queued.next)
-    if (this.isEmpty && this.pendingFailure !== undefined) this.onError(this.pendingFailure)
+    if (this.pendingFailure !== undefined) this.checkFailure()
     this.wake()
+  }
+
+  /** An earlier task may retry without limit, and must not hide the failure for that long. */
+  private checkFailure(): void {
+    this.failureTimer?.cancel()
+    const report = (): void => this.fail(this.pendingFailure)
+    if (this.isEmpty) report()
+    else this.failureTimer = this.clock.after(this.failureWaitMs, report)
+  }
+
+  private fail(error: unknown): void {
+    this.stopAt = 0
+    this.pendingFailure = undefined
+    this.failureTimer?.cancel()
+    this.onError(error)
   }
 
   private async attempt({ task, serial, deferred }: Queued): Promise<void> {
@@ -113,11 +139,8 @@ export class KeyedQueue {
       deferred.abandon()
       // The partition's next owner handles an interrupted record again.
       if (deferred.signal.aborted) return
-      if (!isDeserializerError(error)) {
-        this.stopAt = 0
-        this.pendingFailure = undefined
-        this.onError(error)
-      } else this.failAfterEarlier(error, serial)
+      if (isDeserializerError(error)) this.failAfterEarlier(error, serial)
+      else this.fail(error)
     }
   }
 }

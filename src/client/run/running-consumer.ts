@@ -35,7 +35,12 @@ export class RunningConsumer extends GroupLogConsumer implements GroupConsumer {
         'INVALID_ARGUMENT',
         'run() needs a consumer that has not been run or iterated',
       )
-    const queue = new KeyedQueue(concurrency, (error) => this.fail(error))
+    const queue = new KeyedQueue(
+      this.cluster.ports.clock,
+      concurrency,
+      this.settings.releaseTimeoutMs,
+      (error) => this.fail(error),
+    )
     this.tasks = queue
     for await (const item of deliveries) {
       queue.add(taskOf(item), this.defer())
