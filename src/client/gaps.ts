@@ -70,6 +70,7 @@ export class GapTracker {
     return [...this.gaps.values()].filter(({ partition, offset }) => {
       if (offset < (logStartOffsets[partition] ?? 0)) return false
       if (before === undefined) return true
+      if (isBrief(before) || isBrief(after)) return before.version !== after.version
       return (
         segmentAt(before, partition, offset)?.digest !== segmentAt(after, partition, offset)?.digest
       )
@@ -93,7 +94,12 @@ function startOffset(from: ConsumeFrom, partition: number): number {
 
 /** Whether compaction can have seen the record at this offset. */
 export function isSealed(topic: TopicView, partition: number, offset: number): boolean {
-  return segmentAt(topic, partition, offset)?.state !== 'open'
+  return isBrief(topic) || segmentAt(topic, partition, offset)?.state !== 'open'
+}
+
+/** The broker leaves the offsets and older segments out of a view that would be too large. */
+function isBrief({ ranges }: TopicView): boolean {
+  return ranges[0]?.segments[0]?.firstOffsets.length === 0
 }
 
 function segmentAt(topic: TopicView, partition: number, offset: number): SegmentView | undefined {

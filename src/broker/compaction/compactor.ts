@@ -119,7 +119,7 @@ export class Compactor {
     }
     if (!this.topics.has(topicId)) this.topics.set(topicId, { requested: [], failures: new Map() })
     this.schedule()
-    if (compactionLagLimit(topic.policy) < Infinity) this.checkSoon(topicId)
+    if (this.watchLag(topicId) <= 0) this.checkSoon(topicId)
   }
 
   stop(): Promise<void> {
@@ -151,20 +151,28 @@ export class Compactor {
     void this.drain()
   }
 
-  /** The periodic check is too late for a short `max_compaction_lag_ms`. */
-  private watchLag(topicId: TopicId): void {
+  /**
+   * Sets a timer, as the periodic check is too late for a short `max_compaction_lag_ms`. Returns the
+   * time until a job is due.
+   */
+  private watchLag(topicId: TopicId): number {
     const [topic, tracked] = [this.topic(topicId), this.topics.get(topicId)]
-    if (topic === undefined || tracked === undefined || this.deps.pacer.stopped) return
+    if (topic === undefined || tracked === undefined || this.deps.pacer.stopped) return Infinity
+    tracked.lagTimer?.cancel()
+    tracked.missedAtMs = Infinity
+    if (compactionLagLimit(topic.policy) === Infinity) return Infinity
     const { clock } = this.deps.ports
-    const led = topic.active.filter((range) => this.leads(topic, range))
-    const ranges = topic.ranges
-      .filter((range) => led.some((one) => overlap(one, range)))
-      .map((range) => ({ range, inputs: range.segments }))
+    const led = topic.ranges.filter((range) => this.leads(topic, range))
+    // A job for an ancestor includes descendants that other brokers lead.
+    const watched = led.some(({ state }) => state === 'sealed') ? topic.ranges : led
+    const ranges = watched.map((range) => ({ range, inputs: range.segments }))
     const { dueInMs, missedInMs } = lagDeadline(topic, ranges, this.now())
     tracked.missedAtMs = clock.monotonic() + missedInMs
-    tracked.lagTimer?.cancel()
-    if (dueInMs >= this.options.retentionCheckMs) return
-    tracked.lagTimer = clock.after(dueInMs > 0 ? dueInMs : RETRY_MS, () => this.checkSoon(topicId))
+    if (dueInMs < this.options.retentionCheckMs)
+      tracked.lagTimer = clock.after(dueInMs > 0 ? dueInMs : RETRY_MS, () =>
+        this.checkSoon(topicId),
+      )
+    return dueInMs
   }
 
   private schedule(): void {

@@ -4,14 +4,13 @@ import type { Timer } from '../../ports/clock.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
 import type { MetadataLog } from '../metadata/types.ts'
-import { expireOffsets, IDLE_SHARE } from '../offsets/expiry.ts'
+import { expireOffsets, expiryCheckMs } from '../offsets/expiry.ts'
 import type { OffsetCoordinator } from '../offsets/offset-coordinator.ts'
 import type { SystemTopics } from '../system/system-topics.ts'
 import { AutoReplication } from './auto-replication.ts'
 import { isAlone } from './maintenance-scheduler.ts'
 
 const REPLICATION_CHECK_MS = 5000
-const EXPIRY_CHECK_MS = 600_000
 
 interface Dependencies {
   readonly options: BrokerOptions
@@ -36,7 +35,7 @@ export class SystemMaintenance {
     this.repeat('adapting replication', REPLICATION_CHECK_MS, () => this.adaptReplication(topics))
     const { offsetsRetentionMs } = this.deps.options
     if (offsetsRetentionMs === undefined) return
-    const intervalMs = Math.min(EXPIRY_CHECK_MS, offsetsRetentionMs * IDLE_SHARE)
+    const intervalMs = expiryCheckMs(offsetsRetentionMs)
     this.repeat('expiring offsets', intervalMs, () => this.expire(offsetsRetentionMs))
   }
 

@@ -7,7 +7,14 @@ import { type ClusterTime, isPlausibleTime } from '../common/wall-clocks.ts'
 import type { OffsetCoordinator } from './offset-coordinator.ts'
 
 /** A group is checked for members after it has been idle for this share of the retention. */
-export const IDLE_SHARE: number = 1 / 16
+const IDLE_SHARE = 1 / 16
+const CHECK_MS_MAX = 600_000
+/** A group that is overdue by this many check intervals could not be checked, or reached. */
+const MISSED_CHECKS = 3
+
+export function expiryCheckMs(retentionMs: number): number {
+  return Math.min(CHECK_MS_MAX, retentionMs * IDLE_SHARE)
+}
 
 /** Returns true if the group expired. */
 export async function expireOffsets(
@@ -23,7 +30,8 @@ export async function expireOffsets(
   // Members may have stayed for one idle period and one check interval after the last mark.
   const limitMs = retentionMs * (1 + 2 * IDLE_SHARE)
   const wasDueAtStart = idleMs - uptimeMs >= limitMs - retentionMs * IDLE_SHARE
-  if (mayExpire && (wasDueAtStart || !isPlausibleTime(activeAtMs, 0, latestMs))) {
+  const isOverdue = idleMs >= limitMs + MISSED_CHECKS * expiryCheckMs(retentionMs)
+  if (mayExpire && (wasDueAtStart || isOverdue || !isPlausibleTime(activeAtMs, 0, latestMs))) {
     await coordinator.append({ type: 'touch', group })
   } else if (mayExpire && idleMs >= retentionMs * IDLE_SHARE) {
     if ((await coordinator.membersOf(header)).length > 0) {

@@ -30,7 +30,7 @@ import { PendingRoll } from './pending-roll.ts'
 import { ProduceQueue, type QueuedProduce } from './produce-queue.ts'
 import type { Fault, RangeReplica, RangeRole } from './range-replica.ts'
 import type { Replicator } from './replicator.ts'
-import { type SegmentLimits, segmentLimits } from './segment-limits.ts'
+import { EarlyRollBudget, type SegmentLimits, segmentLimits } from './segment-limits.ts'
 
 export type LeaderDeps = Pick<
   RangeContext,
@@ -76,6 +76,7 @@ export class RangeLeader implements RangeRole {
   private cancelledRolls = 0
   private rollAfterMs = 0
   private limits: SegmentLimits
+  private readonly earlyRolls = new EarlyRollBudget()
   private ageTimer: Timer | undefined
   private refusal: { readonly fault: Fault; readonly untilMs: number } | undefined
 
@@ -231,12 +232,15 @@ export class RangeLeader implements RangeRole {
     return entry.baseOffset + entry.recordCount - first >= limit
   }
 
+  /** The caller must roll if it is. */
   private isFull(log: SegmentLog, now: number, ageMs: number = this.limits.ms): boolean {
     if (now < this.rollAfterMs) return false
+    const { segmentEntries, segmentBytes } = this.copy.topic.policy
     return (
-      log.end >= this.copy.topic.policy.segmentEntries ||
-      log.bytes >= this.limits.bytes ||
-      now - (log.firstAppendAt ?? now) >= ageMs
+      log.end >= segmentEntries ||
+      log.bytes >= segmentBytes ||
+      now - (log.firstAppendAt ?? now) >= ageMs ||
+      (log.bytes >= this.limits.bytes && this.earlyRolls.take(now))
     )
   }
 

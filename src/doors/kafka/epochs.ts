@@ -7,7 +7,6 @@ import { contains } from './topics.ts'
 
 export interface EpochSpan {
   readonly epoch: number
-  readonly isCompacted: boolean
   /** Infinity for the open segment. */
   readonly endOffset: number
 }
@@ -26,10 +25,9 @@ export function epochAt(
   const { last, next } = bisect(topic, partition, ({ startOffset }) => startOffset <= offset)
   if (last === undefined) return undefined
   const { segment, generation } = last.segment
-  if (next === undefined) return { epoch: segment, isCompacted: false, endOffset: Infinity }
-  const isCompacted = generation !== undefined
-  const epoch = isCompacted ? next.segment.segment - 1 : segment
-  return { epoch, isCompacted, endOffset: next.startOffset }
+  if (next === undefined) return { epoch: segment, endOffset: Infinity }
+  const epoch = generation === undefined ? segment : next.segment.segment - 1
+  return { epoch, endOffset: next.startOffset }
 }
 
 /** The offset at which later epochs begin. Undefined if there is no later one. */

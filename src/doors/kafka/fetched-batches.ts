@@ -26,7 +26,8 @@ export function withoutEmptyBatches(batches: readonly Uint8Array[]): readonly Ui
 
 /**
  * The bytes of the batches, in parts, with the epochs of their segments. Release 0.1.0 stored the
- * first epoch of a compacted segment. A higher one than the segment's was stored after a merge.
+ * first epoch of a compacted segment. A higher one than the segment's is kept: it was stored after
+ * a merge, or the local metadata is stale.
  */
 export function withLeaderEpochs(
   topic: TopicView,
@@ -39,8 +40,7 @@ export function withLeaderEpochs(
     const lastOffset = batchEndOffset(batch) - 1
     if (span === undefined || lastOffset >= span.endOffset)
       span = epochAt(topic, partition, lastOffset)
-    const stored = leaderEpoch(batch)
-    if (span === undefined || stored === span.epoch || (span.isCompacted && stored > span.epoch)) {
+    if (span === undefined || leaderEpoch(batch) >= span.epoch) {
       parts.push(batch)
       continue
     }

@@ -1,10 +1,13 @@
 // Readers that compaction overtakes.
 
 import assert from 'node:assert/strict'
+import { mock } from 'node:test'
 import { fromUtf8 } from '../../../src/base/bytes.ts'
+import { ClusterAdmin } from '../../../src/client/admin.ts'
 import type { ConsumerOptions } from '../../../src/client/api.ts'
 import { BROKERS, TOPIC } from '../../../src/sim/compaction/cluster.ts'
 import { connect } from '../../../src/sim/replication/client.ts'
+import { briefTopicView } from '../../../src/wire/native/topic-view.ts'
 import { onCluster, type Rig } from './rig.ts'
 
 /** Reads to the end. `meanwhile` runs after each record, with the prefetched ones discarded. */
@@ -52,6 +55,27 @@ onCluster("a group's read gets keys that are overwritten beyond its prefetch", {
   }
   assert.deepEqual([...seen].sort(), keys)
 })
+
+onCluster(
+  'a read gets every live key of a topic that is too large to describe',
+  {},
+  async (rig) => {
+    const describe: ClusterAdmin['describeTopic'] = Reflect.get(
+      ClusterAdmin.prototype,
+      'describeTopic',
+    )
+    const spy = mock.method(
+      ClusterAdmin.prototype,
+      'describeTopic',
+      async function (this: ClusterAdmin, name: string) {
+        return briefTopicView(await describe.call(this, name))
+      },
+    )
+    await rig.put('a=1 b=1')
+    const read = slowRead(rig, (count) => (count === 1 ? overwrite(rig, 'b=2') : undefined))
+    assert.equal(await read.finally(() => spy.mock.restore()), 'a=1 b=2')
+  },
+)
 
 onCluster(
   'a read to the end survives a split and a change to the compact policy',

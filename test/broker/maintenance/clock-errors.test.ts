@@ -1,6 +1,7 @@
 // Deadlines that delete something, against wrong clocks and long outages.
 
 import assert from 'node:assert/strict'
+import { OFFSETS_TOPIC } from '../../../src/model/system-topics.ts'
 import { type Cluster, onCluster, TOPIC, YEAR_MS } from './cluster.ts'
 
 async function withClockOff(cluster: Cluster, offMs: number, run: () => Promise<unknown>) {
@@ -122,5 +123,20 @@ onCluster(
       cluster.admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC }),
     )
     await assertGroupExpiresLater(cluster)
+  },
+)
+
+onCluster(
+  'offsets get a whole period after an outage that their leader has stayed up for',
+  { ...OFFSETS, brokers: 3 },
+  async (cluster) => {
+    await cluster.admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC })
+    const { ranges } = await cluster.admin.describeTopic(OFFSETS_TOPIC)
+    const leader = ranges[0]?.segments.at(-1)?.replicas[0]
+    for (const machine of cluster.machines)
+      if (machine.nodeId !== leader) machine.kill({ keepUnsynced: false }, 50_000, 'crashes')
+    await cluster.pause(65_000)
+    assert.equal((await cluster.admin.listGroups()).length, 1)
+    await cluster.waitFor('expiry', async () => (await cluster.admin.listGroups()).length === 0)
   },
 )

@@ -1,8 +1,10 @@
 // Retention and the compaction lag on whole brokers.
 
 import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { EarlyRollBudget } from '../../../src/broker/range/segment-limits.ts'
 import { MIB } from '../../../src/model/policy.ts'
-import { type Cluster, onCluster, TOPIC } from './cluster.ts'
+import { type Cluster, holdNext, onCluster, TOPIC } from './cluster.ts'
 
 /** Writes records of 1 KiB in batches of ten, to each partition in turn. Keys count the records. */
 async function fill(cluster: Cluster, from: number, to: number, partitions = 1): Promise<void> {
@@ -58,6 +60,13 @@ onCluster(
     await assertKept(cluster, 5000, 2 * MIB, 1.6)
   },
 )
+
+test('early rolls come in a burst, and then once a second', () => {
+  const budget = new EarlyRollBudget()
+  const taken = (fromMs: number, toMs: number): number =>
+    Array.from({ length: toMs - fromMs }, (_, i) => budget.take(fromMs + i)).filter(Boolean).length
+  assert.deepEqual([taken(0, 100), taken(100, 10_100), taken(60_000, 60_100)], [32, 10, 32])
+})
 
 for (const brokers of [1, 3]) {
   onCluster(
@@ -139,6 +148,53 @@ onCluster(
     await cluster.waitFor('compaction', async () => (await cluster.contents()) === 'a', 15_000)
     await cluster.pause(100)
     assert.equal(delaySeconds(), 0)
+  },
+)
+
+onCluster(
+  'the metric also shows a deadline that is missed behind the job of another topic',
+  { policy: { ...COMPACTED, maxCompactionLagMs: 2000 } },
+  async (cluster) => {
+    const commit = holdNext('CommitCompaction')
+    await cluster.admin.createTopic('slow', {
+      policy: { partitions: 1, cleanupPolicy: 'compact', segmentEntries: 1 },
+    })
+    await cluster.client.producer().send({ topic: 'slow', key: 'k', value: 'v' })
+    await cluster.waitFor('the job', () => commit.isHeld)
+    await cluster.put('a=secret a')
+    await cluster.pause(10_000)
+    const [delaySeconds = 0] = cluster.gauges('eastguard_compaction_delay_seconds')
+    assert.ok(delaySeconds > 6, `${delaySeconds} s`)
+    commit.release()
+    await cluster.pause(500)
+    assert.equal(await cluster.contents(), 'a')
+  },
+)
+
+onCluster(
+  'max_compaction_lag_ms holds in the right half of a compacted range that was split',
+  { ...LAG_SETUP, policy: { ...COMPACTED, partitions: 2, maxCompactionLagMs: 2000 } },
+  async (cluster) => {
+    await cluster.put('kept=1')
+    await cluster.pause(3000)
+    await cluster.admin.splitRange(TOPIC, 0)
+    const [left, right] = (await cluster.segments()).slice(-2)
+    assert.notEqual(left?.replicas[0], right?.replicas[0])
+    const values = ['secret', null]
+    await cluster.client
+      .producer()
+      .sendBatch(values.map((value) => ({ topic: TOPIC, partition: 1, key: 'a', value })))
+    await cluster.pause(2000)
+    assert.doesNotMatch(await cluster.contents(), /secret/)
+  },
+)
+
+onCluster(
+  'equal compaction lags roll twenty times per lag',
+  { policy: { ...COMPACTED, minCompactionLagMs: 100_000, maxCompactionLagMs: 100_000 } },
+  async (cluster) => {
+    for (let n = 0; n < 60; n++) await cluster.put('a=1').then(() => cluster.pause(200))
+    assert.equal((await cluster.segments()).length, 3)
   },
 )
 

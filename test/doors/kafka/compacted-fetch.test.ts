@@ -4,6 +4,8 @@ import assert from 'node:assert/strict'
 import { type TestContext, test } from 'node:test'
 import { EMPTY } from '../../../src/base/bytes.ts'
 import { OutputWriter } from '../../../src/broker/compaction/output.ts'
+import { apply, emptyState } from '../../../src/core/metadata/machine.ts'
+import { withLeaderEpochs } from '../../../src/doors/kafka/fetched-batches.ts'
 import { batchEndOffset, batchesIn, readRecords } from '../../../src/model/batch/decode.ts'
 import {
   baseOffset,
@@ -12,8 +14,10 @@ import {
   placeBatch,
   recordCount,
 } from '../../../src/model/batch/header.ts'
+import { emptyBatch } from '../../../src/model/batch/sparse.ts'
 import { LIST_OFFSETS } from '../../../src/wire/kafka/messages/list-offsets.ts'
 import { OFFSET_FOR_LEADER_EPOCH } from '../../../src/wire/kafka/messages/offset-for-leader-epoch.ts'
+import { createTopic } from '../../core/metadata/support.ts'
 import { type KafkaCluster, withKafkaCluster } from './client.ts'
 import { first, locate, poll, withTopic } from './partition.ts'
 
@@ -180,3 +184,12 @@ test('an expired tombstone stays until it is no longer the last record', () =>
     await history.put('c')
     assert.deepEqual(await spans(), [[1, 3]])
   }))
+
+test('a broker with stale metadata does not lower the epoch of a batch', () => {
+  const state = emptyState()
+  apply(state, createTopic(), 1)
+  const batch = emptyBatch(4, 5)
+  placeBatch(batch, 4, 3)
+  const stale = state.topicsByName.get('events') ?? assert.fail('no topic')
+  assert.equal(leaderEpoch(first(withLeaderEpochs(stale, 0, [batch]))), 3)
+})
