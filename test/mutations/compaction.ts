@@ -43,7 +43,7 @@ export const COMPACTION_MUTATIONS: readonly JudgedMutation[] = [
     name: 'the stored epoch of a compacted segment sent to Kafka clients',
     judge: { file: 'test/doors/kafka/compacted-fetch.test.js', test: '0.1.0 combines' },
     file: 'src/doors/kafka/epochs.js',
-    find: 'generation !== undefined',
+    find: 'leaderEpoch(batch) >= span.epoch',
     replace: 'false',
   },
   {
