@@ -1,5 +1,6 @@
 // The brokers of the combined scenario, each with a Kafka listener, and their faults.
 
+import { CAPABILITIES } from '../../broker/capabilities.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { SEGMENT_TIMING } from '../../core/segment/types.ts'
 import { MIB } from '../../model/policy.ts'
@@ -57,10 +58,10 @@ export class Brokers implements Workload {
     })
   }
 
-  /** A lone broker cannot keep its wrong clock out of the segments' timestamps. */
+  /** Fewer than three brokers cannot keep a wrong clock out of the segments' timestamps. */
   get hasReliableTime(): boolean {
     const { brokers, steps } = this.context.plan
-    return brokers.length > 1 || steps.every(({ kind }) => kind !== 'wrong-clock')
+    return brokers.length > 2 || steps.every(({ kind }) => kind !== 'wrong-clock')
   }
 
   /** The newest metadata of a topic. For aiming faults and counting, never for a check. */
@@ -121,7 +122,7 @@ export class Brokers implements Workload {
   }
 
   private settingsOf(host: string): ServerSettings {
-    const { brokers, compaction } = this.context.plan
+    const { brokers, compaction, featureLevel = CAPABILITIES.featureLevel } = this.context.plan
     return {
       ...brokerSettings(host, SMALL_FILES),
       displayName: host,
@@ -132,6 +133,7 @@ export class Brokers implements Workload {
       leaseSyncMs: 250,
       membership: membershipOf([0], 60_000),
       compaction,
+      capabilities: { ...CAPABILITIES, featureLevel },
       kafka: {
         port: KAFKA_PORT,
         advertiseHost: host,

@@ -89,13 +89,18 @@ const EPISODES: Readonly<Record<string, Episode>> = {
   idle: ({ topic, forMs }) => [{ atMs: 0, kind: 'idle', topic: topic.name, forMs: 2 * forMs }],
   member: ({ rng, group, forMs }) => [
     {
-      ...members(group, oneOf(rng, ['close', 'crash', 'pause', 'suspend']), 0, forMs),
+      ...members(group, oneOf(rng, ['close', 'crash', 'pause', 'slow', 'suspend']), 0, forMs),
       slot: rng.below(group.members),
     },
   ],
   'add partitions while a group is down': ({ rng, group, subscribed }) => [
     members(group, oneOf(rng, ['close', 'crash']), 0, 2500),
     { atMs: 200, kind: 'add-partitions', topic: subscribed, count: 1 + rng.below(2) },
+  ],
+  'overtake a slow group': ({ rng, group, subscribed }) => [
+    members(group, 'slow', 0, 6000),
+    { atMs: 2500, kind: 'delete-records', topic: subscribed, share: 1 },
+    members(group, oneOf(rng, ['close', 'crash', 'pause']), 2500 + rng.below(2000), 1500),
   ],
   'interrupt a group after a reset': ({ rng, group, subscribed }) => [
     members(group, oneOf(rng, ['close', 'pause']), 0, 2000),

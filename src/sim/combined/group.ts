@@ -1,5 +1,6 @@
 // Runs the members of one group of any kind, each in its own process, and restarts those that end.
 
+import { pause } from '../../client/timing.ts'
 import type { LogLine } from '../ports/log.ts'
 import type { ProcessPorts, SimProcess } from '../process.ts'
 import { type Context, expected, type Workload } from './context.ts'
@@ -13,6 +14,8 @@ export interface MemberOptions {
   readonly host: string
   readonly ports: ProcessPorts
   readonly historyOf: (topic: string) => GroupHistory
+  /** The application's work after it has received a record. Undefined if it takes no time. */
+  readonly work: () => Promise<void> | undefined
 }
 
 export interface Member {
@@ -27,9 +30,11 @@ interface Slot {
   readonly host: string
   running: { readonly member: Member; readonly life: SimProcess } | undefined
   downUntilMs: number
+  slowUntilMs: number
 }
 
 const RESTART_CHECK_MS = 250
+const SLOW_RECORD_MS = 400
 const RECOVER_MS = 90_000
 
 export class Group implements Workload {
@@ -51,6 +56,7 @@ export class Group implements Workload {
       host: memberHost(plan.name, slot),
       running: undefined,
       downUntilMs: context.nowMs() + plan.startMs,
+      slowUntilMs: 0,
     }))
   }
 
@@ -106,7 +112,10 @@ export class Group implements Workload {
       member.onLog?.(line)
     })
     const historyOf = (topic: string): GroupHistory => this.histories.get(topic) as GroupHistory
-    const member = this.create({ context, plan, host, ports: life.ports, historyOf })
+    const { ports } = life
+    const work = (): Promise<void> | undefined =>
+      context.nowMs() < slot.slowUntilMs ? pause(ports.clock, SLOW_RECORD_MS) : undefined
+    const member = this.create({ context, plan, host, ports, historyOf, work })
     slot.running = { member, life }
     context.say(`${host}: starts`)
     // The first join has a time-out.
@@ -121,7 +130,8 @@ export class Group implements Workload {
     const { member, life } = slot.running
     const later = (run: () => void): void => void context.world.clock.after(forMs, run)
     context.count(`member ${action}`)
-    if (action === 'suspend') {
+    if (action === 'slow') slot.slowUntilMs = context.nowMs() + forMs
+    else if (action === 'suspend') {
       life.pause()
       later(() => life.resume({ timersFirst: true }))
     } else if (action === 'pause' && member.setPaused !== undefined) {

@@ -237,6 +237,7 @@ export class KafkaMember implements Member {
       if (record.offset >= owned.position)
         historyOf(owned.topic).onReceived({ ...record, partition: owned.partition })
     }
+    await this.options.work()
     owned.position = Math.max(owned.position, batchEndOffset(batch))
   }
 

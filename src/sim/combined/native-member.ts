@@ -33,6 +33,7 @@ export class NativeMember implements Member {
   private readonly positions = new Map<string, number>()
   /** Pauses and revocations, which may discard what the reader has fetched. */
   private interruptions = 0
+  private working = false
   private closed = false
 
   constructor(options: MemberOptions) {
@@ -50,7 +51,7 @@ export class NativeMember implements Member {
   }
 
   async run(): Promise<void> {
-    const { context, host, historyOf } = this.options
+    const { context, host, historyOf, work } = this.options
     for await (const record of this.consumer) {
       const history = historyOf(record.topic)
       const write = history.onReceived(record)
@@ -58,6 +59,9 @@ export class NativeMember implements Member {
       if (record.offset < (this.positions.get(name) ?? 0))
         context.violation(`${host} received ${history.topic.describe(write)} out of order`)
       this.positions.set(name, record.offset + 1)
+      this.working = true
+      await work()
+      this.working = false
     }
     await this.client.close()
   }
@@ -87,6 +91,8 @@ export class NativeMember implements Member {
     const history = this.options.historyOf(topic)
     const name = `${topic} ${partition}`
     history.onReset(partition, offset, to, this.positions.get(name) ?? 0)
+    // The reset may be queued behind records that are still to be delivered.
+    if (this.working) return
     const { interruptions } = this
     this.options.ports.clock.after(ADOPT_MS, () => {
       if (this.interruptions !== interruptions) return

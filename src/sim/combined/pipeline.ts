@@ -42,15 +42,16 @@ export class PipelineOutput implements Workload {
   }
 
   member(options: MemberOptions): Member {
-    const { context, host, ports, historyOf } = options
+    const { context, host, ports, historyOf, work } = options
     const client = connect(host, { ports, brokers: context.plan.brokers.length })
     const pipeline = client.pipeline({
       input: groupOptions(options),
       output: { topic: OUTPUT_TOPIC },
       deadLetterTopic: DEAD_LETTER_TOPIC,
-      transform: (record) => {
+      transform: async (record) => {
         const write = historyOf(record.topic).onReceived(record)
         this.transformedMs.set(write, context.nowMs())
+        await work()
         if (fails(write)) throw new Error('the record is invalid')
         return outputsOf(write).map((value) => ({ key: value, value }))
       },

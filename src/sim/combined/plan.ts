@@ -31,6 +31,8 @@ export interface Setup {
   /** The broker whose wall clock can be wrong. Retention does not tolerate two of them. */
   readonly wrongClock: number
   readonly compaction: { readonly memoryBytes: number; readonly bytesPerSecond: number }
+  /** Holds the cluster at an older level, as during an upgrade. */
+  readonly featureLevel?: number
   readonly topics: readonly TopicPlan[]
   readonly groups: readonly GroupPlan[]
 }
@@ -48,7 +50,8 @@ const INPUTS = ['plain', 'aged', 'sized', 'keyed']
 
 export function combinedPlan(seed: number): CombinedPlan {
   const rng = prng(seed)
-  const brokers = oneOf(rng, [1, 3, 4, 4])
+  const brokers = oneOf(rng, [1, 1, 2, 3, 3, 4, 4, 4])
+  const isUpgrading = rng.below(5) === 0
   const setup = {
     brokers: Array.from({ length: brokers }, () => drawnClock(rng)),
     wrongClock: rng.below(brokers),
@@ -57,13 +60,14 @@ export function combinedPlan(seed: number): CombinedPlan {
       { memoryBytes: 400, bytesPerSecond: 4 * MIB },
       { memoryBytes: 64 * KIB, bytesPerSecond: 400 * KIB },
     ]),
-    topics: drawTopics(rng),
+    ...(isUpgrading && { featureLevel: 1 }),
+    topics: drawTopics(rng, isUpgrading),
     groups: drawGroups(rng),
   }
   return { seed, ...setup, steps: drawSteps(rng, setup) }
 }
 
-function drawTopics(rng: Prng): TopicPlan[] {
+function drawTopics(rng: Prng, isUpgrading: boolean): TopicPlan[] {
   const topic = (name: string, valueBytes: number, policy: Partial<TopicPolicy>): TopicPlan => ({
     name,
     valueBytes,
@@ -96,7 +100,7 @@ function drawTopics(rng: Prng): TopicPlan[] {
       cleanupPolicy: oneOf(rng, ['compact', 'compact,delete']),
       retentionMs: 10_000 + rng.below(10_000),
       segmentEntries: 8 + rng.below(24),
-      maxCompactionLagMs: oneOf(rng, [-1, 4000]),
+      ...(!isUpgrading && { maxCompactionLagMs: oneOf(rng, [-1, 4000]) }),
     }),
     topic(OUTPUT_TOPIC, 0, { segmentMs: 10_000 }),
     topic(DEAD_LETTER_TOPIC, 0, { partitions: 1, segmentMs: HOUR_MS }),

@@ -28,8 +28,8 @@ interface Outcome {
 
 /** Lets the metadata shards reach all brokers. */
 const WARM_UP_MS = 5000
-/** Time for everything to be removed that must be, from the last write. */
-const SETTLE_MS = 60_000
+/** Time for all removals after the last write. A wrong clock can delay them by a minute. */
+const SETTLE_MS = 90_000
 const SETTLE_POLL_MS = 3000
 const RUN_MS_MAX = 240_000
 

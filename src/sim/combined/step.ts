@@ -25,8 +25,8 @@ export interface MemberStep {
   readonly group: string
   /** Absent: all members. */
   readonly slot?: number
-  /** `pause` stops the delivery of records, and `suspend` stops the process. */
-  readonly action: 'close' | 'crash' | 'pause' | 'suspend'
+  /** `pause` stops the delivery, `slow` delays each record, and `suspend` stops the process. */
+  readonly action: 'close' | 'crash' | 'pause' | 'slow' | 'suspend'
   readonly forMs: number
 }
 
