@@ -82,6 +82,8 @@ export class Cluster {
   private readonly connections = new Map<string, BrokerConnection>()
   private readonly routes = new Map<string, KnownRoute>()
   private readonly lookups = new Map<string, Lookup>()
+  /** The topics whose next lookup must be linearizable. */
+  private readonly doubted = new Set<string>()
   /** Discovered brokers, tried when the seeds do not respond. */
   private discovered: readonly Address[] = []
   private seed = 0
@@ -240,6 +242,12 @@ export class Cluster {
     this.routes.delete(name)
   }
 
+  /** Drops the cached route. The next lookup fails rather than return a broker's stale metadata. */
+  doubtRoute(name: string): void {
+    this.routes.delete(name)
+    this.doubted.add(name)
+  }
+
   /** Bypasses the cache, in case another client has recreated the topic. */
   freshRoute(topic: string, deadline: Deadline): Promise<TopicRoute> {
     const known = this.routes.get(topic)
@@ -321,7 +329,7 @@ export class Cluster {
       this.call(
         what,
         describeTopics,
-        { names: [topic], brief: true },
+        { names: [topic], brief: !this.doubted.delete(topic) },
         deadline,
         undefined,
         onRetry,

@@ -1,7 +1,11 @@
-// A send to a partition that the producer does not know yet, while no broker answers.
+// A send to a partition that the producer does not know yet, while brokers are unreachable.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { CompactionCluster, TOPIC } from '../../src/sim/compaction/cluster.ts'
+import type { Machine } from '../../src/sim/machine.ts'
+import { connect } from '../../src/sim/replication/client.ts'
+import { watched } from '../sim/run.ts'
 import { FakePartition } from './support/fake-log.ts'
 import { type World, world } from './support/world.ts'
 
@@ -35,4 +39,21 @@ test('they time out instead of reporting that the partition does not exist', asy
   })
   assert.ok(w.clock.monotonic() >= 10_000 && w.clock.monotonic() < 12_000)
   await w.until(w.client.close())
+})
+
+test('a broker that is cut off cannot make the producer refuse an added partition', async () => {
+  const { violations } = await watched((loop) => {
+    const cluster = new CompactionCluster(1, loop, 65_536)
+    return cluster.run({ partitions: 1, cleanupPolicy: 'delete' }, async () => {
+      const { ports } = cluster.world.process('writer')
+      const producer = connect('writer', { ports, brokers: 1 }).producer()
+      await producer.send({ topic: TOPIC, value: '', partition: 0 })
+      cluster.isolate(cluster.machines[0] as Machine)
+      await cluster.client.admin().addPartitions(TOPIC, 2, { timeoutMs: 30_000 })
+      const sent = producer.send({ topic: TOPIC, value: '', partition: 1 })
+      cluster.world.clock.after(5000, () => cluster.world.network.calm())
+      assert.equal((await sent).partition, 1)
+    })
+  })
+  assert.deepEqual(violations, [])
 })

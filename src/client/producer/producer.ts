@@ -264,7 +264,7 @@ export class BatchingProducer implements Producer {
     // This may join a lookup that started before the partition was added.
     let failure = await this.sender.refresh(topic)
     while (isUnknown() && !outgoing.done) {
-      this.cluster.forgetTopic(name)
+      this.cluster.doubtRoute(name)
       failure = await this.sender.refresh(topic)
       if (failure?.retriable !== true || clock.monotonic() >= deadlineMs) break
     }
