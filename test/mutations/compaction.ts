@@ -43,8 +43,8 @@ export const COMPACTION_MUTATIONS: readonly JudgedMutation[] = [
     name: 'the stored epoch of a compacted segment sent to Kafka clients',
     judge: { file: 'test/doors/kafka/compacted-fetch.test.js', test: '0.1.0 combines' },
     file: 'src/doors/kafka/epochs.js',
-    find: 'leaderEpoch(batch) >= span.epoch',
-    replace: 'false',
+    find: 'generation === undefined',
+    replace: 'true',
   },
   {
     name: 'an epoch lowered by compaction after a merge',
