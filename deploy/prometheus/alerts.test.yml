@@ -149,6 +149,21 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: eastguard_compaction_delay_seconds{job="eastguard",instance="a"}
+        values: '0 5 65 0'
+    alert_rule_test:
+      - { alertname: EastGuardCompactionOverdue, eval_time: 1m }
+      - { alertname: EastGuardCompactionOverdue, eval_time: 3m }
+      - alertname: EastGuardCompactionOverdue
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: 'eastguard', instance: 'a' }
+            exp_annotations:
+              summary: A topic has missed its max_compaction_lag_ms.
+              runbook: docs/operate/alerts.md#compactionoverdue
+
+  - interval: 1m
+    input_series:
       - series: eastguard_scrub_repaired_total{job="eastguard",instance="a"}
         values: '0 0 1x70'
     alert_rule_test:

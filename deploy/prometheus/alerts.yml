@@ -77,6 +77,14 @@ groups:
           summary: A compaction job has failed and needs an operator.
           runbook: docs/operate/alerts.md#compactionfailing
 
+      - alert: EastGuardCompactionOverdue
+        expr: eastguard_compaction_delay_seconds > 0
+        for: 15s
+        labels: { severity: warning }
+        annotations:
+          summary: A topic has missed its max_compaction_lag_ms.
+          runbook: docs/operate/alerts.md#compactionoverdue
+
       - alert: EastGuardDamageRepaired
         expr: increase(eastguard_scrub_repaired_total[1h]) > 0
         labels: { severity: warning }

@@ -82,7 +82,7 @@ export function deserializeRecord(
     const error = new EastGuardError('DECODE_FAILED', message, {
       cause,
       detail: { topic, partition, offset },
-      hint: "fix the deserializer, or give run() or the pipeline a deadLetterTopic or onFailure: 'skip'",
+      hint: "fix the deserializer, or give a group's run() or a pipeline a deadLetterTopic or onFailure: 'skip'",
     })
     deserializerErrors.add(error)
     throw error

@@ -43,7 +43,14 @@ test('the metadata queue alert needs three rising windows and a deep queue', () 
     for (const [minute, value] of [...depths, depth].entries()) trend.add(value, minute * 60_000)
     const queue = { depth, rises: trend.rises }
     const disk = { freeShare: 1, isFull: false }
-    const broker = { number: 1, queue, disk, damaged: 0, failingCompactions: 0 }
+    const broker = {
+      number: 1,
+      queue,
+      disk,
+      damaged: 0,
+      failingCompactions: 0,
+      compactionDelaySeconds: 0,
+    }
     return [...brokerConditions(broker)].length > 0
   }
   assert.equal(fires(0, 10, 20, 30), true)

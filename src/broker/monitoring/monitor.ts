@@ -119,6 +119,7 @@ export class Monitor {
         disk: { freeShare, isFull: store.isFull },
         damaged: this.damagedSegments(),
         failingCompactions: ports.metrics.readGauge('eastguard_compactions_failing') ?? 0,
+        compactionDelaySeconds: ports.metrics.readGauge('eastguard_compaction_delay_seconds') ?? 0,
       }),
       ...groupConditions(this.lag.groups),
     ]

@@ -22,6 +22,7 @@ export type AlertName =
   | 'DiskFilling'
   | 'DamageFound'
   | 'CompactionFailing'
+  | 'CompactionOverdue'
   | 'LagGrowing'
 
 interface Rule extends Pick<Alert, 'severity' | 'scope' | 'hint'> {
@@ -84,6 +85,12 @@ export const RULES: Readonly<Record<AlertName, Rule>> = {
     forMs: 0,
     hint: "search the broker's log for 'compaction failed', fix the cause, and run compact",
   },
+  CompactionOverdue: {
+    severity: 'warning',
+    scope: 'broker',
+    forMs: 15_000,
+    hint: 'start any broker that is down; if the jobs are too slow, raise compaction_bytes_per_second',
+  },
   LagGrowing: {
     severity: 'warning',
     scope: 'group',
@@ -106,6 +113,8 @@ export interface BrokerState {
   readonly disk: { readonly freeShare: number; readonly isFull: boolean }
   readonly damaged: number
   readonly failingCompactions: number
+  /** How far a segment is past its `max_compaction_lag_ms`. */
+  readonly compactionDelaySeconds: number
 }
 
 export function* clusterConditions(cluster: ClusterState): Generator<Condition> {
@@ -140,7 +149,7 @@ export function* clusterConditions(cluster: ClusterState): Generator<Condition> 
 }
 
 export function* brokerConditions(broker: BrokerState): Generator<Condition> {
-  const { queue, disk, damaged, failingCompactions } = broker
+  const { queue, disk, damaged, failingCompactions, compactionDelaySeconds } = broker
   const subject = String(broker.number)
   if (queue.rises >= QUEUE_RISES && queue.depth >= QUEUE_DEPTH_MIN) {
     const message = `the metadata queue of broker ${subject} has risen to ${queue.depth}`
@@ -157,6 +166,10 @@ export function* brokerConditions(broker: BrokerState): Generator<Condition> {
   if (failingCompactions > 0) {
     const message = `failing compaction jobs on broker ${subject}: ${failingCompactions}`
     yield { name: 'CompactionFailing', subject, message }
+  }
+  if (compactionDelaySeconds > 0) {
+    const message = `a segment on broker ${subject} is ${Math.ceil(compactionDelaySeconds)} s past max_compaction_lag_ms`
+    yield { name: 'CompactionOverdue', subject, message }
   }
 }
 

@@ -239,9 +239,13 @@ function outputRefused(
   cause: EastGuardError,
 ): EastGuardError {
   const message = `could not store the output of offset ${offset} of ${topic}/${partition}: ${cause.message}`
+  const remedy =
+    cause.code === 'KEY_REQUIRED'
+      ? 'return a key from the transform'
+      : "return a smaller record or raise the output topic's max_message_bytes"
   return new EastGuardError(cause.code, message, {
     cause,
     detail: { ...cause.detail, input: { topic, partition, offset } },
-    hint: "change the output topic's policy, or give the pipeline a deadLetterTopic or onFailure: 'skip'",
+    hint: `${remedy}, or give the pipeline a deadLetterTopic or onFailure: 'skip'`,
   })
 }

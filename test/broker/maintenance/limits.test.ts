@@ -136,16 +136,18 @@ onCluster(
 )
 
 onCluster(
-  'a missed max_compaction_lag_ms shows in a metric, and compaction catches up',
+  'a missed max_compaction_lag_ms shows in a metric and an alert, and compaction catches up',
   { ...LAG_SETUP, policy: { ...COMPACTED, maxCompactionLagMs: 2000 } },
   async (cluster) => {
     const delaySeconds = () => Math.max(...cluster.gauges('eastguard_compaction_delay_seconds'))
     await cluster.put('a=secret a')
-    cluster.machines[2]?.kill({ keepUnsynced: false }, 20_000, 'crashes')
-    await cluster.pause(19_000)
+    cluster.machines[2]?.kill({ keepUnsynced: false }, 60_000, 'crashes')
+    await cluster.pause(55_000)
+    const alerts = await cluster.admin.listAlerts()
+    assert.ok(alerts.some(({ name, state }) => name === 'CompactionOverdue' && state === 'firing'))
     assert.equal(await cluster.contents(), 'a=secret a')
-    assert.ok(delaySeconds() > 5 && delaySeconds() < 18, `${delaySeconds()} s`)
-    await cluster.waitFor('compaction', async () => (await cluster.contents()) === 'a', 15_000)
+    assert.ok(delaySeconds() > 40 && delaySeconds() < 60, `${delaySeconds()} s`)
+    await cluster.waitFor('compaction', async () => (await cluster.contents()) === 'a', 20_000)
     await cluster.pause(100)
     assert.equal(delaySeconds(), 0)
   },
