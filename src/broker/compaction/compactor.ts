@@ -264,7 +264,8 @@ export class Compactor {
       else if (failures.get(firstPartition)?.error.code !== error.code) {
         log.info('compaction was postponed', { ...fields, why: error.message })
       }
-      const retryAtMs = clock.monotonic() + (isAlert ? RETRY_AFTER_ALERT_MS : RETRY_MS)
+      const alertMs = Math.min(RETRY_AFTER_ALERT_MS, compactionLagLimit(topic.policy) / 2)
+      const retryAtMs = clock.monotonic() + Math.max(RETRY_MS, isAlert ? alertMs : 0)
       failures.set(firstPartition, { error, retryAtMs })
     } finally {
       this.job = undefined

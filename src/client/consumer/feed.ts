@@ -23,7 +23,7 @@ import { aborted, deadlineIn } from '../timing.ts'
 import { type ReadPartition } from './fetch-state.ts'
 import { asError, Fetcher } from './readers.ts'
 import type { ConsumerSettings } from './settings.ts'
-import { pinnedRoute, startOffsets } from './start.ts'
+import { pinnedRoute, routeFor, startOffsets } from './start.ts'
 
 export interface FeedPartition extends ReadPartition {
   position: number
@@ -263,7 +263,7 @@ export class Feed implements Abortable {
     const deadline = deadlineIn(cluster.ports.clock, ms, this.closeController.signal)
     const { topic, topicId, partitions = [] } = settings
     const route = await (topicId === undefined
-      ? cluster.freshRoute(topic, deadline)
+      ? routeFor(cluster, topic, partitions, deadline)
       : pinnedRoute(cluster, topic, topicId, partitions, deadline))
     const starts = await startOffsets(cluster, route, settings, deadline, this.seeks)
     for (const { partition, offset, end, isReset } of starts) {

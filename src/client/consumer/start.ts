@@ -18,6 +18,19 @@ export interface Start {
   readonly isReset?: boolean
 }
 
+/** A fresh route. If it lacks a partition, the broker may be stale, so the answer is confirmed. */
+export async function routeFor(
+  cluster: Cluster,
+  topic: string,
+  partitions: readonly number[],
+  deadline: Deadline,
+): Promise<TopicRoute> {
+  const route = await cluster.freshRoute(topic, deadline)
+  if (partitions.every((each) => each < route.partitions.length)) return route
+  cluster.doubtRoute(topic)
+  return await cluster.freshRoute(topic, deadline)
+}
+
 /** A route that has this topic id and these partitions. Rejects with UNKNOWN_TOPIC if recreated. */
 export async function pinnedRoute(
   cluster: Cluster,
@@ -29,7 +42,7 @@ export async function pinnedRoute(
   const known = cluster.routeIfKnown(topic)
   if (known?.view.topicId === topicId && partitions.every((each) => each < known.partitions.length))
     return known
-  const route = await cluster.freshRoute(topic, deadline)
+  const route = await routeFor(cluster, topic, partitions, deadline)
   if (route.view.topicId === topicId) return route
   throw new EastGuardError('UNKNOWN_TOPIC', `the topic '${topic}' was deleted and recreated`)
 }

@@ -35,8 +35,12 @@ export class Brokers implements Workload {
     this.wrongClock = clocks[plan.wrongClock] as MachineClock
     const machines = clocks.map((clock, broker) => {
       const host = brokerHost(broker)
-      // A lone broker that starts with a wrong clock has nothing to compare it with.
-      const onStart = (): void => (clocks.length === 1 ? this.setClockError(0) : undefined)
+      // A broker that starts without peers has nothing to compare its clock with. One of two
+      // deletes nothing then, but a slow clock still dates its segments too early.
+      const onStart = (): void => {
+        if (clocks.length === 1 || (clocks.length === 2 && clock.wallShiftMs < 0))
+          this.setClockError(0)
+      }
       const settings = (): ServerSettings => this.settingsOf(host)
       return new Machine(world, { host, settings, clock, onStart, startMsMax: Infinity }, context)
     })

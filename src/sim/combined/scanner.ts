@@ -90,8 +90,7 @@ export class Scanner implements Workload {
         if (batches++ < slowBatches) await context.sleep(SLOW_BATCH_MS)
       }
     } catch (error) {
-      // The broker that answers may not know of a new partition yet.
-      const { code, detail } = expected(error, 'OFFSET_OUT_OF_RANGE', 'UNKNOWN_PARTITION')
+      const { code, detail } = expected(error, 'OFFSET_OUT_OF_RANGE')
       if (code === 'OFFSET_OUT_OF_RANGE')
         topic.onOutOfRange(reader, Number(detail['partition']), Number(detail['offset']))
       context.count('failed scans')

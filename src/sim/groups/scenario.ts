@@ -10,7 +10,7 @@ import { Machine } from '../machine.ts'
 import { membershipOf } from '../membership/brokers.ts'
 import { connect } from '../replication/client.ts'
 import { type Loop, Simulation } from '../simulation.ts'
-import { brokerSettings } from '../storage/machine.ts'
+import { brokerSettings, SMALL_FILES } from '../storage/machine.ts'
 import { GroupChecker } from './checker.ts'
 import { ignoreTransient, Observer } from './observer.ts'
 import { BROKERS, FAULTS_END_MS, type GroupPlan, type GroupStep, memberHost } from './plan.ts'
@@ -37,15 +37,6 @@ const WRITE_MS = 400
 /** Lets the metadata shards reach all brokers. */
 const WARM_UP_MS = 5000
 const CONVERGE_MS = 120_000
-const SIZES = {
-  walFileBytes: MIB,
-  walFilesMax: 8,
-  blockBytes: 16 * 1024,
-  flushAgeMs: 10_000,
-  cacheBytes: 4 * MIB,
-  unflushedBytesMax: 4 * MIB,
-  journalFileBytes: MIB,
-}
 
 export function runGroups(plan: GroupPlan, loop: Loop): Promise<GroupOutcome> {
   return new GroupSimulation(plan, loop).run()
@@ -68,7 +59,7 @@ class GroupSimulation extends Simulation {
     this.machines = Array.from({ length: BROKERS }, (_, broker) => {
       const host = brokerHost(broker)
       const settings = {
-        ...brokerSettings(host, SIZES),
+        ...brokerSettings(host, SMALL_FILES),
         defaultReplicationFactor: BROKERS,
         metadataShards: 2,
         metadataTiming: METADATA_TIMING,

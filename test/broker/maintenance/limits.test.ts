@@ -192,6 +192,20 @@ onCluster(
 )
 
 onCluster(
+  'a job that a full disk has stopped is retried within max_compaction_lag_ms',
+  { policy: { ...COMPACTED, maxCompactionLagMs: 6000 } },
+  async (cluster) => {
+    await cluster.put('a=secret a')
+    cluster.first.fill(200_000)
+    await cluster.pause(7000)
+    assert.equal(await cluster.contents(), 'a=secret a')
+    cluster.first.clearFaults()
+    await cluster.pause(6000)
+    assert.equal(await cluster.contents(), 'a')
+  },
+)
+
+onCluster(
   'equal compaction lags roll twenty times per lag',
   { policy: { ...COMPACTED, minCompactionLagMs: 100_000, maxCompactionLagMs: 100_000 } },
   async (cluster) => {

@@ -1,4 +1,4 @@
-// A send to a partition that the producer does not know yet, while brokers are unreachable.
+// Using a partition that the client does not know yet, while brokers are unreachable.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -53,6 +53,21 @@ test('a broker that is cut off cannot make the producer refuse an added partitio
       const sent = producer.send({ topic: TOPIC, value: '', partition: 1 })
       cluster.world.clock.after(5000, () => cluster.world.network.calm())
       assert.equal((await sent).partition, 1)
+    })
+  })
+  assert.deepEqual(violations, [])
+})
+
+test('a broker that is cut off cannot make a consumer refuse an added partition', async () => {
+  const { violations } = await watched((loop) => {
+    const cluster = new CompactionCluster(1, loop, 65_536)
+    return cluster.run({ partitions: 1, cleanupPolicy: 'delete' }, async () => {
+      const reader = connect('reader', { ports: cluster.world.process('reader').ports, brokers: 1 })
+      await cluster.scan({}, reader)
+      cluster.isolate(cluster.machines[0] as Machine)
+      await cluster.client.admin().addPartitions(TOPIC, 2, { timeoutMs: 30_000 })
+      cluster.world.clock.after(2000, () => cluster.world.network.calm())
+      assert.deepEqual(await cluster.scan({ partitions: [1] }, reader), [])
     })
   })
   assert.deepEqual(violations, [])
