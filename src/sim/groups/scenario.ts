@@ -2,7 +2,6 @@
 // change. After the faults, every partition must be owned, processed and committed to its end.
 
 import type { Client } from '../../client/api.ts'
-import { MIB } from '../../model/policy.ts'
 import { FaultInjector } from '../cluster/faults.ts'
 import { METADATA_TIMING } from '../cluster/machines.ts'
 import { brokerHost } from '../cluster/step.ts'
