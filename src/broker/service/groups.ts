@@ -162,7 +162,7 @@ export class GroupService {
     )
   }
 
-  /** Evicts the timed-out members of a group that nobody can join. */
+  /** Evicts the timed-out members of a full group. */
   private async makeRoom(group: string): Promise<void> {
     const [ages, nowMs] = [this.agesOf(group), this.ports.clock.monotonic()]
     const request = await this.read(group, (table): PublishRequest | undefined => {

@@ -151,7 +151,7 @@ export class GroupStart {
 
   /**
    * Above the epochs of former owners and below that of the current or next one. The write then
-   * fences nobody, and fails as a whole once any owner has claimed its partition.
+   * fences no member, and fails as a whole once any owner has claimed its partition.
    */
   private epochBeforeOwner(id: PartitionId): number {
     const { owners, version } = this.session.state

@@ -59,7 +59,7 @@ interface Source {
   readonly outputPartitions: number
 }
 
-/** What the records of one input batch share. */
+/** The state shared by the records of one input batch. */
 interface Work {
   readonly source: Source
   readonly writer: OutputWriter

@@ -20,7 +20,7 @@ export interface RetryOptions {
   readonly isRetriable?: (error: unknown) => boolean
 }
 
-/** What happens to a record that cannot be deserialized or fails its last attempt. Give at most one. */
+/** The handling of a record that cannot be deserialized or fails its last attempt. Give at most one. */
 export interface FailureOptions {
   /** An existing topic to which such records are written. */
   readonly deadLetterTopic?: string

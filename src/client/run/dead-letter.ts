@@ -17,7 +17,7 @@ export interface DeadLetter {
   readonly headers: readonly { readonly key: string; readonly value: Uint8Array | null }[]
 }
 
-/** What the dead-letter topic accepts. */
+/** The limits of the dead-letter topic. */
 interface Destination {
   readonly recordBytesMax: number
   readonly needsKey: boolean

@@ -1,4 +1,4 @@
-// What the workloads of the combined scenario share, and what the scenario requires of each.
+// The state shared by the workloads of the combined scenario, and the interface of a workload.
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import type { Watcher } from '../machine.ts'

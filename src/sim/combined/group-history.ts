@@ -1,4 +1,4 @@
-// What a group received from one topic. The group must receive every record that may not have been
+// The records that a group received from one topic. The group must receive every record that may not have been
 // removed by the time it moved past, except those that `from` or `onOffsetOutOfRange` let it skip.
 
 import type { Context } from './context.ts'

@@ -1,4 +1,4 @@
-// What the clients did to one topic and what they received from it. All times are those of the
+// The clients' requests to one topic and the records that they read. All times are those of the
 // simulation's clock. Nothing here comes from a broker, except the offsets of records.
 
 import { fromUtf8 } from '../../base/bytes.ts'
@@ -45,7 +45,7 @@ export type Cause = 'retention' | 'compaction'
 export interface Gap {
   readonly reader: string
   readonly atMs: number
-  /** What this reader may have to step over without an error. */
+  /** The removals that this reader may pass without an error. */
   readonly causes: readonly Cause[]
   /** Evaluated when the run has ended, because an acknowledgement can arrive after a read. */
   readonly writes: () => readonly Write[]
