@@ -68,6 +68,23 @@ test('early rolls come in a burst, and then once a second', () => {
   assert.deepEqual([taken(0, 100), taken(100, 10_100), taken(60_000, 60_100)], [32, 10, 32])
 })
 
+onCluster(
+  'sustained writes under a small size limit roll at most once a second after the burst',
+  { policy: { retentionBytes: MIB } },
+  async (cluster) => {
+    const producer = cluster.client.producer({ codec: 'none' })
+    const startMs = cluster.world.clock.monotonic()
+    for (let n = 0; n < 48; n++)
+      await producer.send({ topic: TOPIC, value: new Uint8Array(MIB / 4) })
+    const seconds = (cluster.world.clock.monotonic() - startMs) / 1000
+    const rolls = ((await cluster.segments()).at(-1)?.segment ?? 0) - 1
+    assert.ok(
+      seconds < 10 && rolls >= 32 && rolls <= 33 + seconds,
+      `${rolls} rolls in ${seconds} s`,
+    )
+  },
+)
+
 for (const brokers of [1, 3]) {
   onCluster(
     `lowering retention_ms purges the open segment (${brokers} brokers)`,
