@@ -3,7 +3,8 @@
 //
 //   3+ brokers   a single outlier is never the median
 //   2 brokers    segments are stamped with the later clock and aged by the earlier one, so
-//                records may be kept too long but are never deleted early
+//                records are not deleted early, unless one broker stamps them without having
+//                heard the other
 //   1 broker     the second clock is a local reading from one or two days ago plus the elapsed
 //                monotonic time, which gives the operator a day to correct a clock jump
 
