@@ -22,10 +22,10 @@ soak: build ## long tests, fresh seeds, torture and network partitions for MINUT
 	npm run -s soak -- --minutes $(MINUTES)
 
 test-install: build ## install the last commit into an empty project and use it
-	node --enable-source-maps --test-reporter=spec build/test/package/main.js
+	node --enable-source-maps --test-reporter=spec build/test/system/package/main.js
 
 test-clients: build ## Kafka clients in other languages; some of them: PARTS="kcat sasl"
-	node --enable-source-maps --test-reporter=spec build/test/clients/main.js $(PARTS)
+	node --enable-source-maps --test-reporter=spec build/test/system/clients/main.js $(PARTS)
 
 build: node_modules/.package-lock.json ## install what is missing, and build
 	npm run -s build
@@ -52,10 +52,10 @@ cluster-down: ## stop them
 	bash scripts/walrus-cluster.sh down
 
 cluster-test-logs: build ## test Walrus nodes; also -rollover, -resilience, -recovery, -stress, -multi-topic
-	node --enable-source-maps --test-reporter=spec build/test/cluster/walrus.test.js
+	node --enable-source-maps --test-reporter=spec build/test/system/cluster/walrus.test.js
 
 $(addprefix cluster-test-,rollover resilience recovery stress multi-topic): cluster-test-%: build
-	node --enable-source-maps --test-reporter=spec --test-name-pattern='^$*:' build/test/cluster/walrus.soak.js
+	node --enable-source-maps --test-reporter=spec --test-name-pattern='^$*:' build/test/system/cluster/walrus.soak.js
 
 bench: build ## all benchmarks; one of them: npm run bench -- append
 	npm run -s bench -- all

@@ -5,7 +5,8 @@
 export { EastGuard } from './app/client.ts'
 export type { Codec } from './base/codec.ts'
 export { EastGuardError, ERRORS, type ErrorCode } from './base/errors.ts'
-export type { Access, CreatedToken, Credentials, GrantSpec } from './client/access-api.ts'
+export type { Access, CreatedToken, Credentials, GrantSpec } from './client/admin/access-api.ts'
+export type * from './client/admin/groups-api.ts'
 export type {
   Admin,
   BrokerInfo,
@@ -41,18 +42,23 @@ export type {
   UnreadableRecords,
 } from './client/api.ts'
 export type * from './client/group/api.ts'
-export type * from './client/group-admin-api.ts'
 export { keyHash as xxh32 } from './client/key-hash.ts'
 export type * from './client/pipeline/api.ts'
 export type * from './client/run/api.ts'
 export * from './client/serialization.ts'
-export type * from './client/table-api.ts'
+export type * from './client/table/api.ts'
 export type { TlsOptions } from './client/tls-options.ts'
 export type { Grant, Identity, Quota, UserInfo, Verdict } from './model/access/types.ts'
-export type { BrokerUsage } from './model/broker-usage.ts'
-export type { CompactionProgress } from './model/compaction.ts'
-export type { BrokerView, NodeRole, RangeView, SegmentView, TopicView } from './model/metadata.ts'
-export type { Alert } from './model/monitoring.ts'
-export type { GroupKind, GroupMember, GroupSummary } from './model/offsets.ts'
-export type { Acks, Tier, TopicPolicy } from './model/policy.ts'
-export type { ScrubFinding } from './model/scrub.ts'
+export type { BrokerUsage } from './model/cluster/broker-usage.ts'
+export type { Alert } from './model/cluster/monitoring.ts'
+export type { GroupKind, GroupMember, GroupSummary } from './model/group/offsets.ts'
+export type { ScrubFinding } from './model/segment/scrub.ts'
+export type { CompactionProgress } from './model/topic/compaction.ts'
+export type {
+  BrokerView,
+  NodeRole,
+  RangeView,
+  SegmentView,
+  TopicView,
+} from './model/topic/metadata.ts'
+export type { Acks, Tier, TopicPolicy } from './model/topic/policy.ts'

@@ -4,7 +4,7 @@
 import { readdir, stat } from 'node:fs/promises'
 import { join } from 'node:path'
 import { EastGuard } from '../../src/index.ts'
-import { MIB } from '../../src/model/policy.ts'
+import { MIB } from '../../src/model/topic/policy.ts'
 import { type LocalBroker, LocalCluster } from '../../test/support/local-cluster.ts'
 import { pause } from '../../test/support/time.ts'
 import { openLoop } from '../open-loop.ts'

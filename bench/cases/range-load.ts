@@ -1,7 +1,7 @@
 // range-load: the basis of the split defaults. One replicated range takes rising fixed rates. Each
 // rate reports the latency, the leader's CPU and the longest latency during a split at that rate.
 
-import { MIB } from '../../src/model/policy.ts'
+import { MIB } from '../../src/model/topic/policy.ts'
 import { pause } from '../../test/support/time.ts'
 import { openLoop } from '../open-loop.ts'
 import { corePercentSince, processorUse } from '../process.ts'

@@ -2,8 +2,8 @@
 
 import { hostname } from 'node:os'
 import type { ClientOptions } from '../client/api.ts'
-import { optionalObject } from '../client/arguments.ts'
 import { EastGuardClient } from '../client/client.ts'
+import { optionalObject } from '../client/validation/arguments.ts'
 import { systemClock } from '../io/clock/system-clock.ts'
 import { nodeCompute } from '../io/compute/node-compute.ts'
 import { pinoLog } from '../io/log/pino-log.ts'

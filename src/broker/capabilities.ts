@@ -1,6 +1,6 @@
 // The versions and feature levels of this release. CONTRIBUTING.md says when to change it.
 
-import { FEATURE_LEVEL_2, type VersionRange } from '../model/versions.ts'
+import { FEATURE_LEVEL_2, type VersionRange } from '../model/cluster/versions.ts'
 import { DATA_VERSIONS } from '../wire/data/frame.ts'
 import { PEER_VERSIONS } from '../wire/peer/hello.ts'
 

@@ -2,10 +2,10 @@
 
 import { FollowerFailureDetector } from '../core/segment/follower-failure-detector.ts'
 import type { Counter, Metrics } from '../ports/metrics.ts'
-import { reachable } from './admin/describe-cluster.ts'
 import type { BrokerOptions } from './common/options.ts'
 import { timeoutCounter, type WaitingState } from './common/timeouts.ts'
 import { TrafficMeter } from './common/traffic.ts'
+import { reachable } from './monitoring/describe-cluster.ts'
 import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
 import { LeaderTicker } from './range/leader-ticker.ts'

@@ -7,7 +7,7 @@ import type { TopicRuntimes } from './range/topic-runtimes.ts'
 import { RepairClient, RepairServer } from './repair/repair-transfer.ts'
 import type { Channels } from './replication/channels.ts'
 import { ReplicationReceiver } from './replication/replication-receiver.ts'
-import { PeerCalls } from './routing/peer-calls.ts'
+import { PeerCalls } from './rpc/peer-calls.ts'
 import { SnapshotReceiver, SnapshotSender } from './staging/snapshot-transfer.ts'
 
 export class DataPlane {

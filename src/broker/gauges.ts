@@ -1,6 +1,6 @@
 // The broker-wide gauges.
 
-import { userTopicCount } from '../model/system-topics.ts'
+import { userTopicCount } from '../model/topic/system-topics.ts'
 import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
 import type { SegmentRepairer } from './repair/segment-repairer.ts'

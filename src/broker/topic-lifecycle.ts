@@ -4,7 +4,7 @@
 import { lastSegment } from '../core/metadata/topic.ts'
 import type { Topic } from '../core/metadata/types.ts'
 import type { TopicId } from '../model/ids.ts'
-import type { SegmentKey } from '../model/segment-key.ts'
+import type { SegmentKey } from '../model/segment/key.ts'
 import type { StorageGarbageCollector } from './maintenance/storage-garbage-collector.ts'
 import type { RangeContext } from './range/context.ts'
 import { RangeLeader } from './range/leader.ts'

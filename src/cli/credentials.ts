@@ -4,7 +4,7 @@
 import { type Command, Option } from 'commander'
 import { readSecretFile } from '../app/config/auth.ts'
 import { messageOf } from '../base/errors.ts'
-import type { Credentials } from '../client/access-api.ts'
+import type { Credentials } from '../client/admin/access-api.ts'
 import { UsageError } from './failure.ts'
 import { addSessionFlags, type TakenFlags, takeSessionFlags } from './session-flags.ts'
 import { askSecret } from './shell/ask-secret.ts'

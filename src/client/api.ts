@@ -3,27 +3,33 @@
 
 import type { Codec } from '../base/codec.ts'
 import type { EastGuardError } from '../base/errors.ts'
-import type { BrokerUsage } from '../model/broker-usage.ts'
-import type { CompactionProgress } from '../model/compaction.ts'
+import type { BrokerUsage } from '../model/cluster/broker-usage.ts'
+import type { Alert } from '../model/cluster/monitoring.ts'
+import type { GroupSummary } from '../model/group/offsets.ts'
 import type { NodeId } from '../model/ids.ts'
-import type { BrokerView, NodeRole, RangeIssue, RangeView, TopicView } from '../model/metadata.ts'
-import type { Alert } from '../model/monitoring.ts'
-import type { GroupSummary } from '../model/offsets.ts'
-import type { Acks, TopicPolicy } from '../model/policy.ts'
-import type { ScrubCounts, ScrubStatus } from '../model/scrub.ts'
-import type { Forceable } from '../model/segment-ends.ts'
+import type { Forceable } from '../model/segment/ends.ts'
+import type { ScrubCounts, ScrubStatus } from '../model/segment/scrub.ts'
+import type { CompactionProgress } from '../model/topic/compaction.ts'
+import type {
+  BrokerView,
+  NodeRole,
+  RangeIssue,
+  RangeView,
+  TopicView,
+} from '../model/topic/metadata.ts'
+import type { Acks, TopicPolicy } from '../model/topic/policy.ts'
 import type { Log } from '../ports/log.ts'
-import type { Access, Credentials } from './access-api.ts'
-import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
+import type { Access, Credentials } from './admin/access-api.ts'
 import type {
   GroupDescription,
   OffsetReset,
   ResetOffsetsOptions,
   ResetTarget,
-} from './group-admin-api.ts'
+} from './admin/groups-api.ts'
+import type { GroupConsumer, GroupConsumerOptions } from './group/api.ts'
 import type { Pipeline, PipelineOptions } from './pipeline/api.ts'
 import type { Deserializers, Serializers } from './serialization.ts'
-import type { Table, TableOptions } from './table-api.ts'
+import type { Table, TableOptions } from './table/api.ts'
 import type { TlsOptions } from './tls-options.ts'
 
 /** Options common to all admin calls. */

@@ -1,7 +1,7 @@
 import { xxh32 } from '../base/checksum.ts'
 import type { Data } from './api.ts'
-import { invalidType } from './arguments.ts'
 import { dataBytes } from './producer/record.ts'
+import { invalidType } from './validation/arguments.ts'
 
 /** The hash that `keySpan` filters by: xxh32 with seed 0. Throws INVALID_ARGUMENT. */
 export function keyHash(key: Data): number {

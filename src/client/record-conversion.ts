@@ -3,8 +3,8 @@
 import * as z from 'zod'
 import { EastGuardError } from '../base/errors.ts'
 import type { ConsumerBatch, ConsumerRecord } from './api.ts'
-import { hasFields, isOmitted } from './arguments.ts'
 import type { Deserializers, Serializers } from './serialization.ts'
+import { hasFields, isOmitted } from './validation/arguments.ts'
 
 export type AnySerializers = Serializers<unknown, unknown>
 export type AnyDeserializers = Deserializers<unknown, unknown>

@@ -1,6 +1,6 @@
 // The JSON bodies of the HTTP API, shared by the listener and the web console.
 
-import type { Alert, BrokerSample } from './monitoring.ts'
+import type { Alert, BrokerSample } from './cluster/monitoring.ts'
 
 /** Text if the bytes are valid UTF-8, otherwise base64. */
 export type JsonBytes = string | { readonly base64: string } | null

@@ -1,7 +1,7 @@
 // Fixed limits of the formats and protocols. Adjustable limits are in the configuration.
 
 import { assert } from '../base/assert.ts'
-import { MIB } from './policy.ts'
+import { MIB } from './topic/policy.ts'
 
 /** The largest native frame, excluding its length prefix: the largest batch plus headers. */
 export const FRAME_BYTES_MAX: number = 72 * MIB

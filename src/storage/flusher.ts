@@ -11,7 +11,7 @@
 // because the file's content is unknown after a failed write or sync.
 
 import { EastGuardError } from '../base/errors.ts'
-import type { SegmentKey } from '../model/segment-key.ts'
+import type { SegmentKey } from '../model/segment/key.ts'
 import type { Timer } from '../ports/clock.ts'
 import { DiskError, isDiskFullError } from '../ports/disk.ts'
 import { CacheBudget } from './cache/budget.ts'

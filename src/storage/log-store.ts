@@ -10,9 +10,9 @@
 
 import { assert } from '../base/assert.ts'
 import { EastGuardError } from '../base/errors.ts'
-import type { Entry } from '../model/entry.ts'
 import type { TopicId } from '../model/ids.ts'
-import { keyText, type SegmentKey } from '../model/segment-key.ts'
+import type { Entry } from '../model/segment/entry.ts'
+import { keyText, type SegmentKey } from '../model/segment/key.ts'
 import type { Clock, Timer } from '../ports/clock.ts'
 import { type Disk, DiskError, type DiskFault } from '../ports/disk.ts'
 import type { Log } from '../ports/log.ts'

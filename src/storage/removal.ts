@@ -1,7 +1,7 @@
 // Finds the paths to delete when segments or topics are dropped.
 
 import type { TopicId } from '../model/ids.ts'
-import type { SegmentKey } from '../model/segment-key.ts'
+import type { SegmentKey } from '../model/segment/key.ts'
 import type { Disk } from '../ports/disk.ts'
 import { listOrNothing } from './recovery/on-disk.ts'
 import { parseSegmentFile, parseTopicDir, rangeDir, TOPICS_DIR } from './segment/paths.ts'

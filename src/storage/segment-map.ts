@@ -1,7 +1,7 @@
 // Local segments indexed by topic and key, so that deleting a topic needs no full scan.
 
 import type { TopicId } from '../model/ids.ts'
-import { keyText, type SegmentKey } from '../model/segment-key.ts'
+import { keyText, type SegmentKey } from '../model/segment/key.ts'
 import type { StoredSegment } from './segment/types.ts'
 
 export class SegmentMap {

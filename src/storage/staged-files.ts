@@ -7,7 +7,7 @@
 import { EastGuardError } from '../base/errors.ts'
 import { PrioritySemaphore } from '../base/priority-semaphore.ts'
 import type { TopicId } from '../model/ids.ts'
-import type { SegmentKey } from '../model/segment-key.ts'
+import type { SegmentKey } from '../model/segment/key.ts'
 import type { Disk } from '../ports/disk.ts'
 import { directoryOf, readChecked, writeChecked } from './checked-file.ts'
 import type { DurableDirs } from './durable-dirs.ts'

@@ -1,6 +1,6 @@
 // Lists the staged range states, tails and range directories on disk, for garbage collection.
 
-import type { SegmentKey } from '../model/segment-key.ts'
+import type { SegmentKey } from '../model/segment/key.ts'
 import type { Disk } from '../ports/disk.ts'
 import { segmentFiles } from './recovery/on-disk.ts'
 import { STATE_EXTENSION } from './states.ts'

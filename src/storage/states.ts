@@ -2,7 +2,7 @@
 //
 //   topics/<name>-<id>/range-<n>/<20-digit segment>.<token>.state
 
-import type { SegmentKey } from '../model/segment-key.ts'
+import type { SegmentKey } from '../model/segment/key.ts'
 import { listOrNothing } from './recovery/on-disk.ts'
 import { parseSegmentFile } from './segment/paths.ts'
 import { type StagedFiles, stagedPath } from './staged-files.ts'

@@ -7,8 +7,8 @@
 
 import { concatBytes } from '../base/bytes.ts'
 import { EastGuardError } from '../base/errors.ts'
-import { ENVELOPE_BYTES, type Entry, putEnvelope } from '../model/entry.ts'
-import { placeOfKey, type SegmentKey } from '../model/segment-key.ts'
+import { ENVELOPE_BYTES, type Entry, putEnvelope } from '../model/segment/entry.ts'
+import { placeOfKey, type SegmentKey } from '../model/segment/key.ts'
 import { directoryOf } from './checked-file.ts'
 import { entriesIn } from './segment/check.ts'
 import type { StagedFiles } from './staged-files.ts'

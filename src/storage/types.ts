@@ -9,9 +9,9 @@
 // The hot path allocates no promises. `append` queues, `commit` starts a group commit, and each
 // synced group calls `durable` once per affected segment, in LSN order.
 
-import type { Entry } from '../model/entry.ts'
 import type { TopicId } from '../model/ids.ts'
-import type { SegmentKey } from '../model/segment-key.ts'
+import type { Entry } from '../model/segment/entry.ts'
+import type { SegmentKey } from '../model/segment/key.ts'
 
 export interface SegmentListener {
   /** `segment.durableEnd` has advanced. Called once per group commit, right after the sync. */

@@ -15,12 +15,16 @@ import { encodeCommand, type OffsetCommand } from '../../src/core/offsets/comman
 import { OFFSETS_SECTION } from '../../src/core/offsets/offset-store.ts'
 import { RangeState } from '../../src/core/producers/range-state.ts'
 import { BatchBuilder } from '../../src/model/batch/encode.ts'
-import type { GroupMessage } from '../../src/model/group-membership.ts'
-import { writeGroupMessage } from '../../src/model/group-membership-codec.ts'
-import { POLICY_PROPERTIES, policyKeyName, policyRequirement } from '../../src/model/policy-keys.ts'
-import { batchLevel, type SectionType } from '../../src/model/state-section.ts'
-import { createTopic, policy, randomCommand, topic } from '../core/metadata/support.ts'
+import type { GroupMessage } from '../../src/model/group/membership.ts'
+import { writeGroupMessage } from '../../src/model/group/membership-codec.ts'
+import { batchLevel, type SectionType } from '../../src/model/segment/state-section.ts'
+import {
+  POLICY_PROPERTIES,
+  policyKeyName,
+  policyRequirement,
+} from '../../src/model/topic/policy-keys.ts'
 import { seedCount } from '../support/seed-count.ts'
+import { createTopic, policy, randomCommand, topic } from '../unit/core/metadata/support.ts'
 import { load } from './checkout.ts'
 import { releases, unpack } from './fixtures.ts'
 

@@ -4,7 +4,7 @@ import { ELASTIC, type Judge } from './judges.ts'
 import type { JudgedMutation } from './storage.ts'
 
 function onThreeBrokers(test: string): Judge {
-  return { file: 'test/broker/elastic/resize.test.js', test }
+  return { file: 'test/integration/broker/elastic/resize.test.js', test }
 }
 
 export const ELASTIC_MUTATIONS: readonly JudgedMutation[] = [
@@ -31,14 +31,17 @@ export const ELASTIC_MUTATIONS: readonly JudgedMutation[] = [
   },
   {
     name: 'a merge that proceeds when one parent failed',
-    judge: { file: 'test/core/segment/resize.test.js', test: 'one parent has a failed replica' },
+    judge: {
+      file: 'test/unit/core/segment/resize.test.js',
+      test: 'one parent has a failed replica',
+    },
     file: 'src/core/segment/resize.js',
     find: 'if (given.failed.length > 0 || given.highWatermark < given.end)',
     replace: "if (given.failed.length > 0 && this.plan.kind === 'split')",
   },
   {
     name: 'a merge that commits after one parent resumed',
-    judge: { file: 'test/core/metadata/machine.test.js', test: '[Mm]erge' },
+    judge: { file: 'test/unit/core/metadata/machine.test.js', test: '[Mm]erge' },
     file: 'src/core/metadata/ranges.js',
     find: 'rangeToSeal(topic, command.right)',
     replace: 'rangeByNumber(topic, command.right.range)',
@@ -52,7 +55,7 @@ export const ELASTIC_MUTATIONS: readonly JudgedMutation[] = [
   },
   {
     name: 'compare the log clocks of merged ranges',
-    judge: { file: 'test/core/producers/join.test.js', test: 'idle time' },
+    judge: { file: 'test/unit/core/producers/join.test.js', test: 'idle time' },
     file: 'src/core/producers/range-state.js',
     find: 'time - side.committedTime',
     replace: '0',

@@ -3,7 +3,7 @@
 import type { JudgedMutation } from './storage.ts'
 
 const POSITIONS = 'src/core/producers/source-positions.js'
-const TESTS = 'test/groups/exactly-once.test.js'
+const TESTS = 'test/integration/groups/exactly-once.test.js'
 
 export const EXACTLY_ONCE_MUTATIONS: readonly JudgedMutation[] = [
   {
@@ -32,7 +32,7 @@ export const EXACTLY_ONCE_MUTATIONS: readonly JudgedMutation[] = [
     file: 'src/client/pipeline/pipeline.js',
     find: 'await this.store(pending, work);\n                pending = [];',
     replace: 'pending = [];',
-    judge: { file: 'test/groups/failures.test.js', test: 'records before one' },
+    judge: { file: 'test/integration/groups/failures.test.js', test: 'records before one' },
   },
   {
     name: "send without checking the producer's name",

@@ -5,7 +5,7 @@ import type { Mutation } from './storage.ts'
 export const GROUP_MUTATIONS: readonly Mutation[] = [
   {
     name: 'read the offset before the claim commits',
-    file: 'src/broker/offsets/offset-coordinator.js',
+    file: 'src/broker/groups/offset-coordinator.js',
     find: "await this.append({ ...request, type: 'claim' });",
     replace: `const early = await this.read(request.group, (state) => request.partitions.map((each) => positionOf(state, each)));
       await this.append({ ...request, type: 'claim' });

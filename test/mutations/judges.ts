@@ -28,7 +28,7 @@ function wholeBrokers(scenario: string, seeds: number): Simulator {
 }
 
 function part(name: string, folder: string): Simulator {
-  return { name: `${name} simulator`, main: `test/${folder}/main.js`, seeds: 5000 }
+  return { name: `${name} simulator`, main: `test/unit/${folder}/main.js`, seeds: 5000 }
 }
 
 export const STORAGE: Judge = wholeBrokers('storage', 2000)

@@ -4,7 +4,7 @@ import type { Judge } from './judges.ts'
 import type { JudgedMutation } from './storage.ts'
 
 const judge: Judge = {
-  file: 'test/broker/kafka-groups/simulation.test.js',
+  file: 'test/unit/broker/groups/kafka/simulation.test.js',
   test: 'groups stay safe under faults and settle afterwards',
 }
 
@@ -12,14 +12,14 @@ export const KAFKA_GROUP_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'a generation is issued before it is stored',
     judge,
-    file: 'src/broker/offsets/kafka-groups/loaded-group.js',
+    file: 'src/broker/groups/kafka/loaded-group.js',
     find: 'this.isSaving = true;',
     replace: 'this.isSaving = true; for (const release of results) release();',
   },
   {
     name: 'saved members never expire after a fail-over',
     judge,
-    file: 'src/broker/offsets/kafka-groups/coordinator.js',
+    file: 'src/broker/groups/kafka/coordinator.js',
     find: 'if (header.members.length > 0)',
     replace: 'if (false)',
   },

@@ -2,26 +2,26 @@
 
 import type { JudgedMutation } from './storage.ts'
 
-const RECORD_TESTS = 'test/doors/kafka/records.test.js'
+const RECORD_TESTS = 'test/integration/listeners/kafka/records.test.js'
 
 export const KAFKA_MUTATIONS: readonly JudgedMutation[] = [
   {
     name: 'a batch overtakes a failed first batch',
-    file: 'src/doors/kafka/produce-pipeline.js',
+    file: 'src/listeners/kafka/produce-pipeline.js',
     find: '!this.gaps.isAfterGap(at(slot), this.now())',
     replace: 'true',
     judge: { file: RECORD_TESTS, test: 'cannot overtake' },
   },
   {
     name: 'an uncompressed batch overtakes a compressed one',
-    file: 'src/doors/kafka/produce-pipeline.js',
+    file: 'src/listeners/kafka/produce-pipeline.js',
     find: ' && this.submitted === undefined',
     replace: '',
     judge: { file: RECORD_TESTS, test: 'pipelined batches' },
   },
   {
     name: 'the leader does not read history from other brokers',
-    file: 'src/doors/kafka/connection.js',
+    file: 'src/listeners/kafka/connection.js',
     find: "routing: 'remote-reads'",
     replace: 'routing: undefined',
     judge: { file: RECORD_TESTS, test: 'history, timestamps' },

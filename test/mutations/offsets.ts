@@ -3,11 +3,11 @@
 import type { JudgedMutation } from './storage.ts'
 
 const RULES = 'src/core/offsets/rules.js'
-const COORDINATOR = 'src/broker/offsets/offset-coordinator.js'
+const COORDINATOR = 'src/broker/groups/offset-coordinator.js'
 const GROUP_START = 'src/client/group/group-start.js'
-const START_TESTS = 'test/groups/start.test.js'
-const TAKEOVER_TESTS = 'test/groups/takeover.test.js'
-const STORE_TESTS = 'test/core/offsets/offset-store.test.js'
+const START_TESTS = 'test/integration/groups/start.test.js'
+const TAKEOVER_TESTS = 'test/integration/groups/takeover.test.js'
+const STORE_TESTS = 'test/unit/core/offsets/offset-store.test.js'
 
 export const OFFSETS_MUTATIONS: readonly JudgedMutation[] = [
   {
@@ -16,7 +16,7 @@ export const OFFSETS_MUTATIONS: readonly JudgedMutation[] = [
     find: "await this.append({ ...request, type: 'claim' });",
     replace:
       "const claimed = this.append({ ...request, type: 'claim' }); if (!(await this.load(request.group))) await claimed;",
-    judge: { file: 'test/broker/offsets.test.js', test: 'still being replicated' },
+    judge: { file: 'test/integration/broker/offsets.test.js', test: 'still being replicated' },
   },
   {
     name: 'accept a commit with a stale epoch',
@@ -72,6 +72,6 @@ export const OFFSETS_MUTATIONS: readonly JudgedMutation[] = [
     file: 'src/client/consumer/feed.js',
     find: 'this.settings.onMoved?.(from.partition, position, isReset);',
     replace: '',
-    judge: { file: 'test/groups/positions.test.js', test: 'survives a crash' },
+    judge: { file: 'test/integration/groups/positions.test.js', test: 'survives a crash' },
   },
 ]

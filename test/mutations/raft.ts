@@ -1,4 +1,4 @@
-// What the Raft group in virtual time (test/core/raft) must find: each a rule of Raft that is broken.
+// What the Raft group in virtual time (test/unit/core/raft) must find: each a rule of Raft that is broken.
 
 import type { Mutation } from './storage.ts'
 
@@ -139,25 +139,25 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'delete the term and the vote of a removed member',
-    file: 'test/core/raft/driver.js',
+    file: 'test/unit/core/raft/driver.js',
     find: 'return raft.remains;',
     replace: 'return { ...raft.remains, term: 0, vote: undefined };',
   },
   {
     name: 'forget where the log of a removed member ended',
-    file: 'test/core/raft/driver.js',
+    file: 'test/unit/core/raft/driver.js',
     find: 'return raft.remains;',
     replace: 'return { ...raft.remains, deletedUpTo: undefined };',
   },
   {
     name: 'a wiped disk that votes',
-    file: 'test/core/raft/driver.js',
+    file: 'test/unit/core/raft/driver.js',
     find: 'this.disk = emptyDisk(another, NOBODY);',
     replace: 'this.disk = emptyDisk(this.disk.member, NOBODY);',
   },
   {
     name: 'answer a proposal by log position',
-    file: 'test/core/raft/driver.js',
+    file: 'test/unit/core/raft/driver.js',
     find: "return payload.kind === 'command' && waiting.has(payload.id) ? payload.id : undefined;",
     replace: 'return [...waiting].find(([, index]) => index === at)?.[0];',
   },

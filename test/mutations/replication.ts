@@ -13,11 +13,11 @@ function ofSegments(name: string): JudgedMutation {
 }
 
 function onThreeBrokers(test: string): Judge {
-  return { file: 'test/broker/replication/replication.test.js', test }
+  return { file: 'test/integration/broker/replication/replication.test.js', test }
 }
 
 function dialogue(test: string): Judge {
-  return { file: 'test/core/segment/reconciler-transcripts.test.js', test }
+  return { file: 'test/unit/core/segment/reconciler-transcripts.test.js', test }
 }
 
 export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
@@ -122,7 +122,10 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   ofSegments("drop the old replica before the new one's proof"),
   {
     name: 'ignore which replicas a change was right for',
-    judge: { file: 'test/core/metadata/machine.test.js', test: 'of two changes of one segment' },
+    judge: {
+      file: 'test/unit/core/metadata/machine.test.js',
+      test: 'of two changes of one segment',
+    },
     file: 'src/core/metadata/segments.js',
     find: 'if (seen.length > 0 && seen.join() !== segment.replicas.join()) {',
     replace: 'if (false) {',
@@ -153,21 +156,24 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   // Latency.
   {
     name: 'send the entries of all segments first in, first out',
-    judge: { file: 'test/broker/transport/data/bounds.test.js', test: 'holds no more memory' },
+    judge: { file: 'test/unit/broker/transport/data/bounds.test.js', test: 'holds no more memory' },
     file: 'src/broker/transport/data/data-frame-writer.js',
     find: 'this.blocked = !connection.write(buffers);',
     replace: 'connection.write(buffers);',
   },
   {
     name: 'send bulk traffic on the replication connection',
-    judge: { file: 'test/broker/transport/data/sharing.test.js', test: 'the bulk lane' },
+    judge: { file: 'test/unit/broker/transport/data/sharing.test.js', test: 'the bulk lane' },
     file: 'src/broker/transport/data/data-transport.js',
     find: 'this.bulk = lane(true);',
     replace: 'this.bulk = this.main;',
   },
   {
     name: 'tell followers the high watermark late',
-    judge: { file: 'test/broker/replication/tail-latency.test.js', test: 'tail latency' },
+    judge: {
+      file: 'test/integration/broker/replication/tail-latency.test.js',
+      test: 'tail latency',
+    },
     file: 'src/broker/replication/channels.js',
     find: 'this.clock.after(WATERMARK_DELAY_MS,',
     replace: 'this.clock.after(15,',

@@ -1,4 +1,4 @@
-// What the segments in virtual time (test/core/segment) must find: rules of replication that are broken, in the machines, and in
+// What the segments in virtual time (test/unit/core/segment) must find: rules of replication that are broken, in the machines, and in
 // what those owe whom they work for.
 
 import type { Mutation } from './storage.ts'
@@ -74,7 +74,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'confirm the lease of a segment that is fenced',
-    file: 'test/core/segment/judge/coordinator.js',
+    file: 'test/unit/core/segment/judge/coordinator.js',
     find: 'const withheld = care.isLeaseWithheld && open !== undefined ? [open.segment] : [];',
     replace: 'const withheld = [];',
   },
@@ -133,13 +133,13 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'propose before all have stored state and tail',
-    file: 'test/core/segment/judge/staging.js',
+    file: 'test/unit/core/segment/judge/staging.js',
     find: 'if (job.missing.size > 0 || job.outcome !== undefined)',
     replace: 'if (job.outcome !== undefined)',
   },
   {
     name: 'treat a staged segment as committed',
-    file: 'test/core/segment/judge/staging.js',
+    file: 'test/unit/core/segment/judge/staging.js',
     find: 'job.report(outcome);',
     replace:
       'job.report(outcome);\n' +
@@ -161,18 +161,18 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   // Restarts.
   {
     name: 'resume an open segment after a restart',
-    file: 'test/core/segment/judge/process.js',
+    file: 'test/unit/core/segment/judge/process.js',
     find: "if (token === '' && this.boot > 1)",
     replace: 'if (false)',
     also: {
-      file: 'test/core/segment/judge/process.js',
+      file: 'test/unit/core/segment/judge/process.js',
       find: 'for (const number of this.broker.disk.segments.keys())\n            this.fromBefore(number);',
       replace: '',
     },
   },
   {
     name: 'open what was staged before a restart',
-    file: 'test/core/segment/judge/process.js',
+    file: 'test/unit/core/segment/judge/process.js',
     find: '(staged === undefined || staged.boot !== this.boot)',
     replace: '(staged === undefined)',
   },

@@ -109,7 +109,7 @@ export const STORAGE_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
   {
     name: 'write the next group over the mark that tells a floor',
     // The simulator needs thousands of seeds to tear exactly this write.
-    judge: { file: 'test/storage/wal/reuse.test.js', test: 'does not overwrite the mark' },
+    judge: { file: 'test/unit/storage/wal/reuse.test.js', test: 'does not overwrite the mark' },
     file: 'src/storage/wal/group-log.js',
     find: 'this.files.position = at + GROUP_BYTES;',
     replace: '',

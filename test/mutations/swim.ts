@@ -1,4 +1,4 @@
-// Mutations that break SWIM and Lifeguard rules. The simulation in test/core/swim must detect them.
+// Mutations that break SWIM and Lifeguard rules. The simulation in test/unit/core/swim must detect them.
 
 import type { Mutation } from './storage.ts'
 

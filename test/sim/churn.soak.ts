@@ -8,7 +8,7 @@ import { queryObjects } from 'node:v8'
 import { RangeReplica } from '../../src/broker/range/range-replica.ts'
 import type { Admin, Producer } from '../../src/client/api.ts'
 import type { EastGuardClient } from '../../src/client/client.ts'
-import { driven } from '../ports/support.ts'
+import { driven } from '../unit/ports/support.ts'
 import { testApart } from './apart.ts'
 import { heapBytes, Living } from './living.ts'
 

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ShardStateMachine } from '../../src/broker/metadata/shards/shard-state-machine.ts'
 import type { ShardView } from '../../src/broker/metadata/shards/types.ts'
+import type { Entry } from '../../src/model/cluster/raft.ts'
 import { type NodeId, nodeId } from '../../src/model/ids.ts'
-import type { Entry } from '../../src/model/raft.ts'
 import { type CheckedMachine, MetadataChecker } from '../../src/sim/cluster/metadata-checker.ts'
 
 const NODES = ['a', 'b'].map((digit) => nodeId(digit.repeat(32)))

@@ -8,7 +8,7 @@ import { clusterPlan } from '../../src/sim/cluster/plan.ts'
 import type { Step } from '../../src/sim/cluster/step.ts'
 import type { Machine } from '../../src/sim/machine.ts'
 import { simWorld, type World } from '../../src/sim/world.ts'
-import { settle } from '../ports/support.ts'
+import { settle } from '../unit/ports/support.ts'
 
 const HOSTS = ['b1', 'b2', 'b3'] as const
 

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { clusterPlan } from '../../src/sim/cluster/plan.ts'
 import { SOAK, seedCount } from '../support/seed-count.ts'
-import { findNothing, sameHere, testBugbase } from './checks.ts'
+import { findNothing, sameHere, testRegressions } from './checks.ts'
 
 const SEEDS = seedCount(200, 8)
 
@@ -62,4 +62,4 @@ test('broker guarantees hold under network, host and clock faults', async (t) =>
   )
 })
 
-testBugbase('cluster', 'test/bugbase/cluster')
+testRegressions('cluster', 'test/sim/regressions/cluster')

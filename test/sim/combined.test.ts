@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SOAK, seedCount } from '../support/seed-count.ts'
-import { findNothing, sameHere, testBugbase } from './checks.ts'
+import { findNothing, sameHere, testRegressions } from './checks.ts'
 
 const SEEDS = seedCount(60, 2)
 const IN_EVERY_RUN = ['acknowledged', 'native records', 'kafka records', 'pipeline outputs']
@@ -31,4 +31,4 @@ test('readers and groups miss only what the policy allows, and what must go is r
   if (SOAK) await sameHere('combined', digests, 1, 300)
 })
 
-testBugbase('combined', 'test/bugbase/combined')
+testRegressions('combined', 'test/sim/regressions/combined')

@@ -11,7 +11,7 @@ import { FILE_LOSSES, loseFiles } from '../../src/sim/replication/lost-files.ts'
 import { replicationPlan } from '../../src/sim/replication/plan.ts'
 import { simWorld } from '../../src/sim/world.ts'
 import { readInventory, writeInventory } from '../../src/storage/inventory/file.ts'
-import { settle } from '../ports/support.ts'
+import { settle } from '../unit/ports/support.ts'
 
 const KILL = { keepUnsynced: true } as const
 const STAYS_DOWN_MS = 3_600_000

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { replicationPlan } from '../../src/sim/replication/plan.ts'
 import { SOAK, seedCount } from '../support/seed-count.ts'
-import { findNothing, sameHere, testBugbase } from './checks.ts'
+import { findNothing, sameHere, testRegressions } from './checks.ts'
 
 const SEEDS = seedCount(150, 6)
 
@@ -74,4 +74,4 @@ test('acknowledged records survive broker faults and match on all replicas', asy
   )
 })
 
-testBugbase('replication', 'test/bugbase/replication')
+testRegressions('replication', 'test/sim/regressions/replication')

@@ -11,7 +11,7 @@ import { SHARDS } from '../../src/sim/cluster/step.ts'
 import type { Machine } from '../../src/sim/machine.ts'
 import type { DiskImage } from '../../src/sim/ports/disk.ts'
 import { simWorld, type World } from '../../src/sim/world.ts'
-import { settle } from '../ports/support.ts'
+import { settle } from '../unit/ports/support.ts'
 
 const KILLED = { keepUnsynced: true } as const
 const WITHIN_MS = 60_000

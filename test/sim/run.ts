@@ -4,7 +4,7 @@
 import type { Loop } from '../../src/sim/simulation.ts'
 import type { StoragePlan } from '../../src/sim/storage/plan.ts'
 import { type Outcome, runStorage } from '../../src/sim/storage/scenario.ts'
-import { repeat } from '../ports/support.ts'
+import { repeat } from '../unit/ports/support.ts'
 
 export function run(plan: StoragePlan): Promise<Outcome> {
   return watched((loop) => runStorage(plan, loop))

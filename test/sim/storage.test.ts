@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { storagePlan } from '../../src/sim/storage/plan.ts'
 import { seedCount } from '../support/seed-count.ts'
-import { findNothing, testBugbase } from './checks.ts'
+import { findNothing, testRegressions } from './checks.ts'
 import { crashWorkload } from './crash-points.ts'
 import { run } from './run.ts'
 import { runSeeds } from './seeds.ts'
@@ -63,4 +63,4 @@ test('a crash at each disk operation of a workload, and again in the start that 
   assert.equal(result.seeds, points)
 })
 
-testBugbase('storage', 'test/bugbase')
+testRegressions('storage', 'test/sim/regressions')

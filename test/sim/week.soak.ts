@@ -5,7 +5,7 @@
 
 import assert from 'node:assert/strict'
 import type { Admin, Producer } from '../../src/client/api.ts'
-import { driven } from '../ports/support.ts'
+import { driven } from '../unit/ports/support.ts'
 import { testApart } from './apart.ts'
 import { heapBytes, Living } from './living.ts'
 

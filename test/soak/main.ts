@@ -11,7 +11,7 @@ import { wholeNumber } from '../../src/cli/commands/arguments.ts'
 import { SCENARIOS } from '../sim/scenarios.ts'
 import { printResult, runNode } from '../support/run-node.ts'
 import { compiled, filesEndingIn, usesSeedCount } from '../support/test-files.ts'
-import { sandboxTrouble } from '../torture/netns/sandbox.ts'
+import { sandboxTrouble } from '../system/torture/netns/sandbox.ts'
 
 /** Arguments for `node`. */
 type Job = readonly string[]
@@ -49,16 +49,16 @@ const tests = select(
 )
 const torture = select([
   ...Object.entries({ records: 10, metadata: 5, grow: 1, replicated: 1 }).map(([name, rounds]) => [
-    compiled('torture/main.ts'),
+    compiled('system/torture/main.ts'),
     `--scenario=${name}`,
     `--rounds=${rounds}`,
   ]),
-  ...(noNamespaces === undefined ? [[compiled('torture/netns/main.ts'), '--brief']] : []),
+  ...(noNamespaces === undefined ? [[compiled('system/torture/netns/main.ts'), '--brief']] : []),
 ])
 const simulators = select([
   ...Object.keys(SCENARIOS).map((name) => [compiled('sim/main.ts'), `--scenario=${name}`]),
   ...filesEndingIn('/main.ts')
-    .filter((name) => /^(core|broker)\//.test(name))
+    .filter((name) => name.startsWith('unit/'))
     .map((name) => [compiled(name)]),
 ])
 

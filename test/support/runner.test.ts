@@ -16,10 +16,10 @@ test('files are selected by prefix, source path or build path', () => {
     assert.ok(filesMatching(path).includes('support/runner.test.ts'), path)
   }
   assert.deepEqual(filesMatching('cluster/partition.'), [])
-  assert.deepEqual(filesMatching('cluster/partition.soak'), ['cluster/partition.soak.ts'])
+  assert.deepEqual(filesMatching('cluster/partition.soak'), ['system/cluster/partition.soak.ts'])
 })
 
 test('real-process tests and simulations are not quick', () => {
-  const names = ['base/bytes.test.ts', 'cli/end-to-end.test.ts', 'sim/storage.test.ts']
-  assert.deepEqual(names.filter(isQuick), ['base/bytes.test.ts'])
+  const names = ['unit/base/bytes.test.ts', 'system/cli/end-to-end.test.ts', 'sim/storage.test.ts']
+  assert.deepEqual(names.filter(isQuick), ['unit/base/bytes.test.ts'])
 })

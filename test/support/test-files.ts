@@ -1,11 +1,11 @@
-// Finds and classifies test files. A name is a path below test/, such as `base/bytes.test.ts`.
+// Finds and classifies test files. A name is a path below test/, such as `unit/base/bytes.test.ts`.
 // Names come from the sources, so stale files in build/ never run.
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { sep } from 'node:path'
 
-const SLOW_FOLDER = /^(cluster|compat|console|docs|faults|package|sim|torture)\//
-const STARTS_PROCESSES = /from '.*(child_process|broker-process|faulty-broker|local-cluster)/
+const SLOW_FOLDER = /^(compat|sim|system)\//
+const LEVEL = /^(unit|integration|system)\//
 
 export function filesEndingIn(suffix: string): string[] {
   return readdirSync('test', { recursive: true, encoding: 'utf8' })
@@ -20,18 +20,23 @@ export function compiled(name: string): string {
 
 /** Quick tests are those of `make check`: no real processes and no simulation scenarios. */
 export function isQuick(name: string): boolean {
-  return !SLOW_FOLDER.test(name) && !STARTS_PROCESSES.test(source(name))
+  return !SLOW_FOLDER.test(name)
 }
 
 export function usesSeedCount(name: string): boolean {
   return source(name).includes("/seed-count.ts'")
 }
 
-/** Accepts a source or build path too. A `.soak.ts` file matches only if the prefix names it. */
+/**
+ * Accepts a source or build path too. A prefix without a level, such as `broker/range`, matches at
+ * every level. A `.soak.ts` file matches only if the prefix names it.
+ */
 export function filesMatching(path: string): string[] {
   const prefix = path.replace(/^(\.\/)?(build\/)?(test(\/|$))?/, '').replace(/\.js$/, '.ts')
   const files = filesEndingIn(prefix.includes('.soak') ? '.soak.ts' : '.test.ts')
-  return files.filter((name) => name.startsWith(prefix))
+  return files.filter(
+    (name) => name.startsWith(prefix) || name.replace(LEVEL, '').startsWith(prefix),
+  )
 }
 
 function source(name: string): string {

@@ -8,7 +8,7 @@ import { test } from 'node:test'
 import { CONFIG_KEYS, camelKey, keySpec } from '../../src/app/config/key.ts'
 import { configReference } from '../../src/app/config/reference.ts'
 import { ERRORS, type ErrorKind } from '../../src/base/errors.ts'
-import { POLICY_KEYS } from '../../src/model/policy-keys.ts'
+import { POLICY_KEYS } from '../../src/model/topic/policy-keys.ts'
 
 const PAGES: readonly string[] = [
   'README.md',

@@ -3,7 +3,7 @@
 import { fromHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { redirectError } from '../../model/redirect.ts'
+import { redirectError } from '../../model/topic/redirect.ts'
 import type { ProduceSink } from '../common/sinks.ts'
 import type { RecordsApi } from './records.ts'
 import type { RequestContext } from './request-context.ts'

@@ -1,17 +1,17 @@
 // The cluster administration calls of BrokerApi.
 
-import type { BrokerUsage } from '../../model/broker-usage.ts'
 import type {
   DescribeClusterResponse,
   ForceEndRequest,
   ForceEndResponse,
-} from '../../model/cluster-admin.ts'
+} from '../../model/cluster/admin.ts'
+import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
+import type { Alert, BrokerSample } from '../../model/cluster/monitoring.ts'
+import type { QuorumStatus } from '../../model/cluster/raft-status.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { NodeRole } from '../../model/metadata.ts'
-import type { Alert, BrokerSample } from '../../model/monitoring.ts'
-import type { QuorumStatus } from '../../model/raft-status.ts'
-import type { ResizeRequest } from '../../model/resize.ts'
-import type { ScrubStatus } from '../../model/scrub.ts'
+import type { ScrubStatus } from '../../model/segment/scrub.ts'
+import type { NodeRole } from '../../model/topic/metadata.ts'
+import type { ResizeRequest } from '../../model/topic/resize.ts'
 import type { Address } from '../../ports/streams.ts'
 import type { RequestContext } from './request-context.ts'
 

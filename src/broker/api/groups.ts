@@ -5,7 +5,7 @@ import type {
   PublishRequest,
   PublishResult,
   WatchRequest,
-} from '../../model/group-membership.ts'
+} from '../../model/group/membership.ts'
 import type { RequestContext } from './request-context.ts'
 
 /**

@@ -9,8 +9,8 @@ import type {
   MemberRequest,
   SyncRequest,
   SyncResult,
-} from '../../model/kafka-group.ts'
-import type { OffsetCommit } from '../../model/offsets.ts'
+} from '../../model/group/kafka-group.ts'
+import type { OffsetCommit } from '../../model/group/offsets.ts'
 import type { RequestContext } from './request-context.ts'
 
 export interface KafkaGroupListing extends Pick<GroupSnapshot, 'phase' | 'protocolType'> {

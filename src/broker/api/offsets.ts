@@ -11,8 +11,8 @@ import type {
   SaveGroupRequest,
   StoredGroup,
   TopicPartition,
-} from '../../model/offsets.ts'
-import type { RedirectBroker } from '../../model/redirect.ts'
+} from '../../model/group/offsets.ts'
+import type { RedirectBroker } from '../../model/topic/redirect.ts'
 import type { RequestContext } from './request-context.ts'
 
 /**

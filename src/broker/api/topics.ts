@@ -1,8 +1,8 @@
 // The topic administration calls of BrokerApi.
 
-import type { CompactionStatus } from '../../model/compaction.ts'
-import type { TopicView } from '../../model/metadata.ts'
-import type { TopicPolicy } from '../../model/policy.ts'
+import type { CompactionStatus } from '../../model/topic/compaction.ts'
+import type { TopicView } from '../../model/topic/metadata.ts'
+import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { TopicRef } from '../metadata/types.ts'
 import type { RequestContext } from './request-context.ts'
 

@@ -1,6 +1,6 @@
 // The permissions for groups and their committed offsets.
 
-import type { GroupOffsets, TopicPartition } from '../../model/offsets.ts'
+import type { GroupOffsets, TopicPartition } from '../../model/group/offsets.ts'
 import type { GroupsApi } from '../api/groups.ts'
 import type { KafkaGroupsApi } from '../api/kafka-groups.ts'
 import type { OffsetsApi } from '../api/offsets.ts'

@@ -5,7 +5,7 @@
 
 import type { EastGuardError } from '../../base/errors.ts'
 import type { User } from '../../model/access/types.ts'
-import type { Entry } from '../../model/entry.ts'
+import type { Entry } from '../../model/segment/entry.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Watcher } from '../common/sinks.ts'
 import type { PartitionReader } from '../read/partition-reader.ts'

@@ -1,8 +1,8 @@
 // The permissions that each call of BrokerApi needs. ../secure-api.ts lists the areas.
 
 import { ADMINISTER } from '../../model/access/grants.ts'
-import { FORCE_END_DRY_RUN } from '../../model/cluster-admin.ts'
-import type { TopicView } from '../../model/metadata.ts'
+import { FORCE_END_DRY_RUN } from '../../model/cluster/admin.ts'
+import type { TopicView } from '../../model/topic/metadata.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import type { RecordsApi } from '../api/records.ts'
 import type { TopicsApi } from '../api/topics.ts'

@@ -1,10 +1,10 @@
 // The broker's configuration and ports.
 
 import { SEGMENT_TIMING, type SegmentTiming } from '../../core/segment/types.ts'
+import type { QuorumStatus } from '../../model/cluster/raft-status.ts'
+import type { MemberState } from '../../model/cluster/swim.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { TopicPolicy } from '../../model/policy.ts'
-import type { QuorumStatus } from '../../model/raft-status.ts'
-import type { MemberState } from '../../model/swim.ts'
+import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Compute } from '../../ports/compute.ts'
 import type { Log } from '../../ports/log.ts'

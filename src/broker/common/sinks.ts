@@ -7,7 +7,7 @@
 // in flight.
 
 import type { ErrorCode } from '../../base/errors.ts'
-import type { Redirect } from '../../model/redirect.ts'
+import type { Redirect } from '../../model/topic/redirect.ts'
 
 export interface ProduceSink {
   produced(slot: number, baseOffset: number, logTimeMs: number): void

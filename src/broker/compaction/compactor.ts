@@ -4,9 +4,13 @@
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { lastSegment } from '../../core/metadata/topic.ts'
 import type { Topic } from '../../core/metadata/types.ts'
-import { type CompactionProgress, overlap, type PartitionSpan } from '../../model/compaction.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { compactionLagLimit, isCompacted, MIB } from '../../model/policy.ts'
+import {
+  type CompactionProgress,
+  overlap,
+  type PartitionSpan,
+} from '../../model/topic/compaction.ts'
+import { compactionLagLimit, isCompacted, MIB } from '../../model/topic/policy.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import { toEastGuardError } from '../common/errors.ts'
@@ -16,7 +20,7 @@ import { isAlone } from '../maintenance/maintenance-scheduler.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { ScrubPacer } from '../repair/scrub-pacer.ts'
-import type { PeerCalls } from '../routing/peer-calls.ts'
+import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { ChunkBuffer } from './chunk-buffer.ts'
 import { Job, type JobDeps } from './job.ts'
 import { lagDeadline } from './lag-deadline.ts'

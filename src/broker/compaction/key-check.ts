@@ -11,8 +11,8 @@ import {
   batchCodec,
   batchFault,
 } from '../../model/batch/header.ts'
-import type { TopicView } from '../../model/metadata.ts'
-import { isCompacted, MIB } from '../../model/policy.ts'
+import type { TopicView } from '../../model/topic/metadata.ts'
+import { isCompacted, MIB } from '../../model/topic/policy.ts'
 import type { BrokerPorts } from '../common/options.ts'
 
 const QUEUED_BYTES_MAX = 64 * MIB

@@ -2,7 +2,7 @@
 // lags (range/segment-limits.ts), so a job that starts on time has the other half to finish.
 
 import type { Topic } from '../../core/metadata/types.ts'
-import { compactionLagLimit, compactionPolicy } from '../../model/policy.ts'
+import { compactionLagLimit, compactionPolicy } from '../../model/topic/policy.ts'
 import type { ClusterTime } from '../common/wall-clocks.ts'
 import { segmentTimes } from '../maintenance/segment-times.ts'
 import type { RangePlan } from './plan.ts'

@@ -1,12 +1,12 @@
 // The calls between brokers that compaction uses.
 
-import type { CompactionProgress } from '../../model/compaction.ts'
-import type { Entry } from '../../model/entry.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { placeOfKey, type SegmentKey } from '../../model/segment-key.ts'
+import type { Entry } from '../../model/segment/entry.ts'
+import { placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
+import type { CompactionProgress } from '../../model/topic/compaction.ts'
 import { decodeEntries, encodeEntries } from '../../wire/data/entries.ts'
 import { readKey, writeKey } from '../../wire/data/fields.ts'
-import { type BodyCodec, jsonCodec, jsonMethod, type PeerMethod } from '../routing/method.ts'
+import { type BodyCodec, jsonCodec, jsonMethod, type PeerMethod } from '../rpc/method.ts'
 
 /** The unit of reading and writing. Small, because writes share the WAL with producers. */
 export const CHUNK_BYTES: number = 256 * 1024

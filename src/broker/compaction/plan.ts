@@ -7,14 +7,14 @@
 import { checkpointOf } from '../../core/metadata/compaction.ts'
 import { activeRange, type SegmentOfPartition, segmentsOf } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
+import type { NodeId } from '../../model/ids.ts'
 import {
   type CleanerCheckpoint,
   overlap,
   type PartitionSpan,
   partitionsOf,
-} from '../../model/compaction.ts'
-import type { NodeId } from '../../model/ids.ts'
-import { compactionPolicy, retentionLimits, type TopicPolicy } from '../../model/policy.ts'
+} from '../../model/topic/compaction.ts'
+import { compactionPolicy, retentionLimits, type TopicPolicy } from '../../model/topic/policy.ts'
 import { type ClusterTime, isPlausibleTime } from '../common/wall-clocks.ts'
 import { relatives, segmentTimes } from '../maintenance/segment-times.ts'
 

@@ -2,14 +2,14 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { isObsolete, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
-import type { Entry } from '../../model/entry.ts'
-import { keyText, type SegmentKey } from '../../model/segment-key.ts'
+import type { Entry } from '../../model/segment/entry.ts'
+import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
 import type { RangeContext } from '../range/context.ts'
 import { isPastForcedEnd } from '../range/segment-sealer.ts'
 import type { ScrubPacer } from '../repair/scrub-pacer.ts'
-import type { PeerCalls } from '../routing/peer-calls.ts'
+import type { PeerCalls } from '../rpc/peer-calls.ts'
 import {
   CHUNK_BYTES,
   type Chunk,

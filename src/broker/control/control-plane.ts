@@ -8,12 +8,12 @@
 //   send ──> MessageBatcher ──> peers, or this broker in a later turn
 
 import type { Topic } from '../../core/metadata/types.ts'
-import type { BrokerUsage } from '../../model/broker-usage.ts'
+import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
+import { shardOfTopic } from '../../model/cluster/shards.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
-import type { PartitionBytes, ResizeRequest } from '../../model/resize.ts'
-import type { Forceable } from '../../model/segment-ends.ts'
-import type { SegmentKey } from '../../model/segment-key.ts'
-import { shardOfTopic } from '../../model/shards.ts'
+import type { Forceable } from '../../model/segment/ends.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
+import type { PartitionBytes, ResizeRequest } from '../../model/topic/resize.ts'
 import type { SegmentMessage } from '../../wire/peer/segments.ts'
 import { isHeartbeatMessage, type PeerMessage } from '../../wire/peer/types.ts'
 import { Coordinator } from '../coordinator/coordinator.ts'

@@ -5,9 +5,9 @@
 //     └─> give-end, stage-report          to the topic's current coordinator
 
 import { EastGuardError } from '../../base/errors.ts'
+import { shardOfTopic } from '../../model/cluster/shards.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { keyText, type SegmentKey } from '../../model/segment-key.ts'
-import { shardOfTopic } from '../../model/shards.ts'
+import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 import { DiskError } from '../../ports/disk.ts'
 import type { Log } from '../../ports/log.ts'
 import type { SegmentMessage } from '../../wire/peer/segments.ts'

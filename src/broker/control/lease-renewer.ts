@@ -3,9 +3,9 @@
 // unanswered. Safety does not depend on the interval, only on the lease's duration.
 
 import { LeaseTable } from '../../core/segment/lease-table.ts'
+import { shardOfTopic } from '../../model/cluster/shards.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { SegmentKey } from '../../model/segment-key.ts'
-import { shardOfTopic } from '../../model/shards.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
 import type {
   LeaseAnswer,
   SegmentMessage,

@@ -17,7 +17,7 @@ import type {
 } from '../../core/segment/reconciler-types.ts'
 import type { SealedEffect } from '../../core/segment/sealed-segment-reconciler.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { SegmentKey } from '../../model/segment-key.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
 import type { Counter, Metrics } from '../../ports/metrics.ts'
 import type { SegmentMessage } from '../../wire/peer/segments.ts'
 import { timeoutCounter } from '../common/timeouts.ts'

@@ -2,8 +2,8 @@
 // to be complete. A dry run reports what each replica holds, to help estimate the loss.
 
 import { EastGuardError } from '../../base/errors.ts'
-import type { Forceable } from '../../model/segment-ends.ts'
-import type { SegmentKey } from '../../model/segment-key.ts'
+import type { Forceable } from '../../model/segment/ends.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
 import type { RangeReconcileQueue } from './range-reconcile-queue.ts'
 
 /** An undefined `end` makes this a dry run. Throws END_NOT_FORCED. */

@@ -17,7 +17,7 @@ import type {
 import { StagingLimiter } from '../../core/segment/staging-limiter.ts'
 import type { SegmentTiming } from '../../core/segment/types.ts'
 import type { TopicId } from '../../model/ids.ts'
-import type { SegmentKey } from '../../model/segment-key.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Random } from '../../ports/random.ts'
 import type { LedShard } from './led-shard.ts'

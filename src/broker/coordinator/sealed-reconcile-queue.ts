@@ -11,7 +11,7 @@ import {
 } from '../../core/segment/sealed-segment-reconciler.ts'
 import type { SegmentTiming } from '../../core/segment/types.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { keyText, type SegmentKey } from '../../model/segment-key.ts'
+import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { LedShard } from './led-shard.ts'
 import type { RangeAlert } from './types.ts'

@@ -3,7 +3,7 @@
 
 import type { Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { storageNumber } from '../../model/segment-key.ts'
+import { storageNumber } from '../../model/segment/key.ts'
 
 export interface ClusterStatus {
   alive(node: NodeId): boolean

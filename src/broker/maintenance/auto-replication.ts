@@ -4,10 +4,10 @@
 import type { PolicyChanges } from '../../core/metadata/commands.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { isSystemTopic } from '../../model/topic-name.ts'
+import { isSystemTopic } from '../../model/topic/name.ts'
 import type { BrokerOptions } from '../common/options.ts'
+import { replicationChange } from '../metadata/replication-policy.ts'
 import type { MetadataLog } from '../metadata/types.ts'
-import { replicationChange } from '../system/replication-policy.ts'
 
 export class AutoReplication {
   private readonly metadata: MetadataLog

@@ -1,7 +1,7 @@
 // Periodic tasks: produce request time-outs, segment rolls by age, and retention. A pass covers
 // the topics of which this broker leads a range, and yields to the event loop between batches.
 
-import { retentionLimits } from '../../model/policy.ts'
+import { retentionLimits } from '../../model/topic/policy.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { BrokerOptions } from '../common/options.ts'
 import type { ClusterTime, WallClocks } from '../common/wall-clocks.ts'

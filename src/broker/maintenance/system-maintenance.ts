@@ -3,10 +3,10 @@
 import type { Timer } from '../../ports/clock.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
+import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
+import { expireOffsets, expiryCheckMs } from '../groups/offset-expiry.ts'
+import type { SystemTopics } from '../groups/system-topics.ts'
 import type { MetadataLog } from '../metadata/types.ts'
-import { expireOffsets, expiryCheckMs } from '../offsets/expiry.ts'
-import type { OffsetCoordinator } from '../offsets/offset-coordinator.ts'
-import type { SystemTopics } from '../system/system-topics.ts'
 import { AutoReplication } from './auto-replication.ts'
 import { isAlone } from './maintenance-scheduler.ts'
 

@@ -2,7 +2,7 @@
 
 import type { Swim } from '../../core/swim/swim.ts'
 import type { Counters } from '../../core/swim/types.ts'
-import type { MemberState } from '../../model/swim.ts'
+import type { MemberState } from '../../model/cluster/swim.ts'
 import type { Counter, Metrics } from '../../ports/metrics.ts'
 
 const COUNTED: readonly (readonly [kept: keyof Counters, name: string, help: string])[] = [

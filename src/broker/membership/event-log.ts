@@ -5,8 +5,8 @@ import type { Address } from '../../base/address.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Bootstrap } from '../../core/swim/bootstrap.ts'
 import type { SwimEvent } from '../../core/swim/types.ts'
+import type { ClusterIdentity, Member, MemberState, SyncAnswer } from '../../model/cluster/swim.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { ClusterIdentity, Member, MemberState, SyncAnswer } from '../../model/swim.ts'
 import type { Log } from '../../ports/log.ts'
 
 type MemberEvent = Extract<SwimEvent, { readonly kind: 'member' }>

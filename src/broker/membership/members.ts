@@ -25,8 +25,8 @@ import {
   type SwimEvent,
   type View,
 } from '../../core/swim/types.ts'
+import type { ClusterIdentity, Profile, ShardHint, SyncAnswer } from '../../model/cluster/swim.ts'
 import { clusterId, type NodeId } from '../../model/ids.ts'
-import type { ClusterIdentity, Profile, ShardHint, SyncAnswer } from '../../model/swim.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Address, Streams } from '../../ports/streams.ts'
 import { HINT_BYTES, updateBytes } from '../../wire/swim/fields.ts'

@@ -3,7 +3,7 @@
 import type { Address } from '../../base/address.ts'
 import { Truncated } from '../../base/cursor.ts'
 import { messageOf } from '../../base/errors.ts'
-import type { SyncAnswer, SyncRequest } from '../../model/swim.ts'
+import type { SyncAnswer, SyncRequest } from '../../model/cluster/swim.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { Streams } from '../../ports/streams.ts'

@@ -2,8 +2,14 @@
 
 import type { Address } from '../../base/address.ts'
 import type { SwimSettings, View } from '../../core/swim/types.ts'
+import type {
+  ClusterIdentity,
+  Member,
+  MemberState,
+  Profile,
+  ShardHint,
+} from '../../model/cluster/swim.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { ClusterIdentity, Member, MemberState, Profile, ShardHint } from '../../model/swim.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Datagrams } from '../../ports/datagrams.ts'
 import type { Log } from '../../ports/log.ts'

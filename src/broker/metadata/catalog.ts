@@ -1,6 +1,6 @@
 import type { MetadataView } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { storageNumber } from '../../model/segment-key.ts'
+import { storageNumber } from '../../model/segment/key.ts'
 import type { Catalog, CatalogSegment } from '../../storage/types.ts'
 
 /** The log store's view of the metadata: the segments assigned to `node`. */

@@ -3,7 +3,7 @@
 
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
-import { storageNumber } from '../../model/segment-key.ts'
+import { storageNumber } from '../../model/segment/key.ts'
 
 interface SegmentOfRange {
   readonly range: Range

@@ -7,8 +7,8 @@ import {
   levelFault,
   supportedLevel,
 } from '../../core/metadata/features.ts'
+import type { Requirement } from '../../model/cluster/versions.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Requirement } from '../../model/versions.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 import type { MetadataLog } from './types.ts'
 

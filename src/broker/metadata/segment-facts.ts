@@ -4,7 +4,7 @@ import { rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { MetadataView, Range, Segment, Topic } from '../../core/metadata/types.ts'
 import { RangeState } from '../../core/producers/range-state.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { storageNumber } from '../../model/segment-key.ts'
+import { storageNumber } from '../../model/segment/key.ts'
 import type { SegmentFacts } from '../../storage/repair/types.ts'
 
 /** Segments whose only replica is on `node`. Others can be restored from a peer. */

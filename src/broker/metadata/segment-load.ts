@@ -4,7 +4,7 @@
 import type { MetadataView, Segment } from '../../core/metadata/types.ts'
 import { LoadTable } from '../../core/placement/load-table.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
-import type { SegmentKey } from '../../model/segment-key.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
 import type { MetadataLog } from './types.ts'
 
 /** A reservation ends after this long if its roll has neither committed nor been cancelled. */

@@ -1,6 +1,6 @@
 // Turns conditions into pending and firing alerts, as a Prometheus `for` clause does.
 
-import type { Alert } from '../../model/monitoring.ts'
+import type { Alert } from '../../model/cluster/monitoring.ts'
 import { type Condition, RULES } from './rules.ts'
 
 interface Active {

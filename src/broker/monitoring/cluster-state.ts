@@ -1,13 +1,13 @@
 // This broker's view of cluster health.
 
-import type { DescribeClusterResponse } from '../../model/cluster-admin.ts'
+import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { LogStore } from '../../storage/types.ts'
-import { describeCluster } from '../admin/describe-cluster.ts'
-import type { TopicTotals } from '../admin/topic-totals.ts'
 import type { BrokerOptions } from '../common/options.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import type { CoordinatorClient } from '../range/types.ts'
+import { describeCluster } from './describe-cluster.ts'
+import type { TopicTotals } from './topic-totals.ts'
 
 interface Drain {
   readonly broker: number

@@ -2,13 +2,13 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { GroupState } from '../../core/offsets/rules.ts'
-import { NO_OFFSET } from '../../model/offsets.ts'
+import { NO_OFFSET } from '../../model/group/offsets.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { RecordsApi } from '../api/records.ts'
 import { type RequestContext, requestContext } from '../api/request-context.ts'
+import { forNative } from '../groups/negative-offsets.ts'
+import type { OffsetCoordinator } from '../groups/offset-coordinator.ts'
 import type { MetadataLog } from '../metadata/types.ts'
-import { forNative } from '../offsets/negative-offsets.ts'
-import type { OffsetCoordinator } from '../offsets/offset-coordinator.ts'
 import { Trend } from './trend.ts'
 
 /** A round starts no further group after this many partitions; the next round continues. */

@@ -1,11 +1,11 @@
 // Gathers the alerts and traffic samples of all live brokers.
 
 import { EastGuardError } from '../../base/errors.ts'
-import type { Alert, BrokerSample } from '../../model/monitoring.ts'
+import type { Alert, BrokerSample } from '../../model/cluster/monitoring.ts'
 import type { BrokerEndpoint, ClusterApi } from '../api/cluster.ts'
 import { toEastGuardError } from '../common/errors.ts'
-import { jsonMethod, type PeerMethod } from '../routing/method.ts'
-import type { PeerCalls } from '../routing/peer-calls.ts'
+import { jsonMethod, type PeerMethod } from '../rpc/method.ts'
+import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { alertKey, alertOf } from './alert-tracker.ts'
 import type { Monitor } from './monitor.ts'
 

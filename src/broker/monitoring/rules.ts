@@ -1,6 +1,6 @@
 // The alert rules. Messages name no topics, because every logged-in user may read them.
 
-import type { Alert } from '../../model/monitoring.ts'
+import type { Alert } from '../../model/cluster/monitoring.ts'
 import type { ClusterState } from './cluster-state.ts'
 import type { GroupLag } from './group-lag.ts'
 

@@ -3,8 +3,8 @@
 
 import type { SegmentTiming } from '../../core/segment/types.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { RedirectBroker } from '../../model/redirect.ts'
-import type { SegmentKey } from '../../model/segment-key.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
+import type { RedirectBroker } from '../../model/topic/redirect.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Counter } from '../../ports/metrics.ts'

@@ -7,9 +7,9 @@
 // SegmentFollower in core/segment decides what may be appended and acknowledged.
 
 import { SegmentFollower } from '../../core/segment/follower.ts'
-import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../../model/entry.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { placeOfKey } from '../../model/segment-key.ts'
+import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../../model/segment/entry.ts'
+import { placeOfKey } from '../../model/segment/key.ts'
 import { ACKS_NONE } from '../common/sinks.ts'
 import type { RangeContext } from './context.ts'
 import type { RangeReplica, RangeRole } from './range-replica.ts'

@@ -1,8 +1,8 @@
 // Enforces the topic policy `idempotence: required`.
 
 import { type BatchFault, producerId } from '../../model/batch/header.ts'
-import type { TopicPolicy } from '../../model/policy.ts'
-import { isPipelineBatch } from '../../model/source-span.ts'
+import { isPipelineBatch } from '../../model/group/source-span.ts'
+import type { TopicPolicy } from '../../model/topic/policy.ts'
 
 export function idempotenceFault(
   policy: TopicPolicy,

@@ -3,9 +3,9 @@
 
 import type { Topic } from '../../core/metadata/types.ts'
 import { isCold } from '../../core/placement/range-scaling.ts'
-import { scalesByLoad, scalingPolicy } from '../../model/policy.ts'
-import type { PartitionBytes } from '../../model/resize.ts'
-import type { SegmentKey } from '../../model/segment-key.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
+import { scalesByLoad, scalingPolicy } from '../../model/topic/policy.ts'
+import type { PartitionBytes } from '../../model/topic/resize.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 
 export const REPORT_INTERVAL_MS = 500

@@ -8,7 +8,7 @@
 // once its entry is durable locally, but keeps its slot until the entry commits.
 
 import { assert } from '../../base/assert.ts'
-import { ENVELOPE_BYTES, type Entry } from '../../model/entry.ts'
+import { ENVELOPE_BYTES, type Entry } from '../../model/segment/entry.ts'
 import { ACKS_LEADER, type ProduceSink } from '../common/sinks.ts'
 
 export class PendingRing {

@@ -4,8 +4,8 @@ import { GROUPS_SECTION } from '../../core/group/group-table.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { OFFSETS_SECTION } from '../../core/offsets/offset-store.ts'
 import { SOURCES_SECTION } from '../../core/producers/source-positions.ts'
-import type { SectionType } from '../../model/state-section.ts'
-import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/system-topics.ts'
+import type { SectionType } from '../../model/segment/state-section.ts'
+import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
 
 const BY_TOPIC = new Map<string, readonly SectionType[]>([
   [OFFSETS_TOPIC, [OFFSETS_SECTION]],

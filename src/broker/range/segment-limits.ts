@@ -2,7 +2,7 @@
 // only, so their limits can make a segment roll before `segment_bytes` and `segment_ms`.
 
 import type { Topic } from '../../core/metadata/types.ts'
-import { compactionLagLimit, compactionPolicy, retentionLimits } from '../../model/policy.ts'
+import { compactionLagLimit, compactionPolicy, retentionLimits } from '../../model/topic/policy.ts'
 
 /** The open segments of a topic hold at most this share of `retention_bytes`. */
 const RETENTION_SHARE = 0.25

@@ -1,7 +1,7 @@
 // Writes seal records for segments that the metadata has sealed. The roll is already committed, so
 // a failed write, for example on a full disk, is retried with back-off.
 
-import { keyText, type SegmentKey } from '../../model/segment-key.ts'
+import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import type { SegmentLog } from '../../storage/types.ts'

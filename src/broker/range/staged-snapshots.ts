@@ -1,7 +1,7 @@
 // Registry and bounded cache of the range snapshots staged in this boot. A snapshot from an earlier
 // boot is not listed, so its segment starts fenced.
 
-import { keyText, type SegmentKey } from '../../model/segment-key.ts'
+import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 
 const CACHE_BYTES_MAX = 16 * 1024 * 1024
 

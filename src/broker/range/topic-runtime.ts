@@ -4,7 +4,7 @@
 import { fromHex } from '../../base/bytes.ts'
 import { activeRange, openOf, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
-import { isSystemTopic } from '../../model/topic-name.ts'
+import { isSystemTopic } from '../../model/topic/name.ts'
 import type { ProduceSink } from '../common/sinks.ts'
 import type { RangeContext } from './context.ts'
 import { type FollowerDeps, RangeFollower } from './follower.ts'

@@ -1,5 +1,5 @@
 // Hash table of topic runtimes. Produce requests look up the raw 16-byte topic id, which avoids
-// allocating a string. The id starts with a hash of the name (model/shards.ts), which serves as the
+// allocating a string. The id starts with a hash of the name (model/cluster/shards.ts), which serves as the
 // key; collisions are chained.
 //
 // A topic with no open segment on this broker gets its runtime on the first lookup.

@@ -5,9 +5,8 @@
 
 import type { ErrorCode } from '../../base/errors.ts'
 import type { Topic } from '../../core/metadata/types.ts'
-import type { BrokerUsage } from '../../model/broker-usage.ts'
+import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { PartitionBytes, ResizeRequest } from '../../model/resize.ts'
 import type {
   EndReason,
   FenceAnswer,
@@ -15,8 +14,9 @@ import type {
   InspectAnswer,
   LeadersEnd,
   StageReport,
-} from '../../model/segment-ends.ts'
-import type { SegmentKey } from '../../model/segment-key.ts'
+} from '../../model/segment/ends.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
+import type { PartitionBytes, ResizeRequest } from '../../model/topic/resize.ts'
 import type {
   RangeAlert,
   RangeRate,

@@ -3,7 +3,7 @@
 // After a leader change the old leader's rate decays as the new leader's rises, so a range's rate
 // is the sum over all brokers.
 
-import type { SegmentKey } from '../../model/segment-key.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
 import type { RangeRate } from '../../wire/peer/segments.ts'
 import { rangeId } from '../metadata/segment-load.ts'
 

@@ -3,7 +3,7 @@
 
 import { type SegmentOfPartition, segmentsOf } from '../../core/metadata/lookup.ts'
 import { maxTimestamp } from '../../model/batch/header.ts'
-import { NO_REDIRECT, redirectError } from '../../model/redirect.ts'
+import { NO_REDIRECT, redirectError } from '../../model/topic/redirect.ts'
 import type { SegmentLog } from '../../storage/types.ts'
 import type { Cursor } from './cursor.ts'
 import type { FoundOffset, TimeSearch } from './time-search.ts'

@@ -1,7 +1,7 @@
 // The read position that fetches and consume streams work on. Cursor is the local implementation.
 
 import type { EastGuardError } from '../../base/errors.ts'
-import type { Entry } from '../../model/entry.ts'
+import type { Entry } from '../../model/segment/entry.ts'
 import type { Watcher } from '../common/sinks.ts'
 
 export interface PartitionReader {

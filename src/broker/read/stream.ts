@@ -10,7 +10,7 @@
 // span, batches outside it are skipped; every push carries the next offset, even an empty one.
 
 import type { EastGuardError } from '../../base/errors.ts'
-import type { Entry } from '../../model/entry.ts'
+import type { Entry } from '../../model/segment/entry.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { Watcher } from '../common/sinks.ts'
 import type { PartitionReader } from './partition-reader.ts'

@@ -3,7 +3,7 @@
 
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment } from '../../core/metadata/types.ts'
-import { keyText, type SegmentKey } from '../../model/segment-key.ts'
+import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Counter, Metrics } from '../../ports/metrics.ts'
 import type { RangeContext } from '../range/context.ts'

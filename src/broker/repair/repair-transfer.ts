@@ -3,9 +3,9 @@
 
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
-import { type Entry, type SegmentPlace, samePlace } from '../../model/entry.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { placeOfKey, type SegmentKey } from '../../model/segment-key.ts'
+import { type Entry, type SegmentPlace, samePlace } from '../../model/segment/entry.ts'
+import { placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
 import type { Timer } from '../../ports/clock.ts'
 import { encodeEntries, entryBytes, NO_ENTRIES } from '../../wire/data/entries.ts'
 import { fetchedFrame } from '../../wire/data/payload-messages.ts'

@@ -2,8 +2,8 @@
 
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import type { Topic } from '../../core/metadata/types.ts'
-import { SCRUB_OUTCOMES, type ScrubFinding, type ScrubStatus } from '../../model/scrub.ts'
-import { type SegmentKey, storageNumber } from '../../model/segment-key.ts'
+import { type SegmentKey, storageNumber } from '../../model/segment/key.ts'
+import { SCRUB_OUTCOMES, type ScrubFinding, type ScrubStatus } from '../../model/segment/scrub.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { DamageTracker } from './damage-tracker.ts'

@@ -5,7 +5,7 @@
 import { getU32 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Topic } from '../../core/metadata/types.ts'
-import type { ScrubStatus } from '../../model/scrub.ts'
+import type { ScrubStatus } from '../../model/segment/scrub.ts'
 import type { Random } from '../../ports/random.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { RangeContext } from '../range/context.ts'

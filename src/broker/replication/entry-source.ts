@@ -8,7 +8,7 @@
 // lags further gets its own encoding. A run is evicted when all followers have read it, and the
 // cache is cleared once everything is committed, so that idle segments hold no memory.
 
-import type { Entry, SegmentPlace } from '../../model/entry.ts'
+import type { Entry, SegmentPlace } from '../../model/segment/entry.ts'
 import { type EncodedEntries, encodeEntries } from '../../wire/data/entries.ts'
 
 /** Maximum number of cached runs: roughly what a link sends in one turn. */

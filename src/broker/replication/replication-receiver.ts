@@ -3,8 +3,8 @@
 // acknowledgements of all its channels.
 
 import { openOf, rangeByNumber } from '../../core/metadata/lookup.ts'
-import { samePlace } from '../../model/entry.ts'
 import type { NodeId } from '../../model/ids.ts'
+import { samePlace } from '../../model/segment/entry.ts'
 import type {
   Append,
   DataControlMessage,

@@ -9,7 +9,7 @@
 
 import type { SegmentLeader } from '../../core/segment/leader.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { placeOfKey, type SegmentKey } from '../../model/segment-key.ts'
+import { placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
 import { DATA_FRAME_BYTES_TARGET } from '../../wire/data/frame.ts'
 import { appendFrame } from '../../wire/data/payload-messages.ts'
 import type { OpenedResult } from '../../wire/data/types.ts'

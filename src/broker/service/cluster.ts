@@ -3,17 +3,17 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { DiskSpace } from '../../ports/disk.ts'
 import type { LogStore } from '../../storage/types.ts'
-import { describeCluster, localDamageAlerts, reachable } from '../admin/describe-cluster.ts'
-import { forceEnd } from '../admin/force-end.ts'
-import { resizeRanges } from '../admin/resize.ts'
-import type { TopicService } from '../admin/topic-service.ts'
-import type { TopicTotals } from '../admin/topic-totals.ts'
 import type { ClusterApi } from '../api/cluster.ts'
 import type { BrokerOptions } from '../common/options.ts'
 import type { MetadataLog } from '../metadata/types.ts'
+import { describeCluster, localDamageAlerts, reachable } from '../monitoring/describe-cluster.ts'
+import type { TopicTotals } from '../monitoring/topic-totals.ts'
 import type { ReplicaIndex } from '../range/replica-index.ts'
 import type { CoordinatorClient } from '../range/types.ts'
 import type { Scrubber } from '../repair/scrubber.ts'
+import { forceEnd } from './force-end.ts'
+import { resizeRanges } from './resize.ts'
+import type { TopicService } from './topic-service.ts'
 
 interface Dependencies {
   readonly options: BrokerOptions

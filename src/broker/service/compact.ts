@@ -3,10 +3,9 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { Topic } from '../../core/metadata/types.ts'
-import { COMPACTION_PHASES } from '../../model/compaction.ts'
-import { isCompacted } from '../../model/policy.ts'
-import { isSystemTopic } from '../../model/topic-name.ts'
-import type { TopicService } from '../admin/topic-service.ts'
+import { COMPACTION_PHASES } from '../../model/topic/compaction.ts'
+import { isSystemTopic } from '../../model/topic/name.ts'
+import { isCompacted } from '../../model/topic/policy.ts'
 import type { RecordsApi } from '../api/records.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import type { TopicsApi } from '../api/topics.ts'
@@ -14,7 +13,8 @@ import { toEastGuardError } from '../common/errors.ts'
 import { needsOperator } from '../compaction/compactor.ts'
 import { REQUEST, STATUS_MS } from '../compaction/methods.ts'
 import { openReplicasOf, totalBytes } from '../compaction/plan.ts'
-import type { PeerCalls } from '../routing/peer-calls.ts'
+import type { PeerCalls } from '../rpc/peer-calls.ts'
+import type { TopicService } from './topic-service.ts'
 
 export function compactionRequester(
   topics: TopicService,

@@ -2,10 +2,10 @@
 // them once the leaders have confirmed that they are within the log.
 
 import { EastGuardError } from '../../base/errors.ts'
-import type { TopicService } from '../admin/topic-service.ts'
 import type { RecordsApi } from '../api/records.ts'
 import type { TopicsApi } from '../api/topics.ts'
 import type { MetadataLog } from '../metadata/types.ts'
+import type { TopicService } from './topic-service.ts'
 
 export function recordDeleter(
   topics: TopicService,

@@ -1,11 +1,11 @@
 // Implements RecordsApi for the partitions stored on this broker.
 
 import type { LogStore } from '../../storage/types.ts'
-import type { TopicService } from '../admin/topic-service.ts'
 import type { RecordsApi } from '../api/records.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { FileReads } from '../read/file-reads.ts'
 import type { LocalPartitions } from './local-partitions.ts'
+import type { TopicService } from './topic-service.ts'
 
 interface Dependencies {
   readonly partitions: LocalPartitions

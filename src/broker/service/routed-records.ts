@@ -4,23 +4,23 @@ import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { ID_BYTES } from '../../model/id-bytes.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { redirectIn, redirects } from '../../model/redirect.ts'
+import { redirectIn, redirects } from '../../model/topic/redirect.ts'
 import type { OffsetQuery, RecordsApi } from '../api/records.ts'
 import { type RequestContext, requestContext } from '../api/request-context.ts'
 import { toEastGuardError } from '../common/errors.ts'
+import { Forwarder } from '../forwarding/forwarder.ts'
+import { ProducerPool } from '../forwarding/producer-pool.ts'
+import { serveRecords } from '../forwarding/record-handlers.ts'
+import { findRemoteOffset } from '../forwarding/remote-offsets.ts'
+import { RemoteTails } from '../forwarding/remote-tails.ts'
+import { RoutedReader } from '../forwarding/routed-reader.ts'
+import type { Router } from '../forwarding/router.ts'
 import {
   FILE_READS_BYTES_MAX,
   FileReads,
   newReadAccount,
   type ReadAccount,
 } from '../read/file-reads.ts'
-import { Forwarder } from '../routing/forwarder.ts'
-import { ProducerPool } from '../routing/producer-pool.ts'
-import { serveRecords } from '../routing/record-handlers.ts'
-import { findRemoteOffset } from '../routing/remote-offsets.ts'
-import { RemoteTails } from '../routing/remote-tails.ts'
-import { RoutedReader } from '../routing/routed-reader.ts'
-import type { Router } from '../routing/router.ts'
 import type { LocalPartitions } from './local-partitions.ts'
 
 export function routedRecords(

@@ -3,10 +3,10 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { LogStore } from '../../storage/types.ts'
-import { withLocalSizes } from '../admin/local-segments.ts'
-import type { TopicService } from '../admin/topic-service.ts'
 import type { TopicsApi } from '../api/topics.ts'
 import type { Scrubber } from '../repair/scrubber.ts'
+import { withLocalSizes } from './local-segments.ts'
+import type { TopicService } from './topic-service.ts'
 
 interface Dependencies {
   readonly topics: TopicService

@@ -3,7 +3,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { runStepsYielding } from '../../base/steps.ts'
 import { RangeState } from '../../core/producers/range-state.ts'
-import type { ChildTarget } from '../../model/resize.ts'
+import type { ChildTarget } from '../../model/topic/resize.ts'
 import type { RangeReplica } from '../range/range-replica.ts'
 import { sectionTypesOf } from '../range/section-types.ts'
 

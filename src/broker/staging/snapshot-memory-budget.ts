@@ -3,7 +3,7 @@
 // Small snapshots have their own queue and reserve, so that large ones cannot starve them.
 
 import { Deque } from '../../base/deque.ts'
-import { MIB } from '../../model/policy.ts'
+import { MIB } from '../../model/topic/policy.ts'
 
 /** A snapshot larger than this is sent in several parts. */
 export const PART_BYTES: number = 256 * 1024

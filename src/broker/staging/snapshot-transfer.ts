@@ -11,11 +11,16 @@ import { assert } from '../../base/assert.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { RANGE_STATE_BYTES_MAX } from '../../core/producers/range-state.ts'
 import { transferAllowanceMs } from '../../core/segment/staging.ts'
-import { ENVELOPE_BYTES, type Entry, type SegmentPlace, samePlace } from '../../model/entry.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { BATCH_BYTES_MAX, IN_FLIGHT_BYTES_MAX } from '../../model/limits.ts'
-import { MIB } from '../../model/policy.ts'
-import { placeOfKey, type SegmentKey } from '../../model/segment-key.ts'
+import {
+  ENVELOPE_BYTES,
+  type Entry,
+  type SegmentPlace,
+  samePlace,
+} from '../../model/segment/entry.ts'
+import { placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
+import { MIB } from '../../model/topic/policy.ts'
 import type { Timer } from '../../ports/clock.ts'
 import { encodeEntries, entriesBytes, entryBytes, NO_ENTRIES } from '../../wire/data/entries.ts'
 import { stageFrame } from '../../wire/data/payload-messages.ts'

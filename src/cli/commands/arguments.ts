@@ -11,8 +11,8 @@ import {
   TIERS,
   TIMESTAMP_TYPES,
   type TopicPolicy,
-} from '../../model/policy.ts'
-import { parseCleanupPolicy, policyKeyName } from '../../model/policy-keys.ts'
+} from '../../model/topic/policy.ts'
+import { parseCleanupPolicy, policyKeyName } from '../../model/topic/policy-keys.ts'
 import { UsageError } from '../failure.ts'
 import { showBytesCount, showDuration } from '../output.ts'
 

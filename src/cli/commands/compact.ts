@@ -1,7 +1,7 @@
 // The compact command: rolls a topic's segments, compacts them and waits.
 
 import type { Command } from 'commander'
-import type { CompactionProgress } from '../../model/compaction.ts'
+import type { CompactionProgress } from '../../model/topic/compaction.ts'
 import type { CommandContext } from '../context.ts'
 import { type Progress, showBytesCount } from '../output.ts'
 

@@ -8,9 +8,9 @@ import type {
   ConsumerRecord,
   OffsetAt,
 } from '../../client/api.ts'
-import { GapTracker } from '../../client/gaps.ts'
-import type { TopicView } from '../../model/metadata.ts'
-import { isCompacted } from '../../model/policy.ts'
+import { GapTracker } from '../../client/consumer/gaps.ts'
+import type { TopicView } from '../../model/topic/metadata.ts'
+import { isCompacted } from '../../model/topic/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { parseTimestamp } from './timestamp.ts'
 

@@ -13,7 +13,7 @@ import type {
   OffsetAt,
 } from '../../client/api.ts'
 import type { GroupConsumer } from '../../client/group/api.ts'
-import { MIB } from '../../model/policy.ts'
+import { MIB } from '../../model/topic/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { RawLines } from '../lines.ts'

@@ -3,8 +3,8 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { ClusterInfo } from '../../client/api.ts'
-import type { SegmentView, TopicView } from '../../model/metadata.ts'
-import { isCompacted, type TopicPolicy } from '../../model/policy.ts'
+import type { SegmentView, TopicView } from '../../model/topic/metadata.ts'
+import { isCompacted, type TopicPolicy } from '../../model/topic/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { plural, showBytesCount } from '../output.ts'
 import { nameOf, policyJson, showPolicyValue } from './arguments.ts'

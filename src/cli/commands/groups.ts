@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
-import type { GroupDescription, ResetTarget } from '../../client/group-admin-api.ts'
+import type { GroupDescription, ResetTarget } from '../../client/admin/groups-api.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { type Json, type Output, plural } from '../output.ts'

@@ -4,7 +4,7 @@
 // that does not respond is never in sync.
 
 import type { NodeId } from '../../model/ids.ts'
-import type { RangeView, SegmentView, TopicView } from '../../model/metadata.ts'
+import type { RangeView, SegmentView, TopicView } from '../../model/topic/metadata.ts'
 
 /** `held` describes the replica with the most entries. */
 export interface ComparedSegment extends SegmentView {

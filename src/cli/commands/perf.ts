@@ -8,7 +8,7 @@ import { CODECS, type Codec } from '../../base/codec.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Producer } from '../../client/api.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
-import { ACKS, type Acks, MIB } from '../../model/policy.ts'
+import { ACKS, type Acks, MIB } from '../../model/topic/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { size, wholeNumber } from './arguments.ts'
 

@@ -2,7 +2,7 @@
 
 import { type Command, Option } from 'commander'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
-import { ACKS, type Acks } from '../../model/policy.ts'
+import { ACKS, type Acks } from '../../model/topic/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { wholeNumber } from './arguments.ts'

@@ -1,7 +1,7 @@
 // The split-range and merge-ranges commands.
 
 import type { Command } from 'commander'
-import type { RangeView } from '../../model/metadata.ts'
+import type { RangeView } from '../../model/topic/metadata.ts'
 import type { CommandContext } from '../context.ts'
 import { wholeNumber } from './arguments.ts'
 

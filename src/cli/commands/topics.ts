@@ -2,8 +2,8 @@
 
 import { type Command, Option } from 'commander'
 import type { CreatedTopic } from '../../client/api.ts'
-import type { TopicView } from '../../model/metadata.ts'
-import type { TopicPolicy } from '../../model/policy.ts'
+import type { TopicView } from '../../model/topic/metadata.ts'
+import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { plural } from '../output.ts'

@@ -2,7 +2,7 @@
 
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
-import type { Access } from '../../client/access-api.ts'
+import type { Access } from '../../client/admin/access-api.ts'
 import type { UserInfo } from '../../model/access/types.ts'
 import type { CommandContext } from '../context.ts'
 import { secretFromFile } from '../credentials.ts'

@@ -3,7 +3,7 @@
 import type { Command } from 'commander'
 import { type RepairReport, type ReportedLoss, repairLocal } from '../../app/offline/repair.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { GENERATION_BASE } from '../../model/segment-key.ts'
+import { GENERATION_BASE } from '../../model/segment/key.ts'
 import type { Cell, Json, Output } from '../output.ts'
 import { configFromFlags } from './config-flags.ts'
 

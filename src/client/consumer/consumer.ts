@@ -3,8 +3,8 @@
 
 import type { EastGuardError } from '../../base/errors.ts'
 import type { Consumer, ConsumerBatch, ConsumerRecord } from '../api.ts'
-import { partitionsArgument, wholeArgument } from '../arguments.ts'
-import type { Cluster } from '../cluster.ts'
+import type { Cluster } from '../network/cluster.ts'
+import { partitionsArgument, wholeArgument } from '../validation/arguments.ts'
 import { Feed, type FeedPartition, type FetchedBatch } from './feed.ts'
 import type { ConsumerSettings } from './settings.ts'
 import { type BatchDecoder, type RecordFilter, unpack, unpackSmall } from './unpack.ts'

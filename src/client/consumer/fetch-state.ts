@@ -3,9 +3,9 @@
 
 import type { Backoff } from '../../base/backoff.ts'
 import type { EastGuardError } from '../../base/errors.ts'
-import { redirectIn, redirects, SEGMENT_UNKNOWN } from '../../model/redirect.ts'
-import type { Locality } from '../cluster.ts'
-import { addressName, type Replica, routeTo, type TopicRoute } from '../route.ts'
+import { redirectIn, redirects, SEGMENT_UNKNOWN } from '../../model/topic/redirect.ts'
+import type { Locality } from '../network/cluster.ts'
+import { addressName, type Replica, routeTo, type TopicRoute } from '../network/route.ts'
 import { FailedBrokers, sortByLocality } from './replica-selection.ts'
 import type { Session } from './session.ts'
 

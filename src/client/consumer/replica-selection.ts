@@ -6,8 +6,8 @@
 // consumers over brokers without coordination, even for a single partition.
 
 import type { Random } from '../../ports/random.ts'
-import type { Locality } from '../cluster.ts'
-import { addressName, type Replica } from '../route.ts'
+import type { Locality } from '../network/cluster.ts'
+import { addressName, type Replica } from '../network/route.ts'
 
 /** Picks a consumer's random start for the round-robin. */
 export function randomRotation(random: Random): number {

@@ -3,7 +3,7 @@
 
 import { EastGuardError, ERRORS } from '../../base/errors.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { redirectError } from '../../model/redirect.ts'
+import { redirectError } from '../../model/topic/redirect.ts'
 import { consume } from '../../wire/native/consume.ts'
 import { consumeClose, consumeCredit } from '../../wire/native/consume-credit.ts'
 import { type ConsumeData, readConsumeData } from '../../wire/native/consume-data.ts'
@@ -11,7 +11,7 @@ import { readResponse, requestFrame } from '../../wire/native/header.ts'
 import { VERSION_MAX } from '../../wire/native/operations.ts'
 import type { Redirecting } from '../../wire/native/redirect.ts'
 import type { KeySpan } from '../api.ts'
-import type { BrokerConnection, StreamHandler } from '../connection.ts'
+import type { BrokerConnection, StreamHandler } from '../network/connection.ts'
 
 export interface SessionPartition {
   readonly partition: number

@@ -2,10 +2,10 @@
 
 import * as z from 'zod'
 import type { TopicId } from '../../model/ids.ts'
-import { MIB } from '../../model/policy.ts'
+import { MIB } from '../../model/topic/policy.ts'
 import type { ConsumeFrom, ConsumerOptions, KeySpan } from '../api.ts'
-import { checkOptions, flag, milliseconds, oneOf, whole } from '../options.ts'
 import { type AnyDeserializers, DESERIALIZER_OPTIONS } from '../record-conversion.ts'
+import { checkOptions, flag, milliseconds, oneOf, whole } from '../validation/options.ts'
 
 export interface ConsumerSettings extends AnyDeserializers {
   readonly topic: string

@@ -3,9 +3,9 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { OffsetAt, PartitionOffset } from '../api.ts'
-import type { Cluster } from '../cluster.ts'
-import { logRange, offsetsAt, outOfRange } from '../offsets.ts'
-import type { TopicRoute } from '../route.ts'
+import type { Cluster } from '../network/cluster.ts'
+import type { TopicRoute } from '../network/route.ts'
+import { logRange, offsetsAt, outOfRange } from '../offsets/lookup.ts'
 import type { Deadline } from '../timing.ts'
 import type { ConsumerSettings } from './settings.ts'
 

@@ -3,12 +3,12 @@
 
 import { Backoff } from '../../base/backoff.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { redirectIn } from '../../model/redirect.ts'
+import { redirectIn } from '../../model/topic/redirect.ts'
 import type { Address } from '../../ports/streams.ts'
 import type { Message } from '../../wire/native/message.ts'
-import type { Cluster } from '../cluster.ts'
-import { mostInformative, retriesTimedOut } from '../failures.ts'
-import { addressName } from '../route.ts'
+import type { Cluster } from '../network/cluster.ts'
+import { mostInformative, retriesTimedOut } from '../network/failures.ts'
+import { addressName } from '../network/route.ts'
 import { type Deadline, pause } from '../timing.ts'
 import type { GroupSettings } from './settings.ts'
 

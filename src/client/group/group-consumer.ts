@@ -6,10 +6,15 @@ import type { TopicId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { type Abortable, unwatchAbort, watchAbort } from '../aborts.ts'
 import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
-import { objectArgument, optionalList, topicArgument, wholeArgument } from '../arguments.ts'
-import type { Cluster } from '../cluster.ts'
+import type { Cluster } from '../network/cluster.ts'
 import type { KeyedQueue } from '../run/keyed-queue.ts'
 import { aborted, deadlineIn } from '../timing.ts'
+import {
+  objectArgument,
+  optionalList,
+  topicArgument,
+  wholeArgument,
+} from '../validation/arguments.ts'
 import type { DeferredRecords, GroupConsumer, TopicPartition, TopicPartitionOffset } from './api.ts'
 import { Member } from './member.ts'
 import type { Commit } from './member-offsets.ts'

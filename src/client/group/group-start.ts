@@ -11,14 +11,14 @@ import {
   type PartitionId,
   partitionKey,
   type SubscribedTopic,
-} from '../../model/group-membership.ts'
+} from '../../model/group/membership.ts'
+import { type GroupOffsets, NO_OFFSET, NOT_STARTED } from '../../model/group/offsets.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { type GroupOffsets, NO_OFFSET, NOT_STARTED } from '../../model/offsets.ts'
 import type { OffsetAt } from '../api.ts'
-import type { Cluster } from '../cluster.ts'
 import { pinnedRoute } from '../consumer/start.ts'
-import { claimOffsets, commitOffsets, fetchOffsets } from '../group-offsets.ts'
-import { offsetsAt } from '../offsets.ts'
+import type { Cluster } from '../network/cluster.ts'
+import { claimOffsets, commitOffsets, fetchOffsets } from '../offsets/committed.ts'
+import { offsetsAt } from '../offsets/lookup.ts'
 import type { Deadline } from '../timing.ts'
 import type { GroupSession } from './session.ts'
 import type { GroupSettings } from './settings.ts'

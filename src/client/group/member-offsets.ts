@@ -1,13 +1,13 @@
 // A member's use of the offset store: claims partitions, finds their start offsets and commits.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { NO_OFFSET } from '../../model/offsets.ts'
+import { NO_OFFSET } from '../../model/group/offsets.ts'
 import type { OffsetAt } from '../api.ts'
-import type { Cluster } from '../cluster.ts'
 import { pinnedRoute } from '../consumer/start.ts'
-import { claimOffsets, commitOffsets } from '../group-offsets.ts'
-import { OFFSET_RESET, offsetsAt } from '../offsets.ts'
-import { inRequests } from '../route.ts'
+import type { Cluster } from '../network/cluster.ts'
+import { inRequests } from '../network/route.ts'
+import { claimOffsets, commitOffsets } from '../offsets/committed.ts'
+import { OFFSET_RESET, offsetsAt } from '../offsets/lookup.ts'
 import { type Deadline, deadlineIn, within } from '../timing.ts'
 import type { GroupStart } from './group-start.ts'
 import { groupBy, type OwnedPartition } from './owned-partition.ts'

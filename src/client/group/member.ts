@@ -6,8 +6,8 @@ import {
   MEMBER_NAME_MAX,
   type MemberProfile,
   type SubscribedTopic,
-} from '../../model/group-membership.ts'
-import type { Cluster } from '../cluster.ts'
+} from '../../model/group/membership.ts'
+import type { Cluster } from '../network/cluster.ts'
 import { withRunningTime } from '../suspension.ts'
 import { type Deadline, deadlineIn, pause } from '../timing.ts'
 import { GroupChannel } from './channel.ts'

@@ -4,7 +4,7 @@
 //   reading the  onAssigned   delivering  finishing records, onRevoked, committing
 //   offset
 
-import type { PartitionEpoch } from '../../model/group-membership.ts'
+import type { PartitionEpoch } from '../../model/group/membership.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { DeferredRecords } from './api.ts'
 

@@ -5,7 +5,7 @@
 
 import { assignedTo } from '../../core/group/assignment.ts'
 import type { GroupState } from '../../core/group/group-state.ts'
-import { type PartitionId, partitionKey } from '../../model/group-membership.ts'
+import { type PartitionId, partitionKey } from '../../model/group/membership.ts'
 import type { ClientPorts } from '../ports.ts'
 import { withRunningTime } from '../suspension.ts'
 import { type Deadline, deadlineIn, pause, within } from '../timing.ts'

@@ -11,7 +11,7 @@ import {
   type MemberMessage,
   type PublishResult,
   WATCH_MS,
-} from '../../model/group-membership.ts'
+} from '../../model/group/membership.ts'
 import { groupPublish, groupWatch } from '../../wire/native/group-log.ts'
 import type { ClientPorts } from '../ports.ts'
 import { withRunningTime } from '../suspension.ts'

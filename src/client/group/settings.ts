@@ -7,13 +7,13 @@ import {
   MEMBER_TOPICS_MAX,
   SESSION_TIMEOUT_MS_MAX,
   SESSION_TIMEOUT_MS_MIN,
-} from '../../model/group-membership.ts'
-import { checkGroupName } from '../../model/group-name.ts'
-import { checkTopicName } from '../../model/topic-name.ts'
+} from '../../model/group/membership.ts'
+import { checkGroupName } from '../../model/group/name.ts'
+import { checkTopicName } from '../../model/topic/name.ts'
 import type { OffsetAt } from '../api.ts'
 import { type ConsumerSettings, consumerSettings } from '../consumer/settings.ts'
-import { callback, checkOptions, flag, milliseconds, text, whole } from '../options.ts'
 import type { AnyDeserializers } from '../record-conversion.ts'
+import { callback, checkOptions, flag, milliseconds, text, whole } from '../validation/options.ts'
 import type { GroupConsumerOptions } from './api.ts'
 import type { OwnedPartition } from './owned-partition.ts'
 

@@ -2,12 +2,12 @@
 // positions change, that consumer is replaced by one that starts at the current positions.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { isCompacted } from '../../model/policy.ts'
+import { isCompacted } from '../../model/topic/policy.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
-import type { Cluster } from '../cluster.ts'
 import { LogConsumer } from '../consumer/consumer.ts'
-import { PASSES_MAX } from '../read-to-end.ts'
+import { PASSES_MAX } from '../consumer/read-to-end.ts'
+import type { Cluster } from '../network/cluster.ts'
 import { SuspensionMeter } from '../suspension.ts'
 import { deadlineIn } from '../timing.ts'
 import { isTransient } from './member-offsets.ts'

@@ -11,10 +11,11 @@ import {
   PIPELINE_EPOCH,
   SOURCE_HEADER,
   type SourcePosition,
-} from '../../model/source-span.ts'
+} from '../../model/group/source-span.ts'
 import { unwatchAbort, watchAbort } from '../aborts.ts'
-import type { Cluster } from '../cluster.ts'
 import { groupBy } from '../group/owned-partition.ts'
+import type { Cluster } from '../network/cluster.ts'
+import type { TopicRoute } from '../network/route.ts'
 import { ProducerBatch } from '../producer/batch.ts'
 import { tooLarge } from '../producer/errors.ts'
 import type { RecordBytes } from '../producer/pending-send.ts'
@@ -22,7 +23,6 @@ import { recordSize } from '../producer/record.ts'
 import { Sender } from '../producer/sender.ts'
 import { BATCH_OVERHEAD_BYTES, producerSettings } from '../producer/settings.ts'
 import { laneOf, type Topic, topicOf } from '../producer/topic.ts'
-import type { TopicRoute } from '../route.ts'
 import { aborted, deadlineIn } from '../timing.ts'
 
 export interface Output extends SourcePosition {

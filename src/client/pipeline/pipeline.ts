@@ -1,16 +1,15 @@
 // Consume, transform, produce. An input batch is finished only when all its output is stored, so a
-// restart leaves no gap. The output's leaders drop what it repeats (model/source-span.ts).
+// restart leaves no gap. The output's leaders drop what it repeats (model/group/source-span.ts).
 
 import * as z from 'zod'
 import { assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { ConsumerBatch, ConsumerRecord, Partitioner } from '../api.ts'
-import { invalidArgument, isOmitted, objectArgument } from '../arguments.ts'
-import type { Cluster } from '../cluster.ts'
 import type { DeferredRecords, GroupConsumerOptions } from '../group/api.ts'
 import type { OwnedPartition } from '../group/owned-partition.ts'
 import { type GroupSettings, groupSettings } from '../group/settings.ts'
-import { callback, checkOptions, text, whole } from '../options.ts'
+import type { Cluster } from '../network/cluster.ts'
+import type { TopicRoute } from '../network/route.ts'
 import { choosePartition } from '../producer/partitioning.ts'
 import { capture, encodeRecord } from '../producer/record.ts'
 import {
@@ -19,7 +18,6 @@ import {
   SERIALIZER_OPTIONS,
   serializeRecord,
 } from '../record-conversion.ts'
-import type { TopicRoute } from '../route.ts'
 import { FailedRecords, isRefusal } from '../run/failed-records.ts'
 import { withRetries } from '../run/retry.ts'
 import { RunningConsumer } from '../run/running-consumer.ts'
@@ -33,6 +31,8 @@ import {
 } from '../run/settings.ts'
 import { batchTask } from '../run/tasks.ts'
 import { withRunningTime } from '../suspension.ts'
+import { invalidArgument, isOmitted, objectArgument } from '../validation/arguments.ts'
+import { callback, checkOptions, text, whole } from '../validation/options.ts'
 import type { Pipeline, PipelineOptions } from './api.ts'
 import { type Output, OutputWriter } from './output-writer.ts'
 

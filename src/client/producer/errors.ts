@@ -1,10 +1,10 @@
 // Errors for records that are too large or have run out of time.
 
 import { EastGuardError } from '../../base/errors.ts'
-import type { Cluster } from '../cluster.ts'
-import { mostInformative } from '../failures.ts'
-import { unreachableError } from '../out-of-reach.ts'
-import { addressName } from '../route.ts'
+import type { Cluster } from '../network/cluster.ts'
+import { mostInformative } from '../network/failures.ts'
+import { unreachableError } from '../network/out-of-reach.ts'
+import { addressName } from '../network/route.ts'
 import type { Lane } from './sender.ts'
 import { targetOf } from './target.ts'
 

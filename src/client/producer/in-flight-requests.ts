@@ -6,7 +6,7 @@
 //   written, not idempotent    keep waiting until the request completes or fails
 
 import type { Clock, Timer } from '../../ports/clock.ts'
-import type { BrokerConnection } from '../connection.ts'
+import type { BrokerConnection } from '../network/connection.ts'
 import type { ProducerBatch } from './batch.ts'
 import type { Lane, ProducerTopic } from './sender.ts'
 import { hasMoved, targetOf } from './target.ts'

@@ -1,9 +1,9 @@
 // Warns when records wait long for their topic to be looked up, as they do when no broker is
 // reachable. Lookups fail together, so there is one warning until a lookup succeeds again.
 
-import type { Cluster } from '../cluster.ts'
-import { addressName } from '../route.ts'
-import { STALL_WARNING_MS } from '../stall-reporter.ts'
+import type { Cluster } from '../network/cluster.ts'
+import { addressName } from '../network/route.ts'
+import { STALL_WARNING_MS } from '../network/stall-reporter.ts'
 
 export class LookupWarning {
   private readonly cluster: Cluster

@@ -1,9 +1,9 @@
 // Chooses a record's partition: the explicit one, the custom partitioner's, or the key's.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { partitionOf } from '../../model/partitioner.ts'
+import { partitionOf } from '../../model/topic/partitioner.ts'
 import type { Partitioner } from '../api.ts'
-import { invalidArgument } from '../arguments.ts'
+import { invalidArgument } from '../validation/arguments.ts'
 import type { RecordBytes } from './pending-send.ts'
 
 /** `keyless` places a record that has no key. Returns the error if the partitioner fails. */

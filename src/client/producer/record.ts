@@ -15,8 +15,8 @@ import {
   timeArgument,
   topicArgument,
   wholeArgument,
-} from '../arguments.ts'
-import { unknownName } from '../names.ts'
+} from '../validation/arguments.ts'
+import { unknownName } from '../validation/names.ts'
 import type { RecordBytes } from './pending-send.ts'
 
 const FIELDS: readonly (keyof ProducerRecord)[] = [

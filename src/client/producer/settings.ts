@@ -5,10 +5,18 @@ import { CODECS, type Codec } from '../../base/codec.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { BATCH_HEADER_BYTES } from '../../model/batch/header.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
-import { ACKS, type Acks, MIB } from '../../model/policy.ts'
+import { ACKS, type Acks, MIB } from '../../model/topic/policy.ts'
 import type { Partitioner, ProducerOptions } from '../api.ts'
-import { callback, checkOptions, flag, milliseconds, oneOf, text, whole } from '../options.ts'
 import { type AnySerializers, SERIALIZER_OPTIONS } from '../record-conversion.ts'
+import {
+  callback,
+  checkOptions,
+  flag,
+  milliseconds,
+  oneOf,
+  text,
+  whole,
+} from '../validation/options.ts'
 
 export interface ProducerSettings extends AnySerializers {
   readonly name?: string | undefined

@@ -6,9 +6,9 @@
 //   refreshed route: 7 at A is stale, so stay with B; 9 at C is newer, so switch to C
 
 import type { EastGuardError } from '../../base/errors.ts'
-import { redirectIn, SEGMENT_UNKNOWN } from '../../model/redirect.ts'
+import { redirectIn, SEGMENT_UNKNOWN } from '../../model/topic/redirect.ts'
 import type { Address } from '../../ports/streams.ts'
-import { addressName, routeTo, type TopicRoute } from '../route.ts'
+import { addressName, routeTo, type TopicRoute } from '../network/route.ts'
 import type { Lane } from './sender.ts'
 
 export interface Target {

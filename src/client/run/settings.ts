@@ -2,8 +2,8 @@
 
 import * as z from 'zod'
 import { EastGuardError } from '../../base/errors.ts'
-import { checkTopicName, isSystemTopic } from '../../model/topic-name.ts'
-import { callback, checkOptions, milliseconds, text, whole } from '../options.ts'
+import { checkTopicName, isSystemTopic } from '../../model/topic/name.ts'
+import { callback, checkOptions, milliseconds, text, whole } from '../validation/options.ts'
 import type { FailureOptions, RetryOptions, RunOptions } from './api.ts'
 
 export type RetrySettings = Required<RetryOptions>

@@ -7,9 +7,9 @@ import {
   GROUP_MEMBERS_MAX,
   type GroupMember,
   type PartitionId,
-} from '../../model/group-membership.ts'
+} from '../../model/group/membership.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { murmur2 } from '../../model/partitioner.ts'
+import { murmur2 } from '../../model/topic/partitioner.ts'
 
 const VIRTUAL_NODES = 20
 

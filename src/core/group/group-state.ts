@@ -16,7 +16,7 @@ import {
   type Ownership,
   partitionKey,
   type SubscribedTopic,
-} from '../../model/group-membership.ts'
+} from '../../model/group/membership.ts'
 import type { TopicId } from '../../model/ids.ts'
 
 export class GroupState {

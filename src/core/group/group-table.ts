@@ -8,7 +8,7 @@ import { ByteReader, type ByteWriter } from '../../base/cursor.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
 import type { Steps } from '../../base/steps.ts'
 import { RecordReader } from '../../model/batch/decode.ts'
-import type { Entry } from '../../model/entry.ts'
+import { BASE_FEATURE_LEVEL } from '../../model/cluster/versions.ts'
 import type {
   GroupChange,
   GroupMember,
@@ -16,19 +16,19 @@ import type {
   GroupUpdate,
   MemberProfile,
   SubscribedTopic,
-} from '../../model/group-membership.ts'
+} from '../../model/group/membership.ts'
 import {
   readGroupMessage,
   readGroupSnapshot,
   writeGroupSnapshot,
-} from '../../model/group-membership-codec.ts'
-import { checkGroupName } from '../../model/group-name.ts'
+} from '../../model/group/membership-codec.ts'
+import { checkGroupName } from '../../model/group/name.ts'
+import type { Entry } from '../../model/segment/entry.ts'
 import {
   SECTION_BYTES_MAX,
   type SectionType,
   type StateSection,
-} from '../../model/state-section.ts'
-import { BASE_FEATURE_LEVEL } from '../../model/versions.ts'
+} from '../../model/segment/state-section.ts'
 import { GroupState } from './group-state.ts'
 
 /** A group whose members all crashed is dropped after this long. Far above any session timeout. */

@@ -2,7 +2,7 @@
 // bound on its leader's monotonic clock. The records' own timestamps come from wall clocks, which
 // can jump, and so cannot show that a lease has ended.
 
-import { type GroupMember, SESSION_TIMEOUT_MS_MAX } from '../../model/group-membership.ts'
+import { type GroupMember, SESSION_TIMEOUT_MS_MAX } from '../../model/group/membership.ts'
 import { timeoutOf } from './liveness.ts'
 
 /** Ages are understated by at most this much. */

@@ -4,7 +4,7 @@
 // evicts it a whole timeout after a LATER heartbeat of its own was ACKNOWLEDGED. The log orders
 // the two heartbeats, so the lease ends first even though the clocks are not synchronised.
 
-import type { GroupMember, LastHeartbeat, MemberProfile } from '../../model/group-membership.ts'
+import type { GroupMember, LastHeartbeat, MemberProfile } from '../../model/group/membership.ts'
 
 const HEARTBEAT_MS = 1000
 const LEASE_SHARE: number = 5 / 6

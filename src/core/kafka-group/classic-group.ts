@@ -20,7 +20,7 @@ import {
   metadataFor,
   type SyncRequest,
   type SyncResult,
-} from '../../model/kafka-group.ts'
+} from '../../model/group/kafka-group.ts'
 import { FlapDetector } from './flap-detector.ts'
 import {
   copyProfile,

@@ -1,6 +1,6 @@
 // Keeps one faulty client from holding a group in endless rebalances.
 
-import type { MemberProfile } from '../../model/kafka-group.ts'
+import type { MemberProfile } from '../../model/group/kafka-group.ts'
 
 const WINDOW_MS = 60_000
 const FLAPS_MAX = 10

@@ -8,7 +8,7 @@ import {
   type MemberProfile,
   metadataFor,
   type SyncResult,
-} from '../../model/kafka-group.ts'
+} from '../../model/group/kafka-group.ts'
 
 export const MEMBERS_MAX = 1000
 const SESSION_MS_MIN = 6000

@@ -11,9 +11,13 @@
 // is never partly applied.
 
 import { ByteReader, ByteWriter } from '../../base/cursor.ts'
-import type { TopicPolicy } from '../../model/policy.ts'
-import { policyRequirement } from '../../model/policy-keys.ts'
-import { BASE_FEATURE_LEVEL, FEATURE_LEVEL_2, type Requirement } from '../../model/versions.ts'
+import {
+  BASE_FEATURE_LEVEL,
+  FEATURE_LEVEL_2,
+  type Requirement,
+} from '../../model/cluster/versions.ts'
+import type { TopicPolicy } from '../../model/topic/policy.ts'
+import { policyRequirement } from '../../model/topic/policy-keys.ts'
 import {
   readAlterAccess,
   readBootstrapAdmin,

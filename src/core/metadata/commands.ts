@@ -4,8 +4,8 @@
 import type { ErrorCode } from '../../base/errors.ts'
 import type { AccessChange, ScramCredential } from '../../model/access/types.ts'
 import type { ClusterId, NodeId, TopicId } from '../../model/ids.ts'
-import type { NodeRole } from '../../model/metadata.ts'
-import type { TopicPolicy } from '../../model/policy.ts'
+import type { NodeRole } from '../../model/topic/metadata.ts'
+import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { AbortCompaction, BeginCompaction, CommitCompaction } from './compaction-commands.ts'
 import type { Placement, Topic } from './types.ts'
 

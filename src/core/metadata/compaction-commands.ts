@@ -1,7 +1,7 @@
 // The commands that compaction.ts applies.
 
-import type { CleanerCheckpoint, CompactionJob } from '../../model/compaction.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
+import type { CleanerCheckpoint, CompactionJob } from '../../model/topic/compaction.ts'
 
 export interface BeginCompaction extends Omit<CompactionJob, 'generation'> {
   readonly kind: 'BeginCompaction'

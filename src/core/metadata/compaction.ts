@@ -3,14 +3,14 @@
 //   BeginCompaction ──> the job writes its outputs ──> CommitCompaction: the inputs are obsolete
 //                                 └──────────────────> AbortCompaction: the outputs are obsolete
 
+import type { NodeId } from '../../model/ids.ts'
 import {
   type CleanerCheckpoint,
   type CompactionState,
   NEVER_COMPACTED,
   overlap,
-} from '../../model/compaction.ts'
-import type { NodeId } from '../../model/ids.ts'
-import { isCompacted } from '../../model/policy.ts'
+} from '../../model/topic/compaction.ts'
+import { isCompacted } from '../../model/topic/policy.ts'
 import type { Refusal, ResultOf } from './commands.ts'
 import type {
   AbortCompaction,

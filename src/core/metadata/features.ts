@@ -1,7 +1,7 @@
 // The cluster feature level: the highest level that every registered broker supports. It never
 // falls, so a broker that reads a stale level only uses a new feature later than it could.
 
-import { BASE_FEATURE_LEVEL } from '../../model/versions.ts'
+import { BASE_FEATURE_LEVEL } from '../../model/cluster/versions.ts'
 import type { ResultOf, SetSupportedLevel } from './commands.ts'
 import { refuse } from './topic.ts'
 import type { MetadataState, MetadataView, NodeRecord } from './types.ts'

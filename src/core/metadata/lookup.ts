@@ -1,7 +1,7 @@
 // Metadata lookups: a partition's active range and the segment that holds an offset. An offset
 // before a range's first segment is looked up in its parent range [I11].
 
-import { GENERATION_BASE, type SegmentKey, storageNumber } from '../../model/segment-key.ts'
+import { GENERATION_BASE, type SegmentKey, storageNumber } from '../../model/segment/key.ts'
 import type { Range, Segment, Topic } from './types.ts'
 
 /** A segment from one partition's point of view. */

@@ -2,8 +2,8 @@
 // and raises the log start offsets. DeleteRecords only raises the offsets. Log start offsets are
 // metadata and are not part of the range state (docs/internals/protocols.md §2).
 
-import { retentionLimits } from '../../model/policy.ts'
-import { storageNumber } from '../../model/segment-key.ts'
+import { storageNumber } from '../../model/segment/key.ts'
+import { retentionLimits } from '../../model/topic/policy.ts'
 import type { DropBasis, DropSegments, Refusal, ResultOf, SetLogStart } from './commands.ts'
 import { rangeByNumber } from './lookup.ts'
 import type { Step } from './machine.ts'

@@ -23,6 +23,7 @@
 // snapshot never outruns the cluster's level, which most shards do not know.
 
 import { ByteReader, ByteWriter, readList, writeList } from '../../base/cursor.ts'
+import { BASE_FEATURE_LEVEL } from '../../model/cluster/versions.ts'
 import {
   readClusterId,
   readNodeId,
@@ -31,8 +32,7 @@ import {
   writeId,
   writeNodeIds,
 } from '../../model/id-bytes.ts'
-import { policyRequirement } from '../../model/policy-keys.ts'
-import { BASE_FEATURE_LEVEL } from '../../model/versions.ts'
+import { policyRequirement } from '../../model/topic/policy-keys.ts'
 import { readAccess, writeAccess } from './codec/access.ts'
 import { readNodeRole, writeNodeRole } from './codec/cluster.ts'
 import { readCompactionState, writeCompactionState } from './codec/compaction.ts'

@@ -2,7 +2,7 @@
 
 import type { ErrorCode } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { TopicPolicy } from '../../model/policy.ts'
+import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { Refusal } from './commands.ts'
 import type { Placement, Range, Segment, Tail, Topic } from './types.ts'
 

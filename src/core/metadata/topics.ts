@@ -4,10 +4,10 @@
 // because a segment covers a fixed set of partitions.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { PARTITIONS_MAX, scaledRetentionBytes, type TopicPolicy } from '../../model/policy.ts'
-import { checkPolicy } from '../../model/policy-check.ts'
-import { POLICY_KEYS, policyTexts } from '../../model/policy-keys.ts'
-import { isSystemTopic, topicNameFault } from '../../model/topic-name.ts'
+import { isSystemTopic, topicNameFault } from '../../model/topic/name.ts'
+import { PARTITIONS_MAX, scaledRetentionBytes, type TopicPolicy } from '../../model/topic/policy.ts'
+import { checkPolicy } from '../../model/topic/policy-check.ts'
+import { POLICY_KEYS, policyTexts } from '../../model/topic/policy-keys.ts'
 import type { AddPartitions, AlterTopic, CreateTopic, Refusal, ResultOf } from './commands.ts'
 import { requireTiles } from './invariants.ts'
 import type { Step } from './machine.ts'

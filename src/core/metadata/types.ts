@@ -9,9 +9,9 @@
 // open, and is removed when retention drops its last segment.
 
 import type { User } from '../../model/access/types.ts'
-import type { CompactionState } from '../../model/compaction.ts'
 import type { ClusterId, NodeId, TopicId } from '../../model/ids.ts'
-import type { NodeRole, RangeView, SegmentView, TopicView } from '../../model/metadata.ts'
+import type { CompactionState } from '../../model/topic/compaction.ts'
+import type { NodeRole, RangeView, SegmentView, TopicView } from '../../model/topic/metadata.ts'
 
 export interface Segment extends SegmentView {
   /**

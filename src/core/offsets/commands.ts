@@ -10,7 +10,7 @@ import type {
   ResetRequest,
   SaveGroupRequest,
   TopicPartition,
-} from '../../model/offsets.ts'
+} from '../../model/group/offsets.ts'
 import {
   readClaim,
   readCommit,
@@ -25,7 +25,7 @@ import {
   writeOffset,
   writePartition,
   writeReset,
-} from '../../model/offsets-codec.ts'
+} from '../../model/group/offsets-codec.ts'
 
 const FORMAT = 1
 /** Stored by index. */

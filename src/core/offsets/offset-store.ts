@@ -8,16 +8,16 @@ import { type ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { Steps } from '../../base/steps.ts'
 import { RecordReader } from '../../model/batch/decode.ts'
-import type { Entry } from '../../model/entry.ts'
-import type { StoredGroup } from '../../model/offsets.ts'
-import { readGroup, readOffset, writeGroup, writeOffset } from '../../model/offsets-codec.ts'
-import { MIB } from '../../model/policy.ts'
+import { BASE_FEATURE_LEVEL } from '../../model/cluster/versions.ts'
+import type { StoredGroup } from '../../model/group/offsets.ts'
+import { readGroup, readOffset, writeGroup, writeOffset } from '../../model/group/offsets-codec.ts'
+import type { Entry } from '../../model/segment/entry.ts'
 import {
   SECTION_BYTES_MAX,
   type SectionType,
   type StateSection,
-} from '../../model/state-section.ts'
-import { BASE_FEATURE_LEVEL } from '../../model/versions.ts'
+} from '../../model/segment/state-section.ts'
+import { MIB } from '../../model/topic/policy.ts'
 import { decodeCommand } from './commands.ts'
 import { type Change, decide, type GroupState, type Position, positionKey } from './rules.ts'
 

@@ -12,7 +12,7 @@ import {
   type SaveGroupRequest,
   type StoredGroup,
   type TopicPartition,
-} from '../../model/offsets.ts'
+} from '../../model/group/offsets.ts'
 import type { OffsetCommand } from './commands.ts'
 
 const UNCLAIMED = -1

@@ -6,7 +6,7 @@
 // A child of a split is too busy to merge, and the result of a merge is far from a split, so a
 // steady load causes no oscillation.
 
-import type { ScalingPolicy } from '../../model/policy.ts'
+import type { ScalingPolicy } from '../../model/topic/policy.ts'
 
 const CHILD_SHARE_MIN = 1 / 4
 const COLD_SHARE = 1 / 8

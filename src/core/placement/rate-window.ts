@@ -1,7 +1,7 @@
 // Averages a range's per-partition write rates over consecutive windows of `split_window_ms`.
 
-import type { ScalingPolicy } from '../../model/policy.ts'
-import type { PartitionBytes } from '../../model/resize.ts'
+import type { ScalingPolicy } from '../../model/topic/policy.ts'
+import type { PartitionBytes } from '../../model/topic/resize.ts'
 import { isCold, type PartitionRate, type RangeRates } from './range-scaling.ts'
 
 export class RateWindow {

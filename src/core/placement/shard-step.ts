@@ -8,8 +8,8 @@
 // A dead voter without a replacement stays, because it may return and removing it would not improve
 // availability. Only drained or removed brokers are dropped without a replacement.
 
+import type { Members } from '../../model/cluster/raft.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Members } from '../../model/raft.ts'
 
 export interface ShardFacts {
   readonly members: Members

@@ -24,14 +24,14 @@ import {
   producerId,
   recordCount,
 } from '../../model/batch/header.ts'
-import type { Entry } from '../../model/entry.ts'
 import { PRODUCER_WINDOW, RANGE_PRODUCERS_MAX } from '../../model/limits.ts'
-import { PARTITIONS_MAX } from '../../model/policy.ts'
+import type { Entry } from '../../model/segment/entry.ts'
 import {
   SECTION_BYTES_MAX,
   type SectionType,
   SYSTEM_PARTITIONS,
-} from '../../model/state-section.ts'
+} from '../../model/segment/state-section.ts'
+import { PARTITIONS_MAX } from '../../model/topic/policy.ts'
 import { mix, type Producer, ProducerTable, WINDOW_STRIDE } from './producer-table.ts'
 import { Sections } from './sections.ts'
 import { SourceChecker } from './source-positions.ts'

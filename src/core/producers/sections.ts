@@ -6,8 +6,8 @@
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import type { EastGuardError } from '../../base/errors.ts'
 import type { Steps } from '../../base/steps.ts'
-import type { Entry } from '../../model/entry.ts'
-import type { SectionType, StateSection } from '../../model/state-section.ts'
+import type { Entry } from '../../model/segment/entry.ts'
+import type { SectionType, StateSection } from '../../model/segment/state-section.ts'
 import { mix } from './producer-table.ts'
 
 const HEADER_BYTES = 12

@@ -7,11 +7,16 @@ import { utf8 } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
 import type { ByteWriter } from '../../base/cursor.ts'
 import type { Steps } from '../../base/steps.ts'
-import type { Entry } from '../../model/entry.ts'
-import { MIB } from '../../model/policy.ts'
-import { isAfter, isPipelineBatch, type SourcePosition, spanOf } from '../../model/source-span.ts'
-import type { SectionType, StateSection } from '../../model/state-section.ts'
-import { BASE_FEATURE_LEVEL } from '../../model/versions.ts'
+import { BASE_FEATURE_LEVEL } from '../../model/cluster/versions.ts'
+import {
+  isAfter,
+  isPipelineBatch,
+  type SourcePosition,
+  spanOf,
+} from '../../model/group/source-span.ts'
+import type { Entry } from '../../model/segment/entry.ts'
+import type { SectionType, StateSection } from '../../model/segment/state-section.ts'
+import { MIB } from '../../model/topic/policy.ts'
 import { mix, type VerdictFacts } from './producer-table.ts'
 import type { Sections } from './sections.ts'
 import type { Verdict } from './types.ts'

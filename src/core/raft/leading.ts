@@ -12,7 +12,6 @@
 // LEASE_SHARE allows for 5 % clock drift in either direction.
 
 import { assert } from '../../base/assert.ts'
-import type { NodeId } from '../../model/ids.ts'
 import type {
   AppendAnswer,
   Message,
@@ -20,7 +19,8 @@ import type {
   ProposalId,
   Refusal,
   SnapshotAnswer,
-} from '../../model/raft.ts'
+} from '../../model/cluster/raft.ts'
+import type { NodeId } from '../../model/ids.ts'
 import { entryBytes, type RaftLog } from './log.ts'
 import { applyMembersChange, isMember, isVoter, quorumValue } from './members.ts'
 import { Progress } from './progress.ts'

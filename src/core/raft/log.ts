@@ -10,7 +10,7 @@
 // the log keeps a membership history.
 
 import { assert } from '../../base/assert.ts'
-import type { Entry, LogEnd, Members, Snapshot } from '../../model/raft.ts'
+import type { Entry, LogEnd, Members, Snapshot } from '../../model/cluster/raft.ts'
 import type { Restored } from './types.ts'
 
 interface MembersSince {

@@ -1,8 +1,8 @@
 // Raft quorums and single-server membership changes. Changing one node at a time ensures that the
 // old and new quorums overlap.
 
+import type { Members } from '../../model/cluster/raft.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Members } from '../../model/raft.ts'
 import type { MembersChange } from './types.ts'
 
 export function isVoter(members: Members, node: NodeId): boolean {

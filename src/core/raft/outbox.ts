@@ -1,6 +1,6 @@
 // Buffers a Raft member's effects until the driver takes them.
 
-import type { Entry, HardState, Message } from '../../model/raft.ts'
+import type { Entry, HardState, Message } from '../../model/cluster/raft.ts'
 import type { RaftLog } from './log.ts'
 import type { Effects, ReadAnswer } from './types.ts'
 

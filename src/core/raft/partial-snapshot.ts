@@ -1,6 +1,6 @@
 // Reassembles a snapshot from the parts that a leader sends.
 
-import type { SnapshotPart } from '../../model/raft.ts'
+import type { SnapshotPart } from '../../model/cluster/raft.ts'
 
 export interface PartialSnapshot {
   readonly index: number

@@ -16,7 +16,6 @@
 
 import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
-import type { NodeId } from '../../model/ids.ts'
 import type {
   Append,
   AppendAnswer,
@@ -30,7 +29,8 @@ import type {
   SnapshotPart,
   VoteAnswer,
   VoteRequest,
-} from '../../model/raft.ts'
+} from '../../model/cluster/raft.ts'
+import type { NodeId } from '../../model/ids.ts'
 import { type HeartbeatSink, RaftLeader, type RaftLeaderHost } from './leading.ts'
 import { RaftLog } from './log.ts'
 import { hasQuorum, isVoter } from './members.ts'

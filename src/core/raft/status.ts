@@ -1,7 +1,7 @@
 // Describes a Raft member for monitoring.
 
+import type { LogPosition, RaftStatus, ReplicaStatus } from '../../model/cluster/raft-status.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { LogPosition, RaftStatus, ReplicaStatus } from '../../model/raft-status.ts'
 import { isVoter } from './members.ts'
 import type { Raft } from './raft.ts'
 

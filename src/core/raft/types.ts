@@ -1,7 +1,7 @@
-// Options and effects of a Raft member. The messages are in model/raft.ts.
+// Options and effects of a Raft member. The messages are in model/cluster/raft.ts.
 
+import type { Entry, HardState, Members, Message, Snapshot } from '../../model/cluster/raft.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Entry, HardState, Members, Message, Snapshot } from '../../model/raft.ts'
 
 export type Role = 'follower' | 'pre-candidate' | 'candidate' | 'leader'
 

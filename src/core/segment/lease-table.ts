@@ -11,7 +11,7 @@
 //
 // Older responses are kept until they expire, because a newer one's index may not be applied yet.
 
-import { keyText, type SegmentKey } from '../../model/segment-key.ts'
+import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 
 interface Lease {
   untilMs: number

@@ -10,7 +10,7 @@ export type {
   LeadersEnd,
   StageOutcome,
   StageReport,
-} from '../../model/segment-ends.ts'
+} from '../../model/segment/ends.ts'
 
 export interface SegmentTiming {
   /** Time-out for a follower's acknowledgement and for a leader's disk sync. */

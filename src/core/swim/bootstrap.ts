@@ -8,8 +8,8 @@
 // node, not an address, because one address (localhost) may lead each broker to a different node.
 
 import type { Address } from '../../base/address.ts'
+import type { EmptySeed, SyncAnswer } from '../../model/cluster/swim.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { EmptySeed, SyncAnswer } from '../../model/swim.ts'
 
 export class Bootstrap {
   private readonly node: NodeId

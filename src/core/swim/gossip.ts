@@ -1,8 +1,8 @@
 // Gossip dissemination: piggybacks the latest update per subject on outgoing packets, least-sent
 // first. Each is sent O(log members) times, which reaches all members with high probability.
 
+import type { PacketBody, ShardHint, Update } from '../../model/cluster/swim.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { PacketBody, ShardHint, Update } from '../../model/swim.ts'
 import type { PacketSizes, SwimSettings } from './types.ts'
 
 interface Rumour<V> {

@@ -1,8 +1,8 @@
 // State and outputs shared by the components of a SWIM member.
 
 import type { Address } from '../../base/address.ts'
+import type { NamedCluster, PacketBody, ShardHint, SyncRequest } from '../../model/cluster/swim.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { NamedCluster, PacketBody, ShardHint, SyncRequest } from '../../model/swim.ts'
 import type { Gossip } from './gossip.ts'
 import type { Health } from './health.ts'
 import type { MemberTable } from './table.ts'

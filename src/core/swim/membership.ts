@@ -18,8 +18,8 @@
 // Dead and left updates for unknown members are ignored, or they would circulate forever.
 
 import { assert } from '../../base/assert.ts'
+import { type Member, SUSPECTERS_MAX, type Update } from '../../model/cluster/swim.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { type Member, SUSPECTERS_MAX, type Update } from '../../model/swim.ts'
 import type { SwimHost } from './host.ts'
 import { compareBoots, compareUpdates, isLive } from './order.ts'
 import { changesView, type MemberRecord } from './table.ts'

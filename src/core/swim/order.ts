@@ -4,7 +4,7 @@
 //   2. incarnation, which only the member itself raises
 //   3. state: alive < suspect < dead < left
 
-import type { BootIdentity, Member, MemberState } from '../../model/swim.ts'
+import type { BootIdentity, Member, MemberState } from '../../model/cluster/swim.ts'
 
 const RANK: Readonly<Record<MemberState, number>> = { alive: 0, suspect: 1, dead: 2, left: 3 }
 

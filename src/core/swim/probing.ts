@@ -10,8 +10,8 @@
 // local fault. Dead members are pinged with back-off so that a healed partition is noticed.
 
 import type { Address } from '../../base/address.ts'
+import type { BootIdentity } from '../../model/cluster/swim.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { BootIdentity } from '../../model/swim.ts'
 import { type SwimHost, shuffled } from './host.ts'
 import { compareBoots, isLive } from './order.ts'
 import type { MemberRecord } from './table.ts'

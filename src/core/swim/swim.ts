@@ -14,7 +14,6 @@
 
 import { type Address, sameAddress } from '../../base/address.ts'
 import { assert } from '../../base/assert.ts'
-import type { NodeId } from '../../model/ids.ts'
 import {
   type BootIdentity,
   type ClusterIdentity,
@@ -29,7 +28,8 @@ import {
   type SyncRequest,
   type SyncState,
   type Update,
-} from '../../model/swim.ts'
+} from '../../model/cluster/swim.ts'
+import type { NodeId } from '../../model/ids.ts'
 import { Gossip } from './gossip.ts'
 import { GracefulLeave } from './graceful-leave.ts'
 import { Health } from './health.ts'

@@ -8,7 +8,6 @@
 // Seeds that turn out to be this broker itself are dropped.
 
 import { type Address, sameAddress } from '../../base/address.ts'
-import type { NodeId } from '../../model/ids.ts'
 import type {
   NamedCluster,
   ShardHint,
@@ -16,7 +15,8 @@ import type {
   SyncRequest,
   SyncState,
   Update,
-} from '../../model/swim.ts'
+} from '../../model/cluster/swim.ts'
+import type { NodeId } from '../../model/ids.ts'
 import { type SwimHost, shuffled } from './host.ts'
 import { isLive } from './order.ts'
 

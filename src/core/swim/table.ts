@@ -1,7 +1,7 @@
 // The SWIM member table and the versioned membership view derived from it.
 
+import { MEMBERS_MAX, type Member, type Profile } from '../../model/cluster/swim.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { MEMBERS_MAX, type Member, type Profile } from '../../model/swim.ts'
 import { FlapDamper } from './flap-damper.ts'
 import { isLive } from './order.ts'
 import type { View, ViewMember } from './types.ts'

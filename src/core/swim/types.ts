@@ -1,7 +1,6 @@
-// Settings, effects and the membership view of SWIM. The messages are in model/swim.ts.
+// Settings, effects and the membership view of SWIM. The messages are in model/cluster/swim.ts.
 
 import type { Address } from '../../base/address.ts'
-import type { NodeId } from '../../model/ids.ts'
 import type {
   BootIdentity,
   ClusterIdentity,
@@ -13,7 +12,8 @@ import type {
   ShardHint,
   SyncRequest,
   Update,
-} from '../../model/swim.ts'
+} from '../../model/cluster/swim.ts'
+import type { NodeId } from '../../model/ids.ts'
 
 export interface SwimSettings {
   /** One member is probed per period. Longer: fewer packets, later detection. */

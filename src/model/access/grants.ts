@@ -1,7 +1,7 @@
 // The authorisation decision. Everything is denied unless a grant allows it.
 
-import type { Tier } from '../policy.ts'
-import { isSystemTopic } from '../topic-name.ts'
+import { isSystemTopic } from '../topic/name.ts'
+import type { Tier } from '../topic/policy.ts'
 import type { AccessOperation, Action, Grant, User, Verdict } from './types.ts'
 
 export const ADMINISTER: Action = { operation: 'admin', resource: 'cluster', name: '' }

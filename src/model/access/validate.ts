@@ -1,6 +1,6 @@
 // Validation of access changes. Messages never contain secrets.
 
-import { topicNameFault } from '../topic-name.ts'
+import { topicNameFault } from '../topic/name.ts'
 import { ITERATIONS_MAX, ITERATIONS_MIN } from './scram.ts'
 import {
   type AccessChange,

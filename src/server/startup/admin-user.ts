@@ -4,7 +4,7 @@ import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { ShardedLog } from '../../broker/metadata/sharded-log.ts'
 import { newCredentials } from '../../model/access/credentials.ts'
-import { CLUSTER_SHARD } from '../../model/shards.ts'
+import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
 import type { ServerOptions } from '../types.ts'
 import { proposeWithRetry } from './metadata.ts'
 

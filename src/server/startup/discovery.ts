@@ -10,8 +10,8 @@ import type { LiveBrokers } from '../../broker/metadata/shards/shard-rebalancer.
 import type { MetadataLog } from '../../broker/metadata/types.ts'
 import { type DataPort, openDataPort } from '../../broker/transport/data/data-port.ts'
 import { ClusterKeys } from '../../broker/transport/encryption/cluster-keys.ts'
+import type { Profile, ShardHint } from '../../model/cluster/swim.ts'
 import { clusterId, type NodeId } from '../../model/ids.ts'
-import type { Profile, ShardHint } from '../../model/swim.ts'
 import type { Address, Streams } from '../../ports/streams.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
 import type {

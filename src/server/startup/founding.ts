@@ -6,7 +6,7 @@ import type { EastGuardError } from '../../base/errors.ts'
 import { sleep } from '../../base/sleep.ts'
 import { foundedByMistake } from '../../broker/membership/event-log.ts'
 import type { MetadataLog } from '../../broker/metadata/types.ts'
-import type { ClusterIdentity } from '../../model/swim.ts'
+import type { ClusterIdentity } from '../../model/cluster/swim.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 

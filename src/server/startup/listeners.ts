@@ -4,9 +4,9 @@
 // new cluster behind. Clients are served only after recovery.
 
 import type { BrokerApi } from '../../broker/api.ts'
-import { KafkaListener } from '../../doors/kafka/listener.ts'
-import { NativeListener } from '../../doors/native/listener.ts'
-import { WalrusListener } from '../../doors/walrus/listener.ts'
+import { KafkaListener } from '../../listeners/kafka/listener.ts'
+import { NativeListener } from '../../listeners/native/listener.ts'
+import { WalrusListener } from '../../listeners/walrus/listener.ts'
 import type { Address } from '../../ports/streams.ts'
 import type { ShutdownStack } from '../lifecycle/shutdown-stack.ts'
 import type { ListenerAddresses, ServerOptions } from '../types.ts'

@@ -1,7 +1,7 @@
 // Starts monitoring whether this broker has been removed from the cluster.
 
 import type { ShardedLog } from '../../broker/metadata/sharded-log.ts'
-import { segmentsHeld } from '../../model/segments-held.ts'
+import { segmentsHeld } from '../../model/cluster/segments-held.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
 import { DecommissionWatcher } from '../lifecycle/decommission-watcher.ts'
 import type { ServerOptions } from '../types.ts'

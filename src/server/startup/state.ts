@@ -1,6 +1,6 @@
 // The state shared by all start-up phases.
 
-import type { HttpApi } from '../../doors/http/http-api.ts'
+import type { HttpApi } from '../../listeners/http/http-api.ts'
 import type { DecommissionWatcher } from '../lifecycle/decommission-watcher.ts'
 import type { FatalErrorHandler } from '../lifecycle/fatal-error-handler.ts'
 import type { ShutdownStack } from '../lifecycle/shutdown-stack.ts'

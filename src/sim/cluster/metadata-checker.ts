@@ -10,8 +10,8 @@
 
 import { crc32cOf } from '../../base/checksum.ts'
 import { encodeSnapshot } from '../../core/metadata/snapshot.ts'
+import type { Entry, ProposalId } from '../../model/cluster/raft.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Entry, ProposalId } from '../../model/raft.ts'
 import type { Machine, Watcher } from '../machine.ts'
 
 type Part = Pick<NonNullable<Machine['shards']>, 'count' | 'copyOf' | 'view' | 'committed'>

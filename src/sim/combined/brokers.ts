@@ -3,7 +3,7 @@
 import { CAPABILITIES } from '../../broker/capabilities.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { SEGMENT_TIMING } from '../../core/segment/types.ts'
-import { MIB } from '../../model/policy.ts'
+import { MIB } from '../../model/topic/policy.ts'
 import type { ServerSettings } from '../../server/types.ts'
 import { FaultInjector } from '../cluster/faults.ts'
 import { METADATA_TIMING } from '../cluster/machines.ts'

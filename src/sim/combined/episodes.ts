@@ -2,7 +2,7 @@
 // run leaves out a random part of the episodes, so that the others occur more often.
 
 import type { Prng } from '../../base/prng.ts'
-import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/system-topics.ts'
+import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
 import { randomFault } from '../cluster/random-fault.ts'
 import type { GroupPlan, Setup, TopicPlan } from './plan.ts'
 import type { Cleanup, MemberStep, TimedStep } from './step.ts'

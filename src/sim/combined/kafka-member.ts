@@ -6,7 +6,7 @@ import { EMPTY } from '../../base/bytes.ts'
 import { pause } from '../../client/timing.ts'
 import { batchEndOffset, batchesIn, readRecords, recordsSection } from '../../model/batch/decode.ts'
 import { batchCodec, leaderEpoch } from '../../model/batch/header.ts'
-import { MIB } from '../../model/policy.ts'
+import { MIB } from '../../model/topic/policy.ts'
 import {
   CONSUMER_PROTOCOL_TYPE,
   decodeAssignment,

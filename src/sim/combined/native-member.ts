@@ -3,7 +3,7 @@
 import type { Client } from '../../client/api.ts'
 import type { GroupConsumer, GroupConsumerOptions } from '../../client/group/api.ts'
 import { isTransient } from '../../client/group/member-offsets.ts'
-import { OFFSET_RESET } from '../../client/offsets.ts'
+import { OFFSET_RESET } from '../../client/offsets/lookup.ts'
 import type { LogLine } from '../ports/log.ts'
 import { connect } from '../replication/client.ts'
 import type { Member, MemberOptions } from './group.ts'

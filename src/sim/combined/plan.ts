@@ -1,7 +1,7 @@
 // The cluster, topics and groups of a run, drawn from its seed. episodes.ts draws the steps.
 
 import { type Prng, prng } from '../../base/prng.ts'
-import { MIB, type TopicPolicy } from '../../model/policy.ts'
+import { MIB, type TopicPolicy } from '../../model/topic/policy.ts'
 import { type ClockPlan, drawnClock } from '../ports/own-clock.ts'
 import { drawSteps, oneOf } from './episodes.ts'
 import type { Cleanup, TimedStep } from './step.ts'

@@ -1,6 +1,6 @@
 // The steps of the combined scenario. Topics and groups are named, so that a saved plan is readable.
 
-import type { TopicPolicy } from '../../model/policy.ts'
+import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { Step as Fault } from '../cluster/step.ts'
 
 /** The policy keys that change during a run. */

@@ -4,7 +4,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { prng } from '../../base/prng.ts'
 import type { Client } from '../../client/api.ts'
-import type { TopicPolicy } from '../../model/policy.ts'
+import type { TopicPolicy } from '../../model/topic/policy.ts'
 import { ignoreTransient } from '../groups/observer.ts'
 import type { Machine } from '../machine.ts'
 import { connect } from '../replication/client.ts'

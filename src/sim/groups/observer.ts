@@ -1,12 +1,12 @@
 // Polls the committed offsets, and sends a delayed commit of the previous owner whenever a
 // partition is acquired. Random network delays would rarely make a commit race with the claim.
 
-import { Cluster } from '../../client/cluster.ts'
 import { GroupChannel } from '../../client/group/channel.ts'
 import { isTransient } from '../../client/group/member-offsets.ts'
-import { commitOffsets, fetchOffsets } from '../../client/group-offsets.ts'
+import { Cluster } from '../../client/network/cluster.ts'
+import { commitOffsets, fetchOffsets } from '../../client/offsets/committed.ts'
 import { type Deadline, deadlineIn, pause } from '../../client/timing.ts'
-import { type PartitionId, WATCH_MS } from '../../model/group-membership.ts'
+import { type PartitionId, WATCH_MS } from '../../model/group/membership.ts'
 import { groupWatch } from '../../wire/native/group-log.ts'
 import { CLIENT_PORT } from '../cluster/machines.ts'
 import { brokerHost } from '../cluster/step.ts'

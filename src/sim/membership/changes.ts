@@ -2,7 +2,7 @@
 // loss or drain is unresolved, or if a shard would lose its quorum.
 
 import type { NodeId } from '../../model/ids.ts'
-import type { NodeRole } from '../../model/metadata.ts'
+import type { NodeRole } from '../../model/topic/metadata.ts'
 import type { Watcher } from '../machine.ts'
 import type { World } from '../world.ts'
 import type { Brokers } from './brokers.ts'

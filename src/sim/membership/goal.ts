@@ -2,9 +2,9 @@
 // hash ring, and drained or removed brokers hold nothing. The ring code is shared with production,
 // so balance is checked separately.
 
+import { shardPlan } from '../../model/cluster/ring.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { NodeRole } from '../../model/metadata.ts'
-import { shardPlan } from '../../model/ring.ts'
+import type { NodeRole } from '../../model/topic/metadata.ts'
 import type { Described } from './operator.ts'
 import type { LeaderView } from './shard-monitor.ts'
 

@@ -3,10 +3,10 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { EastGuardClient } from '../../client/client.ts'
-import { Cluster } from '../../client/cluster.ts'
+import { Cluster } from '../../client/network/cluster.ts'
 import { pause } from '../../client/timing.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { BrokerView, NodeRole } from '../../model/metadata.ts'
+import type { BrokerView, NodeRole } from '../../model/topic/metadata.ts'
 import { describeCluster } from '../../wire/native/describe-cluster.ts'
 import { CLIENT_PORT } from '../cluster/machines.ts'
 import { brokerHost } from '../cluster/step.ts'

@@ -14,8 +14,8 @@
 //   unfenced   the leader is paused and the coordinator cannot reach the followers
 
 import type { Prng } from '../../base/prng.ts'
+import { shardOfTopic } from '../../model/cluster/shards.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { shardOfTopic } from '../../model/shards.ts'
 import { brokerHost } from '../cluster/step.ts'
 import type { Machine } from '../machine.ts'
 import { FILE_LOSSES, type FileLoss } from './lost-files.ts'

@@ -6,7 +6,7 @@
 
 import type { Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { POLICY_DEFAULTS } from '../../model/policy.ts'
+import { POLICY_DEFAULTS } from '../../model/topic/policy.ts'
 import { codeOf } from '../client-error.ts'
 import { FaultInjector } from '../cluster/faults.ts'
 import type { Step } from '../cluster/step.ts'

@@ -8,8 +8,8 @@
 
 import { rangeByNumber, segmentAt } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
+import { shardOfTopic } from '../../model/cluster/shards.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
-import { shardOfTopic } from '../../model/shards.ts'
 import type { Machine, Watcher } from '../machine.ts'
 import type { TopicPlan } from './plan.ts'
 import { EXPIRING_TOPIC } from './resizes.ts'

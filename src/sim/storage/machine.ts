@@ -1,8 +1,8 @@
 // Broker settings for simulations. Files are small so that a light workload rotates them all.
 
 import { REPLICATION_DEFAULTS } from '../../broker/common/options.ts'
-import type { NativeListenerSettings } from '../../doors/native/settings.ts'
-import { MIB, minInsyncDefault, POLICY_DEFAULTS } from '../../model/policy.ts'
+import type { NativeListenerSettings } from '../../listeners/native/settings.ts'
+import { MIB, minInsyncDefault, POLICY_DEFAULTS } from '../../model/topic/policy.ts'
 import type { ServerSettings } from '../../server/types.ts'
 import { Machine, type Watcher } from '../machine.ts'
 import type { World } from '../world.ts'

@@ -4,14 +4,14 @@
 
 import { Deque } from '../../base/deque.ts'
 import { allocTransient } from '../../base/slab.ts'
-import { EncodedEntry, inlineBytes, putEntry } from '../../model/encoded-entry.ts'
+import { EncodedEntry, inlineBytes, putEntry } from '../../model/segment/encoded-entry.ts'
 import {
   ENVELOPE_BYTES,
   type Entry,
   getEntry,
   putEnvelope,
   type SegmentPlace,
-} from '../../model/entry.ts'
+} from '../../model/segment/entry.ts'
 import type { PagePool } from './page-pool.ts'
 import { PagedBytes } from './paged-bytes.ts'
 

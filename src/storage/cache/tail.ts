@@ -8,7 +8,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { Deque } from '../../base/deque.ts'
-import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../../model/entry.ts'
+import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../../model/segment/entry.ts'
 import { type CacheBudget, ENTRY_OVERHEAD_BYTES } from './budget.ts'
 import { CachedEntries } from './cached-entries.ts'
 

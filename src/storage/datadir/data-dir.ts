@@ -31,7 +31,6 @@ import type { Address } from '../../base/address.ts'
 import { assert } from '../../base/assert.ts'
 import { equalBytes, fromHex, toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { type NodeId, nodeId } from '../../model/ids.ts'
 import {
   newestStart,
   START_ID_BYTES,
@@ -39,7 +38,8 @@ import {
   type StartMemory,
   type Starts,
   withStart,
-} from '../../model/starts.ts'
+} from '../../model/cluster/boot-history.ts'
+import { type NodeId, nodeId } from '../../model/ids.ts'
 import { type Disk, DiskError, type DiskLock } from '../../ports/disk.ts'
 import type { Random } from '../../ports/random.ts'
 import { readLogIdentity } from '../wal/recover.ts'

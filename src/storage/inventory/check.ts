@@ -1,7 +1,7 @@
 // Compares the inventory with the WAL and with the segments that recovery found.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { keyText } from '../../model/segment-key.ts'
+import { keyText } from '../../model/segment/key.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { readNodeFile } from '../datadir/node-file.ts'
 import { END_UNKNOWN, markDamaged, type RecoveryEnv } from '../recovery/recover-segments.ts'

@@ -6,7 +6,7 @@
 // Acknowledgements never wait for it. It is written when that frees a WAL file, and otherwise on
 // the log store's periodic checkpoint if the WAL has moved.
 
-import { keyText } from '../../model/segment-key.ts'
+import { keyText } from '../../model/segment/key.ts'
 import { type Disk, isDiskFullError } from '../../ports/disk.ts'
 import type { StoredSegment } from '../segment/types.ts'
 import type { DataWal } from '../wal/data-wal.ts'

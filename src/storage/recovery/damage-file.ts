@@ -7,7 +7,7 @@
 
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { keyText, parseKeyText, type SegmentKey } from '../../model/segment-key.ts'
+import { keyText, parseKeyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { directoryOf, readChecked, writeChecked } from '../checked-file.ts'
 import type { StoredSegment } from '../segment/types.ts'

@@ -1,7 +1,7 @@
 // Lists the segment files under topics/<name>-<id>/range-<n>/. Unrecognised files are ignored.
 
 import type { TopicId } from '../../model/ids.ts'
-import { keyText, type SegmentKey } from '../../model/segment-key.ts'
+import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 import { type DirEntry, type Disk, DiskError } from '../../ports/disk.ts'
 import { parseRangeDir, parseSegmentFile, parseTopicDir, TOPICS_DIR } from '../segment/paths.ts'
 

@@ -8,7 +8,7 @@
 // and is renamed by the next start that knows the topic.
 
 import type { TopicId } from '../../model/ids.ts'
-import { keyText, parseKeyText, type SegmentKey } from '../../model/segment-key.ts'
+import { keyText, parseKeyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { LoadedInventory } from '../inventory/check.ts'
 import { parseTopicDir, TOPICS_DIR, topicDir } from '../segment/paths.ts'

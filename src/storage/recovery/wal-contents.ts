@@ -7,9 +7,14 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { ENVELOPE_BYTES, type Entry, getEnvelope, type SegmentPlace } from '../../model/entry.ts'
 import { topicId } from '../../model/ids.ts'
-import { keyText, type SegmentKey } from '../../model/segment-key.ts'
+import {
+  ENVELOPE_BYTES,
+  type Entry,
+  getEnvelope,
+  type SegmentPlace,
+} from '../../model/segment/entry.ts'
+import { keyText, type SegmentKey } from '../../model/segment/key.ts'
 import type { Catalog } from '../types.ts'
 import { decodeSegmentEnd } from '../wal/control.ts'
 import {

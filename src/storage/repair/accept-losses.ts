@@ -1,6 +1,6 @@
 // Updates the inventory after `repair --accept-loss`, so that the next start expects what is left.
 
-import { keyText } from '../../model/segment-key.ts'
+import { keyText } from '../../model/segment/key.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { readInventory, writeInventory } from '../inventory/file.ts'
 import type { Finding } from './assess-segment.ts'

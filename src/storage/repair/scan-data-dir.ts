@@ -9,8 +9,8 @@
 // end of an open segment, only the start of a possible loss may be known.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { keyText } from '../../model/segment-key.ts'
-import { isSystemTopic } from '../../model/topic-name.ts'
+import { keyText } from '../../model/segment/key.ts'
+import { isSystemTopic } from '../../model/topic/name.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { readChecked } from '../checked-file.ts'
 import { loadInventory } from '../inventory/check.ts'

@@ -8,9 +8,9 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { isHole } from '../../model/batch/hole.ts'
-import { ENVELOPE_BYTES, samePlace } from '../../model/entry.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
-import { placeOfKey, type SegmentKey } from '../../model/segment-key.ts'
+import { ENVELOPE_BYTES, samePlace } from '../../model/segment/entry.ts'
+import { placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { readWhole } from '../checked-file.ts'
 import { entriesIn, type FoundEntry } from '../segment/check.ts'

@@ -1,6 +1,6 @@
 // Inputs and results of offline repair.
 
-import type { SegmentKey } from '../../model/segment-key.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
 
 /** A segment's metadata. */
 export interface SegmentFacts {

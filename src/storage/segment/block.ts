@@ -3,8 +3,13 @@
 // entries.
 
 import { maxTimestamp } from '../../model/batch/header.ts'
-import { inlineBytes, putEntry } from '../../model/encoded-entry.ts'
-import { ENVELOPE_BYTES, type Entry, getEntry, type SegmentPlace } from '../../model/entry.ts'
+import { inlineBytes, putEntry } from '../../model/segment/encoded-entry.ts'
+import {
+  ENVELOPE_BYTES,
+  type Entry,
+  getEntry,
+  type SegmentPlace,
+} from '../../model/segment/entry.ts'
 import {
   BLOCK_FIXED_BYTES,
   type BlockHeader,

@@ -8,7 +8,7 @@ import {
   getEnvelope,
   type SegmentPlace,
   samePlace,
-} from '../../model/entry.ts'
+} from '../../model/segment/entry.ts'
 import type { BlockHeader } from './format.ts'
 
 /** The partition and first offset that a piece must have. */

@@ -2,7 +2,7 @@
 // its sealed end, and continue each partition's offsets where the cache knows them.
 
 import { EastGuardError } from '../../base/errors.ts'
-import type { Entry } from '../../model/entry.ts'
+import type { Entry } from '../../model/segment/entry.ts'
 import type { TailCache } from '../cache/tail.ts'
 import type { SegmentLog } from '../types.ts'
 

@@ -4,7 +4,12 @@
 // Input is buffered, because a native call costs more than hashing a small batch.
 
 import { createHash } from 'node:crypto'
-import { ENVELOPE_BYTES, type Entry, putEnvelope, type SegmentPlace } from '../../model/entry.ts'
+import {
+  ENVELOPE_BYTES,
+  type Entry,
+  putEnvelope,
+  type SegmentPlace,
+} from '../../model/segment/entry.ts'
 
 const GATHER_BYTES = 64 * 1024
 /** A request needs several turns, and would wait for a whole block's hash in each. */

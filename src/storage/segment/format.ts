@@ -9,7 +9,7 @@
 // file (index/index-file.ts) is a copy of the block headers and can be rebuilt from them.
 //
 // A block header's checksum is seeded with the segment's identity, so another segment's header is
-// invalid here. The body has no checksum, because each entry has its own (model/entry.ts).
+// invalid here. The body has no checksum, because each entry has its own (model/segment/entry.ts).
 //
 //   header page (4096 bytes)          block header (48 + 48 n bytes)         directory line (48 bytes)
 //    0 u32 magic EGSF                  0 u32 magic EGSB                       0 u32 partition
@@ -24,7 +24,7 @@
 
 import { getI64, getU32, putI64, putU32 } from '../../base/bytes.ts'
 import { crc32c } from '../../base/checksum.ts'
-import type { SegmentPlace } from '../../model/entry.ts'
+import type { SegmentPlace } from '../../model/segment/entry.ts'
 
 export const HEADER_PAGE_BYTES = 4096
 export const BLOCK_FIXED_BYTES = 48

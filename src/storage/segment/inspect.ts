@@ -3,7 +3,7 @@
 import { toHex } from '../../base/bytes.ts'
 import { recordCount } from '../../model/batch/header.ts'
 import { isHole } from '../../model/batch/hole.ts'
-import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../../model/entry.ts'
+import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../../model/segment/entry.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { isBad, readBlock } from './check.ts'
 import { EntryDigest } from './digest.ts'

@@ -11,7 +11,7 @@
 //
 // The caller first completes any interrupted truncation (cut.ts).
 
-import { type SegmentPlace, samePlace } from '../../model/entry.ts'
+import { type SegmentPlace, samePlace } from '../../model/segment/entry.ts'
 import { DiskError } from '../../ports/disk.ts'
 import type { IndexSlot } from '../index/index-file.ts'
 import { type SegmentIndex } from '../index/segment-index.ts'

@@ -7,7 +7,7 @@
 //   .<token>.tail    the segment's last entries, for replicas that lack them
 
 import { type TopicId, topicId } from '../../model/ids.ts'
-import type { SegmentKey } from '../../model/segment-key.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
 
 export const TOPICS_DIR = 'topics'
 

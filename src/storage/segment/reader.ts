@@ -5,7 +5,7 @@
 // call. Read-ahead slots are bounded; evicting one only costs another read.
 
 import { EastGuardError } from '../../base/errors.ts'
-import type { Entry, SegmentPlace } from '../../model/entry.ts'
+import type { Entry, SegmentPlace } from '../../model/segment/entry.ts'
 import { DiskError } from '../../ports/disk.ts'
 import type { PiecePlace, SegmentIndex } from '../index/segment-index.ts'
 import { readPiece } from './check.ts'

@@ -6,7 +6,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { maxTimestamp } from '../../model/batch/header.ts'
-import type { Entry } from '../../model/entry.ts'
+import type { Entry } from '../../model/segment/entry.ts'
 import type { SegmentIndex } from '../index/segment-index.ts'
 import type { Segment } from '../segment-log.ts'
 import { isBad, readBlock } from './check.ts'

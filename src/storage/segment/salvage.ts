@@ -8,7 +8,12 @@
 import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { isHole } from '../../model/batch/hole.ts'
-import { ENVELOPE_BYTES, type Entry, putEnvelope, type SegmentPlace } from '../../model/entry.ts'
+import {
+  ENVELOPE_BYTES,
+  type Entry,
+  putEnvelope,
+  type SegmentPlace,
+} from '../../model/segment/entry.ts'
 import type { Disk } from '../../ports/disk.ts'
 import { directoryOf, readChecked, writeChecked } from '../checked-file.ts'
 import { entriesIn } from './check.ts'

@@ -5,8 +5,8 @@
 //
 // Recovered entries may not be durable, so a segment is not exposed until settle() resolves.
 
-import type { Entry } from '../../model/entry.ts'
-import type { SegmentKey } from '../../model/segment-key.ts'
+import type { Entry } from '../../model/segment/entry.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { Disk } from '../../ports/disk.ts'
 import type { Log } from '../../ports/log.ts'

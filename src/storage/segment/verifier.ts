@@ -2,7 +2,7 @@
 // because the tail cache hides corrupt bytes and an open handle hides a deleted or replaced file.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { type Entry, samePlace } from '../../model/entry.ts'
+import { type Entry, samePlace } from '../../model/segment/entry.ts'
 import { DiskError } from '../../ports/disk.ts'
 import type { Segment } from '../segment-log.ts'
 import type { FileFault, SegmentVerifier, Throttle } from '../types.ts'

@@ -6,7 +6,7 @@
 import { assert } from '../../base/assert.ts'
 import { concatBytes } from '../../base/bytes.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
-import { ENVELOPE_BYTES } from '../../model/entry.ts'
+import { ENVELOPE_BYTES } from '../../model/segment/entry.ts'
 import { isDiskFullError } from '../../ports/disk.ts'
 import { ENTRY_OVERHEAD_BYTES } from '../cache/budget.ts'
 import { TailCache } from '../cache/tail.ts'

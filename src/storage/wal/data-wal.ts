@@ -1,8 +1,8 @@
 // The data WAL: entries and control records of all segments in one group-committed log. An entry's
 // payload is its envelope and its batch. Each affected segment is notified once per group.
 
-import { EncodedEntry } from '../../model/encoded-entry.ts'
-import { ENVELOPE_BYTES, type Entry, putEnvelope } from '../../model/entry.ts'
+import { EncodedEntry } from '../../model/segment/encoded-entry.ts'
+import { ENVELOPE_BYTES, type Entry, putEnvelope } from '../../model/segment/entry.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { LogOptions } from './files.ts'
 import type { GroupLog } from './group-log.ts'

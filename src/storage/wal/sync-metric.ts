@@ -1,6 +1,6 @@
 // The latency histogram of group commits.
 
-import { LATENCY_BUCKETS_SECONDS } from '../../model/monitoring.ts'
+import { LATENCY_BUCKETS_SECONDS } from '../../model/cluster/monitoring.ts'
 import type { Metrics } from '../../ports/metrics.ts'
 
 export function syncObserver(metrics: Metrics | undefined): (ms: number) => void {

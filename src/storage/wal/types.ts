@@ -7,7 +7,7 @@
 // Both assign the LSN on append and report durability once per group. After a failed write or sync
 // they acknowledge nothing more, and the process must stop.
 
-import type { Entry, SegmentPlace } from '../../model/entry.ts'
+import type { Entry, SegmentPlace } from '../../model/segment/entry.ts'
 
 /** One segment, as the WAL needs it. */
 export interface WalTarget {

@@ -1,4 +1,4 @@
-// Codec for entries in a frame, in their on-disk layout: envelope (model/entry.ts), then batch. The
+// Codec for entries in a frame, in their on-disk layout: envelope (model/segment/entry.ts), then batch. The
 // envelope and batch checksums together cover every byte.
 //
 // Small batches are copied, which is cheaper than another buffer in the write; large ones are sent
@@ -13,7 +13,7 @@ import {
   inlineBytes,
   putEntry,
   SMALL_BATCH_BYTES,
-} from '../../model/encoded-entry.ts'
+} from '../../model/segment/encoded-entry.ts'
 import {
   ENVELOPE_BYTES,
   type Entry,
@@ -21,7 +21,7 @@ import {
   getPlace,
   type SegmentPlace,
   samePlaceAt,
-} from '../../model/entry.ts'
+} from '../../model/segment/entry.ts'
 import type { Entries } from './types.ts'
 
 const BATCH_LENGTH_AT = 80

@@ -5,7 +5,7 @@
 
 import { type ByteReader, type ByteWriter, Truncated } from '../../base/cursor.ts'
 import { readTopicId, writeId } from '../../model/id-bytes.ts'
-import { isToken, type SegmentKey } from '../../model/segment-key.ts'
+import { isToken, type SegmentKey } from '../../model/segment/key.ts'
 
 export function writeKey(w: ByteWriter, { topicId, range, segment }: SegmentKey): void {
   writeId(w, topicId)

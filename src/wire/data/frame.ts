@@ -11,10 +11,10 @@
 import { putU32 } from '../../base/bytes.ts'
 import { crc32cOf } from '../../base/checksum.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
-import { ENVELOPE_BYTES } from '../../model/entry.ts'
+import type { VersionRange } from '../../model/cluster/versions.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
-import { MIB } from '../../model/policy.ts'
-import type { VersionRange } from '../../model/versions.ts'
+import { ENVELOPE_BYTES } from '../../model/segment/entry.ts'
+import { MIB } from '../../model/topic/policy.ts'
 import type { EncodedEntries } from './entries.ts'
 import type { DataMessage } from './types.ts'
 

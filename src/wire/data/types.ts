@@ -6,8 +6,8 @@
 // A channel replicates one segment to one follower. The leader assigns its number in `open`, so
 // later messages need not name the segment. Channels end with the connection.
 
-import type { Entry, SegmentPlace } from '../../model/entry.ts'
-import type { SegmentKey } from '../../model/segment-key.ts'
+import type { Entry, SegmentPlace } from '../../model/segment/entry.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
 
 /** Opens a replication channel from a segment's leader to a follower. */
 export interface Open {

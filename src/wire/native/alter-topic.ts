@@ -4,7 +4,7 @@
 //   request   text name │ policy (changes)
 //   response  policy (the whole, as it is now)
 
-import type { TopicPolicy } from '../../model/policy.ts'
+import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { Message } from './message.ts'
 import { OPERATION } from './operations.ts'
 import { readPolicy, readWholePolicy, writePolicy } from './policy.ts'

@@ -5,10 +5,10 @@
 //   response  u8 phase │ i64 bytes read │ i64 bytes total │ i64 sealed bytes │ list i64 end offsets
 
 import { type ByteReader, type ByteWriter, Truncated, writeList } from '../../base/cursor.ts'
-import { COMPACTION_PHASES, type CompactionStatus } from '../../model/compaction.ts'
 import { readTopicId } from '../../model/id-bytes.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { PARTITIONS_MAX } from '../../model/policy.ts'
+import { COMPACTION_PHASES, type CompactionStatus } from '../../model/topic/compaction.ts'
+import { PARTITIONS_MAX } from '../../model/topic/policy.ts'
 import { type Message, readBounded } from './message.ts'
 import { OPERATION } from './operations.ts'
 

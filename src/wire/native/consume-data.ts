@@ -14,7 +14,7 @@ import { ByteReader, Truncated } from '../../base/cursor.ts'
 import { EastGuardError, ERRORS, type ErrorCode, errorCodeOf } from '../../base/errors.ts'
 import { allocBytes } from '../../base/slab.ts'
 import { LENGTH_BYTES } from '../../model/frame-reader.ts'
-import { redirects } from '../../model/redirect.ts'
+import { redirects } from '../../model/topic/redirect.ts'
 import {
   putResponseHeader,
   RESPONSE_BODY_AT,

@@ -6,7 +6,7 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { type TopicId, topicId } from '../../model/ids.ts'
-import type { TopicPolicy } from '../../model/policy.ts'
+import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { Message } from './message.ts'
 import { OPERATION } from './operations.ts'
 import { readPolicy, readWholePolicy, writePolicy } from './policy.ts'

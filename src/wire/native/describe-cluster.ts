@@ -12,10 +12,10 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { readList, writeList } from '../../base/cursor.ts'
-import type { DescribeClusterResponse } from '../../model/cluster-admin.ts'
+import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
+import { MEMBER_STATES } from '../../model/cluster/swim.ts'
 import { nodeId } from '../../model/ids.ts'
-import { ISSUE_KINDS, NODE_ROLES } from '../../model/metadata.ts'
-import { MEMBER_STATES } from '../../model/swim.ts'
+import { ISSUE_KINDS, NODE_ROLES } from '../../model/topic/metadata.ts'
 import { type Message, readChoice } from './message.ts'
 import { OPERATION } from './operations.ts'
 

@@ -8,7 +8,7 @@
 
 import { type ByteWriter, readList } from '../../base/cursor.ts'
 import { ERRORS, type ErrorCode, errorCodeOf } from '../../base/errors.ts'
-import type { TopicView } from '../../model/metadata.ts'
+import type { TopicView } from '../../model/topic/metadata.ts'
 import { type Message, readBounded } from './message.ts'
 import { OPERATION } from './operations.ts'
 import { briefTopicView, readTopicView, topicViewBytesMax, writeTopicView } from './topic-view.ts'

@@ -5,7 +5,7 @@
 //                    i64 stored bytes, -1 if unknown }
 
 import { readList, writeList } from '../../base/cursor.ts'
-import type { BrokerUsage } from '../../model/broker-usage.ts'
+import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
 import { readNodeId, writeId } from '../../model/id-bytes.ts'
 import type { Message } from './message.ts'
 import { OPERATION } from './operations.ts'

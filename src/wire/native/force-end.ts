@@ -6,7 +6,7 @@
 //   answer    16B node id │ i64 end │ text why it is unsure (empty: it is sure)
 
 import { readList, writeList } from '../../base/cursor.ts'
-import type { ForceEndRequest, ForceEndResponse } from '../../model/cluster-admin.ts'
+import type { ForceEndRequest, ForceEndResponse } from '../../model/cluster/admin.ts'
 import { readNodeId, writeId } from '../../model/id-bytes.ts'
 import type { Message } from './message.ts'
 import { OPERATION } from './operations.ts'

@@ -1,5 +1,5 @@
 // GROUP_PUBLISH appends a message to a group's log. GROUP_WATCH waits for the group to change.
-// Messages and snapshots are defined in model/group-membership-codec.ts.
+// Messages and snapshots are defined in model/group/membership-codec.ts.
 //
 //   publish request   text group │ i64 version │ i64 previous heartbeat │ message
 //           response  i64 offset │ i64 member id │ update │ list { i64 member id │ i64 offset }
@@ -13,7 +13,7 @@ import type {
   PublishRequest,
   PublishResult,
   WatchRequest,
-} from '../../model/group-membership.ts'
+} from '../../model/group/membership.ts'
 import {
   readGroupMessage,
   readGroupSnapshot,
@@ -21,7 +21,7 @@ import {
   writeGroupMessage,
   writeGroupSnapshot,
   writeHeartbeats,
-} from '../../model/group-membership-codec.ts'
+} from '../../model/group/membership-codec.ts'
 import type { Message } from './message.ts'
 import { OPERATION } from './operations.ts'
 

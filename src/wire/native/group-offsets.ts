@@ -8,7 +8,7 @@ import type {
   GroupOffsets,
   GroupSummary,
   ResetRequest,
-} from '../../model/offsets.ts'
+} from '../../model/group/offsets.ts'
 import {
   readClaim,
   readCommit,
@@ -23,7 +23,7 @@ import {
   writeOffset,
   writeReset,
   writeSummary,
-} from '../../model/offsets-codec.ts'
+} from '../../model/group/offsets-codec.ts'
 import type { Message } from './message.ts'
 import { OPERATION } from './operations.ts'
 

@@ -5,7 +5,7 @@
 //                    text hint │ i64 active ms }
 
 import { readList, writeList } from '../../base/cursor.ts'
-import type { Alert } from '../../model/monitoring.ts'
+import type { Alert } from '../../model/cluster/monitoring.ts'
 import { type Message, readChoice } from './message.ts'
 import { OPERATION } from './operations.ts'
 

@@ -1,11 +1,16 @@
-// Codec for topic policies as key-value strings (model/policy-keys.ts). Unknown keys are rejected
+// Codec for topic policies as key-value strings (model/topic/policy-keys.ts). Unknown keys are rejected
 // in requests but ignored in responses, so that older clients work with newer brokers.
 //
 //   policy   u32 count │ count x { text key │ text value }        no key twice
 
 import { type ByteReader, type ByteWriter, Truncated, writeList } from '../../base/cursor.ts'
-import type { TopicPolicy } from '../../model/policy.ts'
-import { isCompletePolicy, POLICY_KEYS, parsePolicy, policyTexts } from '../../model/policy-keys.ts'
+import type { TopicPolicy } from '../../model/topic/policy.ts'
+import {
+  isCompletePolicy,
+  POLICY_KEYS,
+  parsePolicy,
+  policyTexts,
+} from '../../model/topic/policy-keys.ts'
 import { readBounded } from './message.ts'
 
 /** Limit on keys per policy, with headroom for future ones. */

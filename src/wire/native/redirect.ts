@@ -6,7 +6,7 @@ import { toHex } from '../../base/bytes.ts'
 import { type ByteReader, ByteWriter, readList, writeList } from '../../base/cursor.ts'
 import type { EastGuardError, ErrorCode } from '../../base/errors.ts'
 import { nodeId } from '../../model/ids.ts'
-import { NO_REDIRECT, type Redirect, redirectIn, redirects } from '../../model/redirect.ts'
+import { NO_REDIRECT, type Redirect, redirectIn, redirects } from '../../model/topic/redirect.ts'
 
 /** A response item that may redirect the client. */
 export interface Redirecting {

@@ -7,7 +7,7 @@
 // child, or 0 for the middle.
 
 import { readList, writeList } from '../../base/cursor.ts'
-import type { ResizeRequest } from '../../model/resize.ts'
+import type { ResizeRequest } from '../../model/topic/resize.ts'
 import type { Message } from './message.ts'
 import { OPERATION } from './operations.ts'
 

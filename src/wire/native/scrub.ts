@@ -7,7 +7,7 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { readList, writeList } from '../../base/cursor.ts'
-import { SCRUB_OUTCOMES, SCRUB_PHASES, type ScrubStatus } from '../../model/scrub.ts'
+import { SCRUB_OUTCOMES, SCRUB_PHASES, type ScrubStatus } from '../../model/segment/scrub.ts'
 import { type Message, readChoice } from './message.ts'
 import { OPERATION } from './operations.ts'
 

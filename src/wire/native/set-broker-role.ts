@@ -5,7 +5,7 @@
 
 import { readNodeId, writeId } from '../../model/id-bytes.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { NODE_ROLES, type NodeRole } from '../../model/metadata.ts'
+import { NODE_ROLES, type NodeRole } from '../../model/topic/metadata.ts'
 import { type Message, readChoice } from './message.ts'
 import { OPERATION } from './operations.ts'
 

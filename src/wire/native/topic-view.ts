@@ -8,7 +8,7 @@
 import { toHex } from '../../base/bytes.ts'
 import { type ByteReader, type ByteWriter, readList, writeList } from '../../base/cursor.ts'
 import { nodeId, topicId } from '../../model/ids.ts'
-import type { RangeView, SegmentView, TopicView } from '../../model/metadata.ts'
+import type { RangeView, SegmentView, TopicView } from '../../model/topic/metadata.ts'
 import { readWholePolicy, writePolicy } from './policy.ts'
 
 const SEGMENT_BYTES_MIN = 59

@@ -11,8 +11,8 @@
 
 import { unreachable } from '../../base/assert.ts'
 import { type ByteReader, type ByteWriter, Truncated } from '../../base/cursor.ts'
+import type { Entry, Members, Payload } from '../../model/cluster/raft.ts'
 import { readNodeIds, writeNodeIds } from '../../model/id-bytes.ts'
-import type { Entry, Members, Payload } from '../../model/raft.ts'
 import { readBlobCopy } from './fields.ts'
 
 const EMPTY = 0

@@ -18,7 +18,7 @@
 import { crc32cOf } from '../../base/checksum.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { MIB } from '../../model/policy.ts'
+import { MIB } from '../../model/topic/policy.ts'
 import { readMessage, writeMessage } from './message.ts'
 import type { PeerMessage } from './types.ts'
 

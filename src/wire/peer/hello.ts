@@ -15,10 +15,15 @@
 import { assert } from '../../base/assert.ts'
 import { toHex } from '../../base/bytes.ts'
 import { type ByteReader, type ByteWriter, Truncated } from '../../base/cursor.ts'
+import {
+  START_ID_BYTES,
+  STARTS_MAX,
+  type Start,
+  type Starts,
+} from '../../model/cluster/boot-history.ts'
+import type { VersionRange } from '../../model/cluster/versions.ts'
 import { readClusterId, readNodeId, writeId } from '../../model/id-bytes.ts'
 import type { ClusterId, NodeId } from '../../model/ids.ts'
-import { START_ID_BYTES, STARTS_MAX, type Start, type Starts } from '../../model/starts.ts'
-import type { VersionRange } from '../../model/versions.ts'
 import { readChoice, writeChoice } from './fields.ts'
 import { FRAME, frameOf } from './frame.ts'
 

@@ -16,8 +16,8 @@
 // Bodies are self-delimiting. A new message needs a new kind and a higher PEER_VERSION.
 
 import type { ByteReader, ByteWriter } from '../../base/cursor.ts'
+import { REFUSALS, type Refusal } from '../../model/cluster/raft.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { REFUSALS, type Refusal } from '../../model/raft.ts'
 import { readEntries, readMembers, writeEntries, writeMembers } from './entry.ts'
 import {
   readBlobCopy,

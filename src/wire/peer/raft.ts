@@ -13,8 +13,8 @@
 //   7 timeout-now
 
 import { type ByteReader, type ByteWriter, Truncated } from '../../base/cursor.ts'
+import type { AppendAnswer, Message } from '../../model/cluster/raft.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { AppendAnswer, Message } from '../../model/raft.ts'
 import { readEntries, readMembers, writeEntries, writeMembers } from './entry.ts'
 import { readChoice, readNumber, readPart, writeChoice, writeNumber, writePart } from './fields.ts'
 

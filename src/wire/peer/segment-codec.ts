@@ -45,7 +45,6 @@ import {
   writeId,
   writeNodeIds,
 } from '../../model/id-bytes.ts'
-import type { ChildTarget, PartitionBytes } from '../../model/resize.ts'
 import {
   END_REASONS,
   type FailedReplica,
@@ -53,8 +52,9 @@ import {
   type InspectAnswer,
   type LeadersEnd,
   type StageReport,
-} from '../../model/segment-ends.ts'
-import { isToken, type SegmentKey } from '../../model/segment-key.ts'
+} from '../../model/segment/ends.ts'
+import { isToken, type SegmentKey } from '../../model/segment/key.ts'
+import type { ChildTarget, PartitionBytes } from '../../model/topic/resize.ts'
 import {
   readChoice,
   readNumber,

@@ -4,15 +4,15 @@
 
 import type { ErrorCode } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { ChildTarget, PartitionBytes } from '../../model/resize.ts'
 import type {
   EndReason,
   FenceAnswer,
   InspectAnswer,
   LeadersEnd,
   StageReport,
-} from '../../model/segment-ends.ts'
-import type { SegmentKey } from '../../model/segment-key.ts'
+} from '../../model/segment/ends.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
+import type { ChildTarget, PartitionBytes } from '../../model/topic/resize.ts'
 
 /** A shard as of an index of its log. */
 export interface ShardAt {

@@ -1,8 +1,8 @@
 // Metadata shard messages: Raft, forwarded proposals and reads, and the feed that non-members
 // follow. Segment messages are in segments.ts.
 
+import type { Entry, Members, Message, Refusal } from '../../model/cluster/raft.ts'
 import type { NodeId } from '../../model/ids.ts'
-import type { Entry, Members, Message, Refusal } from '../../model/raft.ts'
 import type { SegmentMessage } from './segments.ts'
 
 interface OfShard {

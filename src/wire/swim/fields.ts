@@ -17,8 +17,7 @@
 import type { Address } from '../../base/address.ts'
 import { fromUtf8, utf8 } from '../../base/bytes.ts'
 import { type ByteReader, type ByteWriter, readItems, Truncated } from '../../base/cursor.ts'
-import { ID_BYTES, readClusterId, readNodeId, writeId } from '../../model/id-bytes.ts'
-import { isShardCount } from '../../model/shards.ts'
+import { isShardCount } from '../../model/cluster/shards.ts'
 import {
   type BootIdentity,
   HOST_BYTES_MAX,
@@ -31,7 +30,8 @@ import {
   type ShardHint,
   SUSPECTERS_MAX,
   type Update,
-} from '../../model/swim.ts'
+} from '../../model/cluster/swim.ts'
+import { ID_BYTES, readClusterId, readNodeId, writeId } from '../../model/id-bytes.ts'
 
 const HAS_KAFKA = 0x80
 /** Size of a compact address without a host. */

@@ -15,13 +15,13 @@
 import { unreachable } from '../../base/assert.ts'
 import { crc32c } from '../../base/checksum.ts'
 import { ByteReader, ByteWriter, readItems, Truncated } from '../../base/cursor.ts'
-import { ID_BYTES, readNodeId, writeId } from '../../model/id-bytes.ts'
 import {
   PACKET_BYTES_MAX,
   PACKET_ENCRYPTION_BYTES,
   type Packet,
   type PacketBody,
-} from '../../model/swim.ts'
+} from '../../model/cluster/swim.ts'
+import { ID_BYTES, readNodeId, writeId } from '../../model/id-bytes.ts'
 import {
   addressBytes,
   CLUSTER_BYTES,

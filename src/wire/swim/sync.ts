@@ -8,14 +8,14 @@
 
 import { unreachable } from '../../base/assert.ts'
 import { ByteReader, ByteWriter, readList, Truncated, writeList } from '../../base/cursor.ts'
-import { ID_BYTES, readNodeId, writeId } from '../../model/id-bytes.ts'
 import {
   MEMBERS_MAX,
   SHARDS_MAX,
   type SyncAnswer,
   type SyncRequest,
   type SyncState,
-} from '../../model/swim.ts'
+} from '../../model/cluster/swim.ts'
+import { ID_BYTES, readNodeId, writeId } from '../../model/id-bytes.ts'
 import {
   CLUSTER_BYTES,
   HINT_BYTES,

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { membershipOf, settingsOf } from '../../../src/app/broker/start.ts'
 import { configOf } from '../../../src/app/config/load.ts'
-import { MIB } from '../../../src/model/policy.ts'
+import { MIB } from '../../../src/model/topic/policy.ts'
 import { startServer } from '../../../src/server/server.ts'
 import type { RunningBroker } from '../../../src/server/types.ts'
 import { brokerHost } from '../../../src/sim/cluster/step.ts'

@@ -8,7 +8,7 @@ import { CLUSTER_PORT } from '../../../src/sim/cluster/machines.ts'
 import { openFrame as openDataFrame } from '../../../src/wire/data/frame.ts'
 import { FRAME, openFrame } from '../../../src/wire/peer/frame.ts'
 import { readMessage } from '../../../src/wire/peer/message.ts'
-import { node } from '../../core/metadata/support.ts'
+import { node } from '../../unit/core/metadata/support.ts'
 
 export interface Count {
   messages: number

@@ -5,8 +5,8 @@
 
 import { MovePlanner } from '../../../core/placement/move-planner.ts'
 import type { StripeBroker } from '../../../core/placement/striping.ts'
+import { shardOfTopic } from '../../../model/cluster/shards.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import { shardOfTopic } from '../../../model/shards.ts'
 import type { MoveRange } from '../../../wire/peer/segments.ts'
 import { rangeId, type SegmentLoad } from '../../metadata/segment-load.ts'
 import type { ControlOptions } from '../types.ts'

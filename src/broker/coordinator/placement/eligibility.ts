@@ -2,7 +2,7 @@
 // all use it.
 
 import type { NodeId } from '../../../model/ids.ts'
-import type { NodeRole } from '../../../model/metadata.ts'
+import type { NodeRole } from '../../../model/topic/metadata.ts'
 import type { PeerInfo } from '../../common/options.ts'
 import type { SeenBroker } from '../types.ts'
 

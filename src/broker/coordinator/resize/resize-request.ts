@@ -3,8 +3,8 @@
 import { EastGuardError } from '../../../base/errors.ts'
 import { rangeByNumber } from '../../../core/metadata/lookup.ts'
 import type { Range, Topic } from '../../../core/metadata/types.ts'
-import { scalingPolicy } from '../../../model/policy.ts'
-import type { ResizeRequest } from '../../../model/resize.ts'
+import { scalingPolicy } from '../../../model/topic/policy.ts'
+import type { ResizeRequest } from '../../../model/topic/resize.ts'
 
 export type ValidResize =
   | { readonly kind: 'split'; readonly parents: readonly [Range]; readonly at: number }

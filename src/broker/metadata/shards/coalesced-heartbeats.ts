@@ -2,8 +2,8 @@
 // one, bypassing the outboxes and the scheduler. Each item means the same as the Raft message that
 // it replaces. Anything that changes a replica's state takes the normal path.
 
+import type { Message } from '../../../model/cluster/raft.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import type { Message } from '../../../model/raft.ts'
 import type { HeartbeatMessage, ShardHeartbeat, ShardRound } from '../../../wire/peer/types.ts'
 import type { RaftReplica } from './raft-replica.ts'
 

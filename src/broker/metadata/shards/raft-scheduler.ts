@@ -6,8 +6,8 @@
 // A replica is skipped until its records are durable; the others continue.
 
 import type { Effects } from '../../../core/raft/types.ts'
+import type { Message } from '../../../model/cluster/raft.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import type { Message } from '../../../model/raft.ts'
 import type { Clock, Timer } from '../../../ports/clock.ts'
 import type { Journal } from '../../../storage/journal/journal.ts'
 import type { PeerMessage } from '../../../wire/peer/types.ts'

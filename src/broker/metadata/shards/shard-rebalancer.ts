@@ -7,10 +7,10 @@
 
 import type { NodeRecord } from '../../../core/metadata/types.ts'
 import { type ShardStep, shardSteps } from '../../../core/placement/shard-step.ts'
+import type { Members } from '../../../model/cluster/raft.ts'
+import { type RingNode, shardPlan } from '../../../model/cluster/ring.ts'
+import { CLUSTER_SHARD } from '../../../model/cluster/shards.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import type { Members } from '../../../model/raft.ts'
-import { type RingNode, shardPlan } from '../../../model/ring.ts'
-import { CLUSTER_SHARD } from '../../../model/shards.ts'
 import type { Clock, Timer } from '../../../ports/clock.ts'
 import type { Log } from '../../../ports/log.ts'
 import { msUntilAlignedTick } from '../../common/aligned-tick.ts'

@@ -8,8 +8,8 @@ import type { Command, Result } from '../../../core/metadata/commands.ts'
 import { apply, emptyState } from '../../../core/metadata/machine.ts'
 import { decodeSnapshot } from '../../../core/metadata/snapshot.ts'
 import type { MetadataState, Topic } from '../../../core/metadata/types.ts'
+import type { Entry, Members, ProposalId, Snapshot } from '../../../model/cluster/raft.ts'
 import type { NodeId, TopicId } from '../../../model/ids.ts'
-import type { Entry, Members, ProposalId, Snapshot } from '../../../model/raft.ts'
 
 export interface StateMachineListener {
   /** These topics were created, changed or deleted. */

@@ -15,9 +15,9 @@ import { EastGuardError } from '../../../base/errors.ts'
 import type { Result } from '../../../core/metadata/commands.ts'
 import { isMember } from '../../../core/raft/members.ts'
 import type { MembersChange } from '../../../core/raft/types.ts'
+import type { Entry, Refusal } from '../../../model/cluster/raft.ts'
+import type { RaftStatus } from '../../../model/cluster/raft-status.ts'
 import type { NodeId, TopicId } from '../../../model/ids.ts'
-import type { Entry, Refusal } from '../../../model/raft.ts'
-import type { RaftStatus } from '../../../model/raft-status.ts'
 import type {
   PeerMessage,
   Propose,

@@ -1,8 +1,8 @@
 // Options and status types of the metadata shards.
 
 import type { Role } from '../../../core/raft/types.ts'
+import type { Members } from '../../../model/cluster/raft.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import type { Members } from '../../../model/raft.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { Log } from '../../../ports/log.ts'
 import type { Metrics } from '../../../ports/metrics.ts'

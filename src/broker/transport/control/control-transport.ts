@@ -6,9 +6,9 @@
 
 import { assert } from '../../../base/assert.ts'
 import { Truncated } from '../../../base/cursor.ts'
+import type { StartMemory } from '../../../model/cluster/boot-history.ts'
+import type { VersionRange } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import type { StartMemory } from '../../../model/starts.ts'
-import type { VersionRange } from '../../../model/versions.ts'
 import type { Address, Listener } from '../../../ports/streams.ts'
 import { PEER_FRAME_BYTES_MAX } from '../../../wire/peer/frame.ts'
 import { type Identity, PEER_MAGIC, PEER_VERSIONS } from '../../../wire/peer/hello.ts'

@@ -1,6 +1,6 @@
 // Link settings for the cluster port.
 
-import { MIB } from '../../../model/policy.ts'
+import { MIB } from '../../../model/topic/policy.ts'
 import { LINK_SETTINGS, type LinkSettings } from '../links/settings.ts'
 
 export interface ControlTransportSettings extends LinkSettings {

@@ -7,9 +7,9 @@
 // may not have arrived, and channels must be reopened.
 
 import { Truncated } from '../../../base/cursor.ts'
+import type { StartMemory } from '../../../model/cluster/boot-history.ts'
+import type { VersionRange } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import type { StartMemory } from '../../../model/starts.ts'
-import type { VersionRange } from '../../../model/versions.ts'
 import type { Address, Listener } from '../../../ports/streams.ts'
 import { DATA_FRAME_BYTES_MAX, DATA_MAGIC, DATA_VERSIONS } from '../../../wire/data/frame.ts'
 import { readDataMessage } from '../../../wire/data/payload-messages.ts'

@@ -10,7 +10,7 @@
 // forgotten broker is probed again and declared dead. Safety never depends on failure detection.
 
 import { concatBytes } from '../../../base/bytes.ts'
-import { PACKET_BYTES_MAX, PACKET_ENCRYPTION_BYTES } from '../../../model/swim.ts'
+import { PACKET_BYTES_MAX, PACKET_ENCRYPTION_BYTES } from '../../../model/cluster/swim.ts'
 import type { ClusterKey, ClusterKeys } from './cluster-keys.ts'
 
 const LABEL = 'eastguard packet 1'

@@ -10,8 +10,8 @@
 // from the same peer.
 
 import { messageOf } from '../../../base/errors.ts'
+import { newestStart } from '../../../model/cluster/boot-history.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import { newestStart } from '../../../model/starts.ts'
 import type { Connection } from '../../../ports/streams.ts'
 import { pongFrame } from '../../../wire/peer/frame.ts'
 import {

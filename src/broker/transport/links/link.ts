@@ -17,8 +17,8 @@
 
 import { Backoff } from '../../../base/backoff.ts'
 import { messageOf } from '../../../base/errors.ts'
+import { newestStart } from '../../../model/cluster/boot-history.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import { newestStart } from '../../../model/starts.ts'
 import type { Timer } from '../../../ports/clock.ts'
 import type { Connection } from '../../../ports/streams.ts'
 import { pingFrame } from '../../../wire/peer/frame.ts'

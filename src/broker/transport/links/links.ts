@@ -9,9 +9,9 @@
 
 import { assert } from '../../../base/assert.ts'
 import { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
+import { isInBootHistory, newestStart, type Starts } from '../../../model/cluster/boot-history.ts'
+import { highestCommonVersion, showVersions } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import { isInBootHistory, newestStart, type Starts } from '../../../model/starts.ts'
-import { highestCommonVersion, showVersions } from '../../../model/versions.ts'
 import type { Timer } from '../../../ports/clock.ts'
 import type { Address, Connection, Listener } from '../../../ports/streams.ts'
 import { type Hello, type HelloRefusal, offeredVersions } from '../../../wire/peer/hello.ts'

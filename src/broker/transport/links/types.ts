@@ -1,9 +1,9 @@
 // Options, interfaces and metrics of links between brokers.
 
 import type { LogRateLimiter } from '../../../base/log-rate-limiter.ts'
+import type { Start, StartMemory, Starts } from '../../../model/cluster/boot-history.ts'
+import type { VersionRange } from '../../../model/cluster/versions.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import type { Start, StartMemory, Starts } from '../../../model/starts.ts'
-import type { VersionRange } from '../../../model/versions.ts'
 import type { Clock } from '../../../ports/clock.ts'
 import type { Log } from '../../../ports/log.ts'
 import type { Counter, Metrics } from '../../../ports/metrics.ts'

@@ -6,7 +6,7 @@
 
 import type { ByteReader, ByteWriter } from '../../../base/cursor.ts'
 import { readClusterId, readNodeId, writeId } from '../../../model/id-bytes.ts'
-import { NODE_ROLES, type NodeRole } from '../../../model/metadata.ts'
+import { NODE_ROLES, type NodeRole } from '../../../model/topic/metadata.ts'
 import type {
   AddNode,
   AddNumberedNode,

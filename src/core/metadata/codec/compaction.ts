@@ -10,12 +10,12 @@
 // checkpoint  i64 clean offset, i64 tombstone offset, i64 tombstone time
 
 import { type ByteReader, type ByteWriter, readList, writeList } from '../../../base/cursor.ts'
+import { readNodeId, readNodeIds, readTopicId, writeNodeIds } from '../../../model/id-bytes.ts'
 import type {
   CleanerCheckpoint,
   CompactionJob,
   CompactionState,
-} from '../../../model/compaction.ts'
-import { readNodeId, readNodeIds, readTopicId, writeNodeIds } from '../../../model/id-bytes.ts'
+} from '../../../model/topic/compaction.ts'
 import type {
   AbortCompaction,
   BeginCompaction,

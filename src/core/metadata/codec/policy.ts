@@ -1,5 +1,5 @@
 // Topic policy in metadata commands and snapshots. Keys are stored by name, so adding a key to
-// model/policy-keys.ts needs only a feature level.
+// model/topic/policy-keys.ts needs only a feature level.
 //
 //   policy, changes   u32 count, count x { text key, text value }
 //
@@ -11,8 +11,8 @@
 import { equalBytes } from '../../../base/bytes.ts'
 import { type ByteReader, type ByteWriter, readList, writeList } from '../../../base/cursor.ts'
 import { EastGuardError } from '../../../base/errors.ts'
-import { ACKS, RANGE_MODES, TIERS, type TopicPolicy } from '../../../model/policy.ts'
-import { isCompletePolicy, parsePolicy, policyTexts } from '../../../model/policy-keys.ts'
+import { ACKS, RANGE_MODES, TIERS, type TopicPolicy } from '../../../model/topic/policy.ts'
+import { isCompletePolicy, parsePolicy, policyTexts } from '../../../model/topic/policy-keys.ts'
 import { malformed } from '../fields.ts'
 
 /** Two empty texts. */

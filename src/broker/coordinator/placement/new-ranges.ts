@@ -1,0 +1,88 @@
+// Initial replica placement for new ranges. The algorithm is in core/placement.
+
+import type { Placement } from '../../../core/metadata/types.ts'
+import { placeSegment } from '../../../core/placement/segment-placement.ts'
+import type { NodeId } from '../../../model/ids.ts'
+import type { NodeRole } from '../../../model/topic/metadata.ts'
+import type { BrokerOptions } from '../../common/options.ts'
+import type { NodeLoad } from '../../metadata/segment-load.ts'
+import type { CoordinatorClient } from '../../range/types.ts'
+import { eligibleBrokers, seenBroker } from './eligibility.ts'
+
+export interface Place {
+  readonly node: NodeId
+  readonly hostLabel: string
+  readonly rackLabel: string
+}
+
+/** The eligible brokers. Without `status`, stopping brokers and full disks are included. */
+export function usablePlaces(
+  options: Pick<BrokerOptions, 'nodeId' | 'hostLabel' | 'rackLabel' | 'boot' | 'others'>,
+  nodes: ReadonlyMap<NodeId, { readonly role: NodeRole }>,
+  status?: Pick<CoordinatorClient, 'isStopping' | 'diskFull'>,
+): readonly Place[] {
+  const { nodeId, hostLabel, rackLabel, boot } = options
+  const own = { node: nodeId, hostLabel, rackLabel, boot, alive: true }
+  return eligibleBrokers([own, ...options.others().map(seenBroker)], {
+    // The registration of a broker that has just joined may not be applied here yet.
+    roleOf: (node) => nodes.get(node)?.role ?? 'member',
+    isStopping: (node) => status?.isStopping(node) === true,
+    isFull: (node) => status?.diskFull(node) === true,
+  })
+}
+
+/**
+ * Chooses replicas, leader first, for each new range. Each choice adds to the load seen by the
+ * next.
+ */
+export function placeRanges(
+  ranges: number,
+  replicas: number,
+  places: readonly Place[],
+  loadOf: (node: NodeId) => NodeLoad,
+  salt: string,
+): readonly (readonly NodeId[])[] {
+  const brokers = new Map(
+    places.map(({ node, hostLabel: host, rackLabel: rack }) => [
+      node,
+      { node, host, rack, ...loadOf(node) },
+    ]),
+  )
+  return Array.from({ length: ranges }, (_, range) => {
+    const nodes = placeSegment([...brokers.values()], { count: replicas, salt: `${salt}/${range}` })
+    for (const [at, node] of nodes.entries()) {
+      const broker = brokers.get(node)
+      if (broker === undefined) continue
+      const led = broker.led + (at === 0 ? 1 : 0)
+      brokers.set(node, { ...broker, held: broker.held + 1, led })
+    }
+    return nodes
+  })
+}
+
+/** Counts placements that are proposed but not committed, so that concurrent creations spread. */
+export class PendingPlacements {
+  private readonly loads = new Map<NodeId, NodeLoad>()
+
+  /** Each pending range counts `weight` times. */
+  addTo(node: NodeId, { held, led }: NodeLoad, weight: number = 1): NodeLoad {
+    const pending = this.loads.get(node)
+    return { held: held + weight * (pending?.held ?? 0), led: led + weight * (pending?.led ?? 0) }
+  }
+
+  /** Counts the placements until their proposal settles. */
+  track<T>(placements: readonly Placement[], proposal: Promise<T>): Promise<T> {
+    this.count(placements, 1)
+    return proposal.finally(() => this.count(placements, -1))
+  }
+
+  private count(placements: readonly Placement[], change: number): void {
+    for (const { replicas } of placements) {
+      for (const [at, node] of replicas.entries()) {
+        const load = this.addTo(node, { held: change, led: at === 0 ? change : 0 })
+        if (load.held === 0) this.loads.delete(node)
+        else this.loads.set(node, load)
+      }
+    }
+  }
+}

@@ -1,0 +1,157 @@
+// Forwards batches to the partition leader, which may be this broker, and retries across fail-overs.
+// A batch without a producer id borrows one, so that the leader recognises a retry. Each connection
+// has one call in flight per partition, which keeps its batches in order.
+
+import { Deque } from '../../base/deque.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import { NO_PRODUCER, producerId } from '../../model/batch/header.ts'
+import { validateProducedBatch } from '../../model/batch/validate.ts'
+import type { NodeId } from '../../model/ids.ts'
+import { PRODUCER_WINDOW } from '../../model/limits.ts'
+import { MIB } from '../../model/topic/policy.ts'
+import { toEastGuardError } from '../common/errors.ts'
+import type { ProduceSink } from '../common/sinks.ts'
+import { openReplicas, type PartitionRef, partitionName } from './locations.ts'
+import { assignSequence, type PooledProducer, type ProducerPool } from './producer-pool.ts'
+import { type KeyedBatch, PRODUCE } from './record-methods.ts'
+import type { Router } from './router.ts'
+
+/** Limit on unacknowledged batches of all connections. One batch may exceed it. */
+const QUEUED_BYTES_MAX = 64 * MIB
+/** Charged per batch for its bookkeeping. */
+const OVERHEAD_BYTES = 512
+/** Batches share a call only if they are this small and their deadlines are this close. */
+const GROUPED_BYTES_MAX = MIB
+const DEADLINE_SPREAD_MS = 100
+
+interface Forwarded extends KeyedBatch {
+  readonly acks: number
+  /** On the monotonic clock. */
+  readonly deadline: number
+  readonly sink: ProduceSink
+  readonly slot: number
+}
+
+/** Batches that are sent and retried together. */
+interface Group {
+  readonly ref: PartitionRef
+  readonly acks: number
+  readonly borrowsId: boolean
+  /** The batches not yet acknowledged. */
+  readonly batches: Forwarded[]
+  producer: PooledProducer | undefined
+}
+
+export class Forwarder {
+  private readonly router: Router
+  private readonly producers: ProducerPool
+  private readonly queues = new WeakMap<object, Map<string, Deque<Forwarded>>>()
+  private bytes = 0
+
+  constructor(router: Router, producers: ProducerPool) {
+    this.router = router
+    this.producers = producers
+  }
+
+  /** `connection` is any object that identifies the client connection. */
+  produce(connection: object, ref: PartitionRef, item: Forwarded): void {
+    const fault =
+      this.bytes >= QUEUED_BYTES_MAX
+        ? new EastGuardError('TOO_MANY_REQUESTS', 'too many batches are waiting to be forwarded')
+        : validateProducedBatch(item.batch, ref.runtime.topic.policy.maxMessageBytes)
+    if (fault !== undefined) {
+      item.sink.refused(item.slot, fault.code, fault.message)
+      return
+    }
+    this.bytes += costOf(item)
+    const queues = this.queues.get(connection) ?? new Map<string, Deque<Forwarded>>()
+    this.queues.set(connection, queues)
+    const key = keyOf(ref)
+    const queue = queues.get(key) ?? new Deque()
+    queue.push(item)
+    if (queues.has(key)) return
+    queues.set(key, queue)
+    void this.drain(ref, queue, () => queues.delete(key))
+  }
+
+  private async drain(
+    ref: PartitionRef,
+    queue: Deque<Forwarded>,
+    onEmpty: () => void,
+  ): Promise<void> {
+    for (let first = queue.shift(); first !== undefined; first = queue.shift()) {
+      const batches = [first]
+      while (batches.length < PRODUCER_WINDOW && canGroup(first, queue.peek())) {
+        batches.push(queue.shift() as Forwarded)
+      }
+      const group = {
+        ref,
+        acks: first.acks,
+        borrowsId: needsId(first),
+        batches,
+        producer: undefined,
+      }
+      try {
+        await this.router.run({
+          what: `the write to ${partitionName(ref)}, which may or may not be stored,`,
+          timeoutMs: first.deadline - this.router.clock.monotonic(),
+          candidates: () => openReplicas(ref).slice(0, 1),
+          attempt: (node, timeoutMs) => this.send(group, node, timeoutMs),
+        })
+      } catch (error) {
+        const { code, message } = toEastGuardError(error)
+        for (const item of batches) {
+          this.bytes -= costOf(item)
+          item.sink.refused(item.slot, code, message)
+        }
+      }
+    }
+    onEmpty()
+  }
+
+  private async send(group: Group, node: NodeId, timeoutMs: number): Promise<void> {
+    const { ref, acks, batches } = group
+    if (group.borrowsId && group.producer === undefined) {
+      group.producer = await this.producers.take(keyOf(ref))
+      for (const { batch } of batches) assignSequence(batch, group.producer)
+    }
+    const request = { topicId: ref.runtime.topic.topicId, partition: ref.partition, acks, batches }
+    const { stored, error } = await this.router.calls.call(node, PRODUCE, request, timeoutMs)
+    for (const { baseOffset, logTimeMs } of stored) {
+      const item = batches.shift() as Forwarded
+      this.bytes -= costOf(item)
+      item.sink.produced(item.slot, baseOffset, logTimeMs)
+    }
+    if (error === undefined) {
+      if (group.producer !== undefined) this.producers.release(keyOf(ref), group.producer)
+      return
+    }
+    const hasGap = error.code === 'UNKNOWN_PRODUCER_ID' || error.code === 'OUT_OF_ORDER_SEQUENCE'
+    if (!group.borrowsId || !hasGap) throw error
+    // The id expired, or a fail-over lost an earlier acks=1 batch. Nothing after the gap is stored.
+    this.producers.clear(keyOf(ref))
+    group.producer = undefined
+    throw new EastGuardError(error.code, error.message, { retriable: true })
+  }
+}
+
+function keyOf({ runtime, partition }: PartitionRef): string {
+  return `${runtime.topic.topicId}/${partition}`
+}
+
+function costOf({ batch }: Forwarded): number {
+  return batch.length + OVERHEAD_BYTES
+}
+
+function needsId({ batch }: Forwarded): boolean {
+  return producerId(batch) === NO_PRODUCER
+}
+
+function canGroup(first: Forwarded, next: Forwarded | undefined): boolean {
+  return (
+    next !== undefined &&
+    next.acks === first.acks &&
+    Math.abs(next.deadline - first.deadline) <= DEADLINE_SPREAD_MS &&
+    [first, next].every((item) => needsId(item) && item.batch.length <= GROUPED_BYTES_MAX)
+  )
+}

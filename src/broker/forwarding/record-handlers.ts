@@ -1,0 +1,83 @@
+// Serves the record calls of other brokers. Their contexts use redirects, so nothing is forwarded
+// a second time.
+
+import { fromHex } from '../../base/bytes.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { Clock } from '../../ports/clock.ts'
+import { type AppendResult, collectResults } from '../api/append.ts'
+import type { ReadPosition, RecordsApi } from '../api/records.ts'
+import { type RequestContext, requestContext } from '../api/request-context.ts'
+import type { PartitionReader } from '../read/partition-reader.ts'
+import type { FoundOffset } from '../read/time-search.ts'
+import type { PeerCalls } from '../rpc/peer-calls.ts'
+import { FIND_OFFSET, PRODUCE, type ProduceReply, READ, WAIT } from './record-methods.ts'
+
+export function serveRecords(calls: PeerCalls, records: RecordsApi, clock: Clock): void {
+  const contexts = new Map<NodeId, RequestContext>()
+  const contextOf = (node: NodeId): RequestContext => {
+    const context = contexts.get(node) ?? requestContext()
+    contexts.set(node, context)
+    return context
+  }
+  const open = async (from: NodeId, position: ReadPosition): Promise<PartitionReader> => {
+    const reader = orThrow(records.openReader(contextOf(from), position))
+    await reader.highWatermark()
+    return reader
+  }
+  calls.register(READ, async (request, { from }) => {
+    const reader = await open(from, request)
+    orThrow(reader.offsetError())
+    // At the log end, `next` reads nothing but fails if this replica is stale or has moved.
+    if (request.maxBytes === 0) reader.seek(reader.committedEnd())
+    const entries = await reader.next(request.maxBytes)
+    return { end: reader.committedEnd(), entries }
+  })
+  calls.register(WAIT, async (position, { from, timeoutMs }) => {
+    const reader = await open(from, position)
+    if (reader.committedEnd() <= position.offset) await nextChange(reader, clock, timeoutMs / 2)
+    return reader.committedEnd()
+  })
+  calls.register(FIND_OFFSET, async (query, { from }) => {
+    const [found] = await records.findOffsets(contextOf(from), [query])
+    return orThrow(found) as FoundOffset
+  })
+  calls.register(PRODUCE, ({ topicId, partition, acks, batches }, { from, timeoutMs }) => {
+    const { sink, done } = collectResults(batches.length)
+    const context = contextOf(from)
+    const id = fromHex(topicId)
+    for (const [slot, { batch, leastKeyHash: min, greatestKeyHash: max }] of batches.entries()) {
+      records.produce(context, id, 0, partition, min, max, batch, acks, timeoutMs, sink, slot)
+    }
+    records.commit()
+    return done.then(produceReply)
+  })
+}
+
+function orThrow<T>(result: T | EastGuardError): T {
+  if (result instanceof EastGuardError) throw result
+  return result
+}
+
+function nextChange(reader: PartitionReader, clock: Clock, waitMs: number): Promise<void> {
+  return new Promise((resolve) => {
+    const watcher = {
+      wake(): void {
+        timer.cancel()
+        reader.unwatch(watcher)
+        resolve()
+      },
+    }
+    const timer = clock.after(waitMs, () => watcher.wake())
+    reader.watch(watcher)
+  })
+}
+
+function produceReply(results: readonly AppendResult[]): ProduceReply {
+  const stored: ProduceReply['stored'][number][] = []
+  for (const result of results) {
+    if (result instanceof EastGuardError) return { stored, error: result }
+    stored.push(result)
+  }
+  return { stored, error: undefined }
+}

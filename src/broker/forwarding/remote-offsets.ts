@@ -1,0 +1,42 @@
+// Completes an offset lookup that the local replica answered with a redirect.
+
+import { segmentsOf } from '../../core/metadata/lookup.ts'
+import type { NodeId } from '../../model/ids.ts'
+import { redirectIn } from '../../model/topic/redirect.ts'
+import type { OffsetQuery } from '../api/records.ts'
+import { toEastGuardError } from '../common/errors.ts'
+import type { FoundOffset } from '../read/time-search.ts'
+import { openReplicas, type PartitionRef, partitionName } from './locations.ts'
+import { FIND_OFFSET } from './record-methods.ts'
+import type { Router } from './router.ts'
+
+const LOOKUP_MS = 10_000
+
+/** A search by time moves from replica to replica, each resuming at `fromSegment`. */
+export async function findRemoteOffset(
+  router: Router,
+  ref: PartitionRef,
+  query: Required<OffsetQuery>,
+): Promise<FoundOffset> {
+  const { at, fromSegment } = query
+  const outcome = await router.run<FoundOffset | number>({
+    what: `the offset lookup in ${partitionName(ref)}`,
+    timeoutMs: LOOKUP_MS,
+    candidates: () =>
+      typeof at === 'number' ? replicasFrom(ref, fromSegment) : openReplicas(ref).slice(0, 1),
+    attempt: (node, timeoutMs) =>
+      router.calls.call(node, FIND_OFFSET, query, timeoutMs).catch((error: unknown) => {
+        const { segment } = redirectIn(toEastGuardError(error))
+        if (typeof at === 'number' && segment > fromSegment) return segment
+        throw error
+      }),
+  })
+  if (typeof outcome !== 'number') return outcome
+  return findRemoteOffset(router, ref, { ...query, fromSegment: outcome })
+}
+
+function replicasFrom(ref: PartitionRef, fromSegment: number): readonly NodeId[] {
+  const open = openReplicas(ref)
+  const segments = segmentsOf(ref.runtime.topic, ref.partition)
+  return segments.find(({ segment }) => segment.segment >= fromSegment)?.segment.replicas ?? open
+}

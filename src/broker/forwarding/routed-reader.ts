@@ -1,0 +1,181 @@
+// A partition reader that reads locally where it can and from other replicas otherwise. On opening
+// it asks the leader for the log end, so it sees every write that was committed before.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { segmentAt } from '../../core/metadata/lookup.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { Entry } from '../../model/segment/entry.ts'
+import { MIB } from '../../model/topic/policy.ts'
+import { toEastGuardError } from '../common/errors.ts'
+import type { Watcher } from '../common/sinks.ts'
+import type { Cursor } from '../read/cursor.ts'
+import type { FileReads, ReadAccount } from '../read/file-reads.ts'
+import type { PartitionReader } from '../read/partition-reader.ts'
+import { openReplicas, partitionName } from './locations.ts'
+import { READ } from './record-methods.ts'
+import type { RemoteTails } from './remote-tails.ts'
+import type { Router } from './router.ts'
+
+const READ_BYTES_MAX = 4 * MIB
+const READ_MS = 10_000
+const LEADER_END_MS = 1500
+
+export interface RemoteReads {
+  readonly router: Router
+  readonly tails: RemoteTails
+  /** Separate from the file read budget: brokers reading from each other would deadlock on it. */
+  readonly budget: FileReads
+}
+
+type Entries = readonly Entry[]
+
+export class RoutedReader implements PartitionReader {
+  private readonly remote: RemoteReads
+  private readonly cursor: Cursor
+  private readonly account: ReadAccount
+  /** The greatest high watermark reported by another broker. */
+  private remoteEnd = 0
+  private opening: Promise<void> | undefined
+  /** The leader reported `remoteEnd` on opening, and no remote read has been needed since. */
+  private endIsFresh = false
+  private outOfRange: EastGuardError | undefined
+  private cancelWatch: (() => void) | undefined
+
+  constructor(remote: RemoteReads, cursor: Cursor, account: ReadAccount) {
+    this.remote = remote
+    this.cursor = cursor
+    this.account = account
+    const { router } = remote
+    const [leader] = openReplicas(cursor)
+    if (leader === undefined || leader === router.calls.nodeId || router.isSkipped(leader)) return
+    this.opening = this.loadEnd(leader)
+  }
+
+  get partition(): number {
+    return this.cursor.partition
+  }
+
+  get offset(): number {
+    return this.cursor.offset
+  }
+
+  seek(offset: number): void {
+    this.cursor.seek(offset)
+  }
+
+  get logStart(): number {
+    return this.cursor.logStart
+  }
+
+  get batchBytesMax(): number {
+    return this.cursor.batchBytesMax
+  }
+
+  get isTopicDeleted(): boolean {
+    return this.cursor.isTopicDeleted
+  }
+
+  highWatermark(): number | Promise<number> {
+    const pending = this.opening ?? this.cursor.highWatermark()
+    return pending instanceof Promise
+      ? pending.then(() => this.highWatermark())
+      : this.committedEnd()
+  }
+
+  committedEnd(): number {
+    return Math.max(this.cursor.committedEnd(), this.remoteEnd)
+  }
+
+  offsetError(): EastGuardError | undefined {
+    return this.outOfRange ?? this.cursor.offsetError()
+  }
+
+  next(maxBytes: number): Entries | Promise<Entries> {
+    if (this.opening !== undefined) return this.opening.then(() => this.next(maxBytes))
+    if (this.outOfRange !== undefined) throw this.outOfRange
+    const onRead = (entries: Entries): Entries | Promise<Entries> =>
+      entries.length === 0 && this.offset < this.remoteEnd ? this.readRemote(maxBytes) : entries
+    const onError = (error: unknown): Promise<Entries> => {
+      if (toEastGuardError(error).code !== 'NOT_REPLICA') throw error
+      return this.readRemote(maxBytes)
+    }
+    try {
+      const read = this.cursor.next(maxBytes)
+      return read instanceof Promise ? read.then(onRead, onError) : onRead(read)
+    } catch (error) {
+      return onError(error)
+    }
+  }
+
+  advance(entries: Entries): void {
+    this.cursor.advance(entries)
+  }
+
+  watch(watcher: Watcher): void {
+    if (this.cursor.tailError?.code !== 'NOT_REPLICA') {
+      this.cursor.watch(watcher)
+      return
+    }
+    this.cancelWatch = this.remote.tails.watch(this.cursor, this.committedEnd(), (end) => {
+      this.remoteEnd = Math.max(this.remoteEnd, end)
+      watcher.wake()
+    })
+  }
+
+  unwatch(watcher: Watcher): void {
+    this.cursor.unwatch(watcher)
+    this.cancelWatch?.()
+    this.cancelWatch = undefined
+  }
+
+  cancelRead(): void {
+    this.cursor.cancelRead()
+    this.remote.budget.cancel(this.account, this)
+  }
+
+  /** If the leader is unavailable, reading continues with what the other replicas have. */
+  private async loadEnd(leader: NodeId): Promise<void> {
+    try {
+      await this.readFrom(leader, 0, LEADER_END_MS)
+      this.endIsFresh = true
+    } catch (thrown) {
+      const error = toEastGuardError(thrown)
+      this.remote.router.onFailure(leader, error)
+      if (error.code === 'OFFSET_OUT_OF_RANGE') this.outOfRange = error
+    }
+    this.opening = undefined
+  }
+
+  private async readRemote(maxBytes: number): Promise<Entries> {
+    const { router, tails, budget } = this.remote
+    const { cursor, offset } = this
+    const end = this.committedEnd()
+    const endIsCurrent = this.endIsFresh || tails.isWaiting(cursor, end)
+    this.endIsFresh = false
+    if (offset === end && endIsCurrent) return []
+    const bytes = Math.max(1, Math.min(maxBytes, READ_BYTES_MAX))
+    return await router.run({
+      what: `reading offset ${offset} in ${partitionName(cursor)}`,
+      timeoutMs: READ_MS,
+      candidates() {
+        const open = openReplicas(cursor)
+        return segmentAt(cursor.runtime.topic, cursor.partition, offset)?.segment.replicas ?? open
+      },
+      attempt: async (node, timeoutMs) => {
+        const entries = await budget.run(this.account, this, bytes + this.batchBytesMax, () =>
+          this.readFrom(node, bytes, timeoutMs),
+        )
+        if (entries.length > 0 || offset >= end) return entries
+        throw new EastGuardError('NOT_REPLICA', `the replica on broker ${node} is behind`)
+      },
+    })
+  }
+
+  private async readFrom(node: NodeId, maxBytes: number, timeoutMs: number): Promise<Entries> {
+    const { runtime, partition, offset } = this.cursor
+    const request = { topicId: runtime.topic.topicId, partition, offset, maxBytes }
+    const { end, entries } = await this.remote.router.calls.call(node, READ, request, timeoutMs)
+    this.remoteEnd = Math.max(this.remoteEnd, end)
+    return entries
+  }
+}

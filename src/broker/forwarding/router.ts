@@ -1,0 +1,82 @@
+// Retries a call on the brokers that can serve it, through rolls and fail-overs, until a deadline.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { NodeId } from '../../model/ids.ts'
+import { redirectIn } from '../../model/topic/redirect.ts'
+import type { Clock } from '../../ports/clock.ts'
+import { toEastGuardError } from '../common/errors.ts'
+import type { PeerCalls } from '../rpc/peer-calls.ts'
+
+/** Timeout of the first attempt. It doubles after each timeout, for slow links and disks. */
+const ATTEMPT_MS = 2000
+const BACKOFF_MS_MIN = 5
+const BACKOFF_MS_MAX = 200
+/** How long an unreachable broker is skipped. */
+const SKIP_MS = 1000
+
+export interface RoutedCall<T> {
+  /** Names the operation in the timeout error. */
+  readonly what: string
+  readonly timeoutMs: number
+  /** The brokers to try, best first. Evaluated for each round; throwing ends the call. */
+  candidates(): readonly NodeId[]
+  /** Must be safe to repeat. */
+  attempt(node: NodeId, timeoutMs: number): Promise<T>
+}
+
+export class Router {
+  readonly calls: PeerCalls
+  readonly clock: Clock
+  private readonly skipUntil = new Map<NodeId, number>()
+
+  constructor(calls: PeerCalls, clock: Clock) {
+    this.calls = calls
+    this.clock = clock
+  }
+
+  /** Rejects with the first permanent error, or with TIMEOUT naming the last transient one. */
+  async run<T>(call: RoutedCall<T>): Promise<T> {
+    const deadline = this.clock.monotonic() + call.timeoutMs
+    const leftMs = (): number => Math.max(0, deadline - this.clock.monotonic())
+    let attemptMs = ATTEMPT_MS
+    let reason = 'no broker that can serve it responded'
+    for (let backoffMs = BACKOFF_MS_MIN; leftMs() > 0; backoffMs *= 2) {
+      this.calls.throwIfStopped()
+      // Redirects extend the set, so a round visits each broker once.
+      const nodes = new Set(call.candidates())
+      for (const node of nodes) {
+        if (leftMs() === 0 || this.isSkipped(node)) continue
+        try {
+          return await call.attempt(node, Math.min(attemptMs, leftMs()))
+        } catch (thrown) {
+          const error = toEastGuardError(thrown)
+          this.onFailure(node, error)
+          if (!isTransient(error)) throw error
+          if (error.code === 'TIMEOUT') attemptMs *= 2
+          for (const { nodeId } of redirectIn(error).brokers) nodes.add(nodeId)
+          reason = error.message
+        }
+      }
+      await this.sleep(Math.min(backoffMs, BACKOFF_MS_MAX, Math.ceil(leftMs())))
+    }
+    throw new EastGuardError('TIMEOUT', `${call.what} timed out: ${reason}`)
+  }
+
+  isSkipped(node: NodeId): boolean {
+    return this.clock.monotonic() < (this.skipUntil.get(node) ?? Number.NEGATIVE_INFINITY)
+  }
+
+  onFailure(node: NodeId, { code }: EastGuardError): void {
+    if (code === 'CONNECTION_FAILED') this.skipUntil.set(node, this.clock.monotonic() + SKIP_MS)
+  }
+
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => void this.clock.after(ms, resolve))
+  }
+}
+
+function isTransient({ code, retriable }: EastGuardError): boolean {
+  // The other broker's metadata may lag. `candidates` reports a topic that is really gone.
+  if (code === 'UNKNOWN_TOPIC' || code === 'UNKNOWN_PARTITION') return true
+  return retriable && code !== 'STORAGE_FULL'
+}

@@ -1,0 +1,246 @@
+// Appends group messages to the assignments topic and serves each group its own changes. When a
+// member finds peers that timed out before it joined, this evicts them in its name.
+
+import { utf8 } from '../../base/bytes.ts'
+import { ByteWriter } from '../../base/cursor.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import type { GroupState } from '../../core/group/group-state.ts'
+import { GROUPS_SECTION, type GroupTable } from '../../core/group/group-table.ts'
+import { HeartbeatAges, LEADING_CHECK_MS, RECONNECT_MS } from '../../core/group/heartbeat-ages.ts'
+import {
+  type GroupMessage,
+  type GroupUpdate,
+  type PublishRequest,
+  type PublishResult,
+  WATCH_MS,
+  type WatchRequest,
+} from '../../model/group/membership.ts'
+import { writeGroupMessage } from '../../model/group/membership-codec.ts'
+import { checkGroupName } from '../../model/group/name.ts'
+import type { GroupMember } from '../../model/group/offsets.ts'
+import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
+import { ASSIGNMENTS_TOPIC, groupPartition } from '../../model/topic/system-topics.ts'
+import type { Timer } from '../../ports/clock.ts'
+import type { GroupsApi } from '../api/groups.ts'
+import { msUntilAlignedTick } from '../common/aligned-tick.ts'
+import type { BrokerPorts } from '../common/options.ts'
+import { timeoutCounter } from '../common/timeouts.ts'
+import type { SystemTopics } from './system-topics.ts'
+
+/** Idle watches end at multiples of this, so that one wake-up answers many. */
+const EXPIRY_STEP_MS = 100
+/** A heartbeat that takes this long counts as an outage of the log. */
+const SLOW_HEARTBEAT_MS = 1000
+/** The longest outage before a roll or fail-over after which members still count as live. */
+const OUTAGE_MS_MAX = 60_000
+
+type View<T> = (table: GroupTable, nextOffset: number) => T
+
+export class GroupService {
+  readonly api: GroupsApi = {
+    publish: (_context, request) => this.publish(request),
+    watch: (_context, request) => this.watch(request),
+  }
+  private readonly topics: SystemTopics
+  private readonly ports: BrokerPorts
+  /** Bounded by the listeners' limits on requests in flight. */
+  private readonly watchers = new Map<string, Set<View<void>>>()
+  /** By partition. */
+  private readonly ages = Array.from({ length: SYSTEM_PARTITIONS }, () => new HeartbeatAges())
+  private timer: Timer
+
+  constructor(topics: SystemTopics, ports: BrokerPorts) {
+    this.topics = topics
+    this.ports = ports
+    this.timer = this.scheduleCheck()
+  }
+
+  stop(): void {
+    this.timer.cancel()
+  }
+
+  /** The members whose session has not timed out. Rejects with NOT_LEADER on other brokers. */
+  liveMembers(group: string): Promise<GroupMember[]> {
+    return this.read(group, (table) => {
+      const state = table.get(group)
+      if (state === undefined) return []
+      const owned = new Map<string, number[]>()
+      for (const { memberId, topicId, partition } of state.owners.values()) {
+        const key = `${memberId}:${topicId}`
+        const partitions = owned.get(key) ?? []
+        partitions.push(partition)
+        owned.set(key, partitions)
+      }
+      const nowMs = this.ports.clock.wall()
+      const openedAtMs = this.topics.openedAtMs(ASSIGNMENTS_TOPIC, groupPartition(group))
+      const isLive = (heartbeatMs: number, timeoutMs: number): boolean => {
+        const excused = heartbeatMs < openedAtMs && nowMs - openedAtMs < RECONNECT_MS
+        return nowMs - heartbeatMs < timeoutMs + (excused ? OUTAGE_MS_MAX : 0)
+      }
+      const [ages, monotonicMs] = [this.agesOf(group), this.ports.clock.monotonic()]
+      return [...state.members.values()]
+        .filter((member) => !ages.hasTimedOut(member, monotonicMs))
+        .filter(({ heartbeatTimeMs, profile }) => isLive(heartbeatTimeMs, profile.sessionTimeoutMs))
+        .sort((a, b) => a.memberId - b.memberId)
+        .map(({ memberId, profile, topics }) => ({
+          memberId: String(memberId),
+          clientId: profile.instanceId || profile.clientName,
+          assignment: topics.map(({ name, topicId }) => ({
+            topic: name,
+            partitions: (owned.get(`${memberId}:${topicId}`) ?? []).sort((a, b) => a - b),
+          })),
+        }))
+    })
+  }
+
+  private async publish({
+    group,
+    version,
+    previousHeartbeat,
+    message,
+  }: PublishRequest): Promise<PublishResult> {
+    checkGroupName(group)
+    const offset = await this.append(group, message).catch(async (error: unknown) => {
+      const isFull = error instanceof EastGuardError && error.code === 'GROUP_FULL'
+      if (!isFull || message.kind !== 'join') throw error
+      await this.makeRoom(group)
+      return this.append(group, message)
+    })
+    return this.read(group, (table, nextOffset) => {
+      const state = table.get(group)
+      if (state === undefined || state.version === offset)
+        for (const notify of this.watchers.get(group) ?? []) notify(table, nextOffset)
+      if (message.kind === 'evict')
+        this.reportEviction(group, offset, table.updateSince(group, offset - 1, nextOffset))
+      const memberId = state?.senderOf(message)?.memberId ?? -1
+      if (state !== undefined && (message.kind === 'join' || message.kind === 'heartbeat'))
+        this.evictPredecessors(group, state, memberId)
+      return {
+        offset,
+        memberId,
+        update: table.updateSince(group, version, nextOffset),
+        silent: state?.silentSince(previousHeartbeat) ?? [],
+      }
+    })
+  }
+
+  private async append(group: string, message: GroupMessage): Promise<number> {
+    const { clock } = this.ports
+    const ages = this.agesOf(group)
+    const startMs = clock.monotonic()
+    const w = new ByteWriter()
+    writeGroupMessage(w, message)
+    try {
+      const timeMs =
+        message.kind === 'join'
+          ? await this.read(group, (table) =>
+              table.joinTime(clock.wall(), (member) => ages.hasLapsed(member, startMs)),
+            )
+          : clock.wall()
+      const partition = groupPartition(group)
+      return await this.topics.append(ASSIGNMENTS_TOPIC, partition, utf8(group), w.finish(), timeMs)
+    } catch (error) {
+      if (error instanceof EastGuardError && error.retriable) ages.onOutage(clock.monotonic())
+      throw error
+    } finally {
+      if (message.kind === 'heartbeat' && clock.monotonic() - startMs > SLOW_HEARTBEAT_MS)
+        ages.onOutage(clock.monotonic())
+    }
+  }
+
+  /**
+   * A member can measure a peer's silence only from its own join, so one that lives for less than
+   * a session timeout would never get a crashed peer's partitions.
+   */
+  private evictPredecessors(group: string, state: GroupState, memberId: number): void {
+    const [ages, nowMs] = [this.agesOf(group), this.ports.clock.monotonic()]
+    const targets = state.silentSince(memberId, (member) => ages.hasTimedOut(member, nowMs))
+    if (targets.length === 0) return
+    const message = { kind: 'evict', memberId, targets } as const
+    this.publish({ group, version: state.version, previousHeartbeat: -1, message }).catch(
+      (err: unknown) => this.ports.log.debug('could not evict members; retrying', { group, err }),
+    )
+  }
+
+  /** Evicts the timed-out members of a full group. */
+  private async makeRoom(group: string): Promise<void> {
+    const [ages, nowMs] = [this.agesOf(group), this.ports.clock.monotonic()]
+    const request = await this.read(group, (table): PublishRequest | undefined => {
+      const state = table.get(group)
+      if (state === undefined) return undefined
+      const targets = state.silentSince(Infinity, (member) => ages.hasTimedOut(member, nowMs))
+      // The log takes an eviction only in the name of a member, which may be a target.
+      const sender = [...state.members.values()].findLast(({ replaced }) => !replaced)
+      if (sender === undefined || targets.length === 0) return undefined
+      const message = { kind: 'evict', memberId: sender.memberId, targets } as const
+      return { group, version: state.version, previousHeartbeat: -1, message }
+    })
+    if (request === undefined) return
+    await this.publish(request).catch((error: unknown) => {
+      // Another join has made room.
+      if (!(error instanceof EastGuardError) || error.code !== 'UNKNOWN_MEMBER') throw error
+    })
+  }
+
+  /** Several members may evict the same peer; only the message that took effect is reported. */
+  private reportEviction(group: string, offset: number, update: GroupUpdate): void {
+    const change = 'changes' in update ? update.changes[0] : undefined
+    if (change?.offset !== offset || change.message.kind !== 'evict') return
+    for (const { memberId } of change.message.targets) {
+      timeoutCounter(this.ports.metrics)('group_session')
+      this.ports.log.warn('removed a member of a group: session timeout', { group, memberId })
+    }
+  }
+
+  private async watch({ group, version }: WatchRequest): Promise<GroupUpdate> {
+    checkGroupName(group)
+    return await this.read(group, (table, nextOffset) => {
+      const update = table.updateSince(group, version, nextOffset)
+      return 'changes' in update && update.changes.length === 0
+        ? this.nextChange(group, version)
+        : update
+    })
+  }
+
+  private nextChange(group: string, version: number): Promise<GroupUpdate> {
+    return new Promise((resolve) => {
+      const watchers = this.watchers.get(group) ?? new Set()
+      const finish = (update: GroupUpdate): void => {
+        timer.cancel()
+        watchers.delete(notify)
+        if (watchers.size === 0) this.watchers.delete(group)
+        resolve(update)
+      }
+      const notify: View<void> = (table, nextOffset) =>
+        finish(table.updateSince(group, version, nextOffset))
+      const waitMs = WATCH_MS - ((this.ports.clock.monotonic() + WATCH_MS) % EXPIRY_STEP_MS)
+      const timer = this.ports.clock.after(waitMs, () => finish({ changes: [] }))
+      this.watchers.set(group, watchers.add(notify))
+    })
+  }
+
+  private read<T>(group: string, view: View<T>): Promise<T> {
+    const partition = groupPartition(group)
+    return this.topics.read(ASSIGNMENTS_TOPIC, partition, GROUPS_SECTION, (table, nextOffset) => {
+      this.ages[partition]?.observe(nextOffset, this.ports.clock.monotonic())
+      return view(table, nextOffset)
+    })
+  }
+
+  private agesOf(group: string): HeartbeatAges {
+    return this.ages[groupPartition(group)] as HeartbeatAges
+  }
+
+  /** Dates the heartbeats from before a restart or fail-over, even if no request arrives. */
+  private scheduleCheck(): Timer {
+    const { clock } = this.ports
+    return clock.after(msUntilAlignedTick(clock, LEADING_CHECK_MS), () => {
+      for (const [partition, ages] of this.ages.entries()) {
+        if (!this.topics.leads(ASSIGNMENTS_TOPIC, partition)) continue
+        ages.onLeading(clock.monotonic())
+        ages.observe(this.topics.firstOpenOffset(ASSIGNMENTS_TOPIC, partition), clock.monotonic())
+      }
+      this.timer = this.scheduleCheck()
+    })
+  }
+}

@@ -1,0 +1,124 @@
+// Runs one ClassicGroup: sets its timer, saves its state and releases results once they are durable.
+// A failed save has an unknown outcome, so the group is unloaded and read again on the next request.
+
+import { EastGuardError } from '../../../base/errors.ts'
+import { ClassicGroup } from '../../../core/kafka-group/classic-group.ts'
+import type { Reply } from '../../../core/kafka-group/members.ts'
+import type { StoredGroup } from '../../../model/group/offsets.ts'
+import type { Timer } from '../../../ports/clock.ts'
+import type { BrokerPorts } from '../../common/options.ts'
+import { timeoutCounter } from '../../common/timeouts.ts'
+import type { OffsetCoordinator } from '../offset-coordinator.ts'
+import { fromStored, toStored } from './record.ts'
+
+/** Clients choose the timeouts, which may exceed the range of a timer. */
+const TIMER_MS_MAX = 60_000
+
+export type Operation<Result> = (core: ClassicGroup, now: number, reply: Reply<Result>) => void
+
+interface Dependencies {
+  readonly ports: Pick<BrokerPorts, 'clock' | 'log' | 'metrics'>
+  readonly store: Pick<OffsetCoordinator, 'save'>
+  onUnloaded(): void
+}
+
+export class LoadedGroup {
+  readonly core: ClassicGroup
+  private readonly group: string
+  private readonly deps: Dependencies
+  private readonly waiting = new Set<(error: unknown) => void>()
+  /** Results that wait for the next save. */
+  private readonly held: (() => void)[] = []
+  private version: number
+  private savedRevision = 0
+  private isSaving = false
+  private isUnloaded = false
+  private timer: Timer | undefined
+
+  constructor(group: string, stored: StoredGroup | undefined, deps: Dependencies) {
+    this.group = group
+    this.deps = deps
+    this.version = stored?.version ?? 0
+    const { clock, log, metrics } = deps.ports
+    this.core = new ClassicGroup(
+      fromStored(stored),
+      clock.monotonic(),
+      ({ memberId, clientHost }, reason) => {
+        if (reason === 'session timeout') timeoutCounter(metrics)('kafka_session')
+        if (reason === 'rebalance timeout') timeoutCounter(metrics)('kafka_rebalance')
+        const level = reason === 'left' ? 'debug' : 'warn'
+        log[level](`removed a member of a Kafka group: ${reason}`, { group, memberId, clientHost })
+      },
+    )
+  }
+
+  /** Whether another writer has changed the group. A save in flight detects that by failing. */
+  isOutdated(stored: StoredGroup | undefined): boolean {
+    return !this.isSaving && (stored?.version ?? 0) !== this.version
+  }
+
+  run<Result>(operation: Operation<Result>, movesDeadline: boolean): Promise<Result> {
+    return new Promise((resolve, reject) => {
+      this.waiting.add(reject)
+      operation(this.core, this.deps.ports.clock.monotonic(), (result) => {
+        this.held.push(() => {
+          this.waiting.delete(reject)
+          resolve(result)
+        })
+      })
+      if (movesDeadline || this.timer === undefined) this.schedule()
+      this.flush()
+    })
+  }
+
+  /** Rejects the waiting requests. */
+  unload(cause?: unknown): void {
+    if (this.isUnloaded) return
+    this.isUnloaded = true
+    this.timer?.cancel()
+    for (const reject of this.waiting) {
+      reject(
+        cause ?? new EastGuardError('NOT_LEADER', `the coordinator of '${this.group}' has changed`),
+      )
+    }
+    this.deps.onUnloaded()
+  }
+
+  private schedule(): void {
+    const { clock } = this.deps.ports
+    const delayMs = Math.ceil(this.core.nextDeadline() - clock.monotonic())
+    this.timer?.cancel()
+    this.timer = clock.after(Math.max(1, Math.min(delayMs, TIMER_MS_MAX)), () => {
+      this.core.tick(clock.monotonic())
+      this.schedule()
+      this.flush()
+    })
+  }
+
+  private flush(): void {
+    if (this.isSaving || this.isUnloaded) return
+    const results = this.held.splice(0)
+    if (this.savedRevision === this.core.revision) {
+      for (const release of results) release()
+      if (this.core.isIdle) this.unload()
+      return
+    }
+    this.save(results).catch((error: unknown) => {
+      const level = error instanceof EastGuardError && error.retriable ? 'debug' : 'warn'
+      this.deps.ports.log[level]('could not save a Kafka group', { group: this.group, err: error })
+      this.unload(error)
+    })
+  }
+
+  private async save(results: readonly (() => void)[]): Promise<void> {
+    const { group, version, core } = this
+    const { revision } = core
+    this.isSaving = true
+    const saved = await this.deps.store.save({ group, version, ...toStored(core.snapshot()) })
+    this.isSaving = false
+    this.version = saved.version
+    this.savedRevision = revision
+    for (const release of results) release()
+    this.flush()
+  }
+}

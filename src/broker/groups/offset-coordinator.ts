@@ -1,0 +1,316 @@
+// Serves the groups whose offsets partition this broker leads. Other groups get NOT_LEADER.
+//
+// A write that needs an inactive group reads the group's version, looks for members, and appends a
+// command with that version. A member that starts in between changes it, and the command fails.
+
+import { utf8 } from '../../base/bytes.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import type { Topic } from '../../core/metadata/types.ts'
+import { encodeCommand, type OffsetCommand } from '../../core/offsets/commands.ts'
+import { checkSize, GROUP_BYTES_MAX, OFFSETS_SECTION } from '../../core/offsets/offset-store.ts'
+import {
+  type GroupState,
+  groupActive,
+  positionKey,
+  positionOf,
+  unknownGroup,
+} from '../../core/offsets/rules.ts'
+import { GROUP_PARTITIONS_MAX } from '../../model/group/membership.ts'
+import { checkGroupName } from '../../model/group/name.ts'
+import {
+  type AdvanceRequest,
+  type ClaimRequest,
+  type ClaimResult,
+  COMMIT_METADATA_BYTES_MAX,
+  type CommitRequest,
+  type GroupMember,
+  type GroupOffsets,
+  NO_OFFSET,
+  NOT_STARTED,
+  type OffsetCommit,
+  type ResetRequest,
+  type SaveGroupRequest,
+  type StoredGroup,
+  type TopicPartition,
+} from '../../model/group/offsets.ts'
+import type { TopicId } from '../../model/ids.ts'
+import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
+import { groupPartition, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
+import type { WallClocks } from '../common/wall-clocks.ts'
+import type { MetadataLog } from '../metadata/types.ts'
+import { forNative, fromKafka } from './negative-offsets.ts'
+import type { SystemTopics } from './system-topics.ts'
+
+interface Dependencies {
+  readonly systemTopics: SystemTopics
+  readonly metadata: MetadataLog
+  readonly wallClocks: Pick<WallClocks, 'latest'>
+  /** The native members whose sessions have not expired. */
+  nativeMembers(group: string): Promise<readonly GroupMember[]>
+}
+
+/** Only a Kafka client may commit an offset below NO_OFFSET. */
+type Sender = 'native' | 'kafka'
+
+export class OffsetCoordinator {
+  private readonly deps: Dependencies
+  /** The latest native reset of each group, while it runs. */
+  private readonly resets = new Map<string, Promise<void>>()
+
+  constructor(deps: Dependencies) {
+    this.deps = deps
+  }
+
+  async claim(request: ClaimRequest): Promise<ClaimResult> {
+    await this.checkPartitions(request.partitions)
+    if (hasOnlyResets(await this.load(request.group))) await this.markUnread(request)
+    // Reading first would miss a commit of the previous owner that lands before the claim.
+    await this.append({ ...request, type: 'claim' })
+    return this.read(request.group, (state) => {
+      if (state === undefined) throw unknownGroup(request.group)
+      const offsets = request.partitions.map((claimed) =>
+        forNative(withoutEpoch(positionOf(state, claimed)), this.deps.metadata.state),
+      )
+      return { incarnation: state.header.incarnation, offsets }
+    })
+  }
+
+  async commit(request: CommitRequest, sender: Sender = 'native'): Promise<void> {
+    const offsets = await this.toStored(request.offsets, sender)
+    await this.append({ ...request, offsets, type: 'commit' })
+  }
+
+  async reset(request: ResetRequest, sender: Sender = 'native'): Promise<void> {
+    const offsets = await this.toStored(request.offsets, sender)
+    const { group } = request
+    const run = async (): Promise<void> => {
+      const version = await this.inactiveVersion(group)
+      const others = sender === 'native' ? await this.leftOut(group, offsets) : []
+      await this.append({ ...request, offsets: [...offsets, ...others], type: 'reset', version })
+    }
+    await (sender === 'kafka' ? run() : this.inTurn(group, run))
+  }
+
+  /** One at a time, or a reset could mark a partition that another has just set. */
+  private async inTurn(group: string, run: () => Promise<void>): Promise<void> {
+    const done = (this.resets.get(group) ?? Promise.resolve()).then(run, run)
+    this.resets.set(group, done)
+    await done.finally(() => {
+      if (this.resets.get(group) === done) this.resets.delete(group)
+    })
+  }
+
+  /** Marks the partitions that a topic's first reset omits, so that `from` still applies to them. */
+  private leftOut(group: string, offsets: readonly OffsetCommit[]): Promise<OffsetCommit[]> {
+    return this.read(group, (state) => {
+      const given = new Set(offsets.map(positionKey))
+      return [...unreadTopics(state, offsets)].flatMap((topicId) => {
+        const count = this.deps.metadata.state.topics.get(topicId)?.policy.partitions ?? 0
+        if (count > GROUP_PARTITIONS_MAX) return []
+        return Array.from({ length: count }, (_, partition) => ({ topicId, partition }))
+          .filter((id) => !given.has(positionKey(id)))
+          .map(notStarted)
+      })
+    })
+  }
+
+  /**
+   * Marks the topics without offsets in the first claim after a reset created the group. Until the
+   * claimant commits, they would look like topics that came to match its pattern later.
+   */
+  private markUnread({ group, partitions }: ClaimRequest): Promise<void> {
+    return this.inTurn(group, async () => {
+      const offsets = await this.read(group, (state) => {
+        if (!hasOnlyResets(state?.header)) return []
+        const unread = unreadTopics(state, partitions)
+        return partitions.filter(({ topicId }) => unread.has(topicId)).map(notStarted)
+      })
+      if (offsets.length === 0) return
+      try {
+        await this.append({ type: 'reset', group, kind: 'native', offsets, version: 0 })
+      } catch (error) {
+        // Another claim came first.
+        if (!(error instanceof EastGuardError) || error.code !== 'GROUP_ACTIVE') throw error
+      }
+    })
+  }
+
+  async advance(request: AdvanceRequest): Promise<boolean> {
+    await this.checkOffsets([request])
+    try {
+      await this.append({ ...request, type: 'advance' })
+      return true
+    } catch (error) {
+      if (error instanceof EastGuardError && error.code === 'STALE_EPOCH') return false
+      throw error
+    }
+  }
+
+  async save(request: SaveGroupRequest): Promise<StoredGroup> {
+    const { group } = request
+    if ((await this.load(group))?.kind !== 'kafka') await this.inactiveVersion(group)
+    await this.append({ ...request, type: 'save' })
+    const saved = await this.load(group)
+    if (saved === undefined) throw unknownGroup(group)
+    return saved
+  }
+
+  load(group: string): Promise<StoredGroup | undefined> {
+    return this.read(group, (state) => state?.header)
+  }
+
+  /** The offsets as stored. See negative-offsets.ts. */
+  async fetch(group: string): Promise<GroupOffsets | undefined> {
+    const [header, positions] = await this.read(
+      group,
+      (state) => [state?.header, [...(state?.positions.values() ?? [])]] as const,
+    )
+    if (header === undefined) return undefined
+    const topics = await this.topicsOf(positions)
+    const offsets = positions.flatMap((position) => {
+      const topic = topics.get(position.topicId)?.name
+      if (topic === undefined || position.offset === NO_OFFSET) return []
+      return { ...withoutEpoch(position), topic }
+    })
+    return { ...header, offsets }
+  }
+
+  /** The result of `fetch` for anyone but a Kafka client. Works on any broker. */
+  async nativeView(found: GroupOffsets): Promise<GroupOffsets> {
+    const negative = found.offsets.filter(({ offset }) => offset < NO_OFFSET)
+    if (negative.length === 0) return found
+    await this.topicsOf(negative)
+    const offsets = found.offsets.map((each) => forNative(each, this.deps.metadata.state))
+    return { ...found, offsets: offsets.filter(({ offset }) => offset !== NO_OFFSET) }
+  }
+
+  async delete(group: string): Promise<void> {
+    await this.append({ type: 'delete', group, version: await this.inactiveVersion(group) })
+  }
+
+  async deleteOffsets(group: string, partitions: readonly TopicPartition[]): Promise<void> {
+    const header = await this.load(group)
+    if (header === undefined) throw unknownGroup(group)
+    const topics = await this.topicsOf(partitions)
+    const names = new Set(partitions.map(({ topicId }) => topics.get(topicId)?.name))
+    for (const { assignment } of await this.membersOf(header)) {
+      if (assignment.some(({ topic }) => names.has(topic))) throw groupActive(group)
+    }
+    await this.append({ type: 'remove', group, version: header.version, partitions })
+  }
+
+  async membersOf({ group, kind, members }: StoredGroup): Promise<readonly GroupMember[]> {
+    return kind === 'native' ? await this.deps.nativeMembers(group) : members
+  }
+
+  groupsIn(partition: number): Promise<readonly GroupState[]> {
+    return this.deps.systemTopics.read(OFFSETS_TOPIC, partition, OFFSETS_SECTION, (store) => [
+      ...store.groups.values(),
+    ])
+  }
+
+  async localGroups(): Promise<readonly GroupState[]> {
+    const all = Array.from({ length: SYSTEM_PARTITIONS }, (_, partition) => partition)
+    const led = all.filter((partition) => this.deps.systemTopics.leads(OFFSETS_TOPIC, partition))
+    return (await Promise.all(led.map((partition) => this.groupsIn(partition)))).flat()
+  }
+
+  async append(command: OffsetCommand): Promise<void> {
+    const { group } = command
+    const value = encodeCommand(command, Math.floor(this.deps.wallClocks.latest()))
+    checkSize(`a request for group '${group}'`, value.length, GROUP_BYTES_MAX)
+    await this.deps.systemTopics.append(OFFSETS_TOPIC, groupPartition(group), utf8(group), value)
+  }
+
+  /** The topics by id, after catching up on any that lack one of these partitions locally. */
+  async topicsOf(partitions: readonly TopicPartition[]): Promise<ReadonlyMap<TopicId, Topic>> {
+    const { metadata } = this.deps
+    const missing = new Set<TopicId>()
+    for (const { topicId, partition } of partitions) {
+      const count = metadata.state.topics.get(topicId)?.policy.partitions ?? 0
+      if (partition >= count) missing.add(topicId)
+    }
+    const onePerShard = new Map([...missing].map((id) => [metadata.shardOf(id), id]))
+    await Promise.all([...onePerShard.values()].map((topicId) => metadata.readBarrier({ topicId })))
+    return metadata.state.topics
+  }
+
+  private async inactiveVersion(group: string): Promise<number> {
+    const header = await this.load(group)
+    if (header === undefined) return 0
+    if ((await this.membersOf(header)).length > 0) throw groupActive(group)
+    return header.version
+  }
+
+  private async read<T>(group: string, view: (state: GroupState | undefined) => T): Promise<T> {
+    checkGroupName(group)
+    return await this.deps.systemTopics.read(
+      OFFSETS_TOPIC,
+      groupPartition(group),
+      OFFSETS_SECTION,
+      (store) => view(store.groups.get(group)),
+    )
+  }
+
+  private async toStored<T extends OffsetCommit>(
+    offsets: readonly T[],
+    sender: Sender,
+  ): Promise<readonly T[]> {
+    await this.checkOffsets(offsets, sender === 'kafka' ? -Infinity : NO_OFFSET)
+    if (sender === 'native') return offsets
+    return offsets.map((commit) => fromKafka(commit, this.deps.metadata.state))
+  }
+
+  private async checkOffsets(
+    offsets: readonly OffsetCommit[],
+    least: number = NO_OFFSET,
+  ): Promise<void> {
+    for (const { offset, metadata } of offsets) {
+      if (!Number.isSafeInteger(offset) || offset < least) {
+        throw new EastGuardError('INVALID_ARGUMENT', `${offset} is not a valid offset`)
+      }
+      if (metadata !== '')
+        checkSize('commit metadata', utf8(metadata).length, COMMIT_METADATA_BYTES_MAX)
+    }
+    await this.checkPartitions(offsets)
+  }
+
+  private async checkPartitions(partitions: readonly TopicPartition[]): Promise<void> {
+    const topics = await this.topicsOf(partitions)
+    for (const { topicId, partition } of partitions) {
+      const topic = topics.get(topicId)
+      const detail = { topicId, partition }
+      if (topic === undefined) {
+        const message = `there is no topic with the id ${topicId}; it may have been deleted`
+        throw new EastGuardError('UNKNOWN_TOPIC', message, { detail })
+      }
+      if (partition < 0 || partition >= topic.policy.partitions) {
+        const message = `topic '${topic.name}' has no partition ${partition}`
+        throw new EastGuardError('UNKNOWN_PARTITION', message, { detail })
+      }
+    }
+  }
+}
+
+function hasOnlyResets(header: StoredGroup | undefined): boolean {
+  return header?.version === 0 && header.kind !== 'cursor'
+}
+
+/** The topics of these partitions for which the group has no offset. */
+function unreadTopics(
+  state: GroupState | undefined,
+  partitions: readonly TopicPartition[],
+): Set<TopicId> {
+  const unread = new Set(partitions.map(({ topicId }) => topicId))
+  for (const { topicId, offset } of state?.positions.values() ?? [])
+    if (offset !== NO_OFFSET) unread.delete(topicId)
+  return unread
+}
+
+function notStarted({ topicId, partition }: TopicPartition): OffsetCommit {
+  return { topicId, partition, offset: NO_OFFSET, metadata: NOT_STARTED }
+}
+
+function withoutEpoch({ topicId, partition, offset, metadata }: OffsetCommit): OffsetCommit {
+  return { topicId, partition, offset, metadata }
+}

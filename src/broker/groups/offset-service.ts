@@ -1,0 +1,107 @@
+// Implements OffsetsApi by calling the group's coordinator, which may be this broker.
+
+import { unknownGroup } from '../../core/offsets/rules.ts'
+import { checkGroupName } from '../../model/group/name.ts'
+import type {
+  AdvanceRequest,
+  ClaimRequest,
+  CommitRequest,
+  GroupOffsets,
+  GroupSummary,
+  ResetRequest,
+  TopicPartition,
+} from '../../model/group/offsets.ts'
+import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
+import { groupPartition, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
+import { fetchOffsets } from '../../wire/native/group-offsets.ts'
+import type { OffsetsApi } from '../api/offsets.ts'
+import { type BodyCodec, jsonCodec, jsonMethod } from '../rpc/method.ts'
+import { findLeader, type LeaderCallDeps, leaderCall } from './leader-call.ts'
+import { forKafka } from './negative-offsets.ts'
+import type { OffsetCoordinator } from './offset-coordinator.ts'
+
+interface GroupRequest {
+  readonly group: string
+}
+
+const FETCH_RESPONSE: BodyCodec<GroupOffsets | undefined> = {
+  write(w, found) {
+    w.bool(found !== undefined)
+    if (found !== undefined) fetchOffsets.writeResponse(w, found)
+  },
+  read: (r) => (r.bool() ? fetchOffsets.readResponse(r) : undefined),
+}
+
+export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): OffsetsApi {
+  const { systemTopics } = deps
+  const remove = forwarded(deps, 'delete', ({ group }) => local.delete(group))
+  const removeOffsets = forwarded(
+    deps,
+    'deleteOffsets',
+    (q: GroupRequest & { partitions: readonly TopicPartition[] }) =>
+      local.deleteOffsets(q.group, q.partitions),
+  )
+  const read = forwarded(deps, 'fetch', ({ group }) => local.fetch(group), FETCH_RESPONSE)
+  const stored: OffsetsApi['fetch'] = async (context, group) => {
+    checkGroupName(group)
+    if ((await systemTopics.find(OFFSETS_TOPIC)) === undefined) return undefined
+    return read(context, { group })
+  }
+  const fetch: OffsetsApi['fetch'] = async (context, group) => {
+    const found = await stored(context, group)
+    return found && local.nativeView(found)
+  }
+  return {
+    async findCoordinator(_context, group) {
+      checkGroupName(group)
+      return await findLeader(systemTopics, OFFSETS_TOPIC, groupPartition(group))
+    },
+    isCoordinator: (_context, group) => systemTopics.leads(OFFSETS_TOPIC, groupPartition(group)),
+    claim: forwarded(deps, 'claim', (request: ClaimRequest) => local.claim(request)),
+    commit: forwarded(deps, 'commit', (request: CommitRequest) => local.commit(request)),
+    reset: forwarded(deps, 'reset', (request: ResetRequest) => local.reset(request)),
+    advance: forwarded(deps, 'advance', (request: AdvanceRequest) => local.advance(request)),
+    fetch,
+    async fetchForKafka(context, group) {
+      const found = await stored(context, group)
+      return found && { ...found, offsets: found.offsets.map(forKafka) }
+    },
+    async describe(context, group) {
+      const found = await fetch(context, group)
+      if (found === undefined) throw unknownGroup(group)
+      return { ...found, members: await local.membersOf(found) }
+    },
+    delete: (context, group) => remove(context, { group }),
+    deleteOffsets: (context, group, partitions) => removeOffsets(context, { group, partitions }),
+    list: groupLister(deps, local),
+    listLocal: async () => (await local.localGroups()).map(({ header }) => header),
+    loadGroup: (_context, group) => local.load(group),
+    saveGroup: (_context, request) => local.save(request),
+  }
+}
+
+function forwarded<Q extends GroupRequest, R>(
+  deps: LeaderCallDeps,
+  verb: string,
+  handler: (request: Q) => Promise<R>,
+  response: BodyCodec<R> = jsonCodec(),
+): (context: unknown, request: Q) => Promise<R> {
+  const method = { name: `offsets.${verb}`, request: jsonCodec<Q>(), response }
+  const call = leaderCall(deps, OFFSETS_TOPIC, method, handler)
+  return async (_context, request) => {
+    checkGroupName(request.group)
+    return await call(groupPartition(request.group), request)
+  }
+}
+
+function groupLister(deps: LeaderCallDeps, local: OffsetCoordinator): OffsetsApi['list'] {
+  const method = jsonMethod<number, GroupSummary[]>('offsets.list')
+  const list = leaderCall(deps, OFFSETS_TOPIC, method, async (partition) =>
+    (await local.groupsIn(partition)).map(({ header: { group, kind } }) => ({ group, kind })),
+  )
+  return async () => {
+    if ((await deps.systemTopics.find(OFFSETS_TOPIC)) === undefined) return []
+    const lists = await Promise.all(Array.from({ length: SYSTEM_PARTITIONS }, (_, p) => list(p, p)))
+    return lists.flat().sort((a, b) => (a.group < b.group ? -1 : 1))
+  }
+}

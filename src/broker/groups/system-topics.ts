@@ -1,0 +1,188 @@
+// Creates system topics on demand, appends to them and reads their range state. Appends and reads
+// work only on the partition's leader and reject with NOT_LEADER, with a redirect, elsewhere.
+
+import { assert } from '../../base/assert.ts'
+import { xxh32 } from '../../base/checksum.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import { sleep } from '../../base/sleep.ts'
+import { activeRange, openOf } from '../../core/metadata/lookup.ts'
+import type { Topic } from '../../core/metadata/types.ts'
+import { BatchBuilder, recordBytesMax } from '../../model/batch/encode.ts'
+import { BATCH_HEADER_BYTES } from '../../model/batch/header.ts'
+import {
+  batchLevel,
+  type SectionType,
+  type StateSection,
+  SYSTEM_PARTITIONS,
+} from '../../model/segment/state-section.ts'
+import { MIB, type TopicPolicy } from '../../model/topic/policy.ts'
+import { type Redirect, redirectError } from '../../model/topic/redirect.ts'
+import { ACKS_ALL, type ProduceSink } from '../common/sinks.ts'
+import { requireFeatureLevel } from '../metadata/feature-level.ts'
+import type { RangeContext } from '../range/context.ts'
+import type { RangeLeader } from '../range/leader.ts'
+import { sectionTypesOf } from '../range/section-types.ts'
+import type { TopicRuntimes } from '../range/topic-runtimes.ts'
+
+/** Small segments bound the replay on a restore. Snapshots make sealed segments redundant. */
+const POLICY: Partial<TopicPolicy> = {
+  partitions: SYSTEM_PARTITIONS,
+  acksDefault: 'all',
+  retentionMs: 600_000,
+  retentionBytes: -1,
+  segmentBytes: 16 * MIB,
+  segmentEntries: 20_000,
+  segmentMs: 3_600_000,
+  maxMessageBytes: 8 * MIB,
+  tier: 'critical',
+}
+/** How long a call waits for a range that is loading, rolling or without a lease. */
+const WAIT_MS = 3000
+const POLL_MS = 10
+
+type Context = Pick<RangeContext, 'clock' | 'hooks' | 'leased' | 'metadata' | 'reachable' | 'store'>
+
+interface TopicCreator {
+  createSystem(name: string, policy: Partial<TopicPolicy>): Promise<Topic>
+}
+
+export class SystemTopics {
+  private readonly context: Context
+  private readonly runtimes: TopicRuntimes
+  private readonly topics: TopicCreator
+  private readonly creating = new Map<string, Promise<Topic>>()
+
+  constructor(context: Context, runtimes: TopicRuntimes, topics: TopicCreator) {
+    this.context = context
+    this.runtimes = runtimes
+    this.topics = topics
+  }
+
+  /** Undefined if the topic has never been needed. */
+  async find(name: string): Promise<Topic | undefined> {
+    if (this.known(name) === undefined) await this.context.metadata.readBarrier({ name })
+    return this.known(name)
+  }
+
+  async ensure(name: string): Promise<Topic> {
+    const known = this.known(name) ?? this.creating.get(name)
+    if (known !== undefined) return known
+    const created = this.topics.createSystem(name, POLICY).finally(() => this.creating.delete(name))
+    this.creating.set(name, created)
+    return created
+  }
+
+  /** The partition's leader according to local metadata. */
+  async leaderOf(name: string, partition: number): Promise<Redirect> {
+    return this.redirect(await this.ensure(name), partition)
+  }
+
+  /** The wall-clock time of the partition's last roll or fail-over, according to local metadata. */
+  openedAtMs(name: string, partition: number): number {
+    const topic = this.known(name)
+    const range = topic && activeRange(topic, partition)
+    return (range && openOf(range))?.openedAtMs ?? 0
+  }
+
+  /** The first offset of the partition's open segment, according to local metadata. */
+  firstOpenOffset(name: string, partition: number): number {
+    const topic = this.known(name)
+    const range = topic && activeRange(topic, partition)
+    return (range && openOf(range)?.firstOffsets[partition - range.firstPartition]) ?? 0
+  }
+
+  leads(name: string, partition: number): boolean {
+    const topic = this.known(name)
+    return (
+      topic !== undefined && this.runtimes.get(topic.topicId)?.leaderOf(partition) !== undefined
+    )
+  }
+
+  /**
+   * Appends one record with acks=all and resolves with its offset once the sections have applied
+   * it. Rejects with the error that a section returned for it.
+   */
+  async append(
+    name: string,
+    partition: number,
+    key: Uint8Array,
+    value: Uint8Array,
+    timeMs: number = this.context.clock.wall(),
+  ): Promise<number> {
+    const leader = this.localLeader(await this.ensure(name), partition)
+    const builder = new BatchBuilder(BATCH_HEADER_BYTES + recordBytesMax(key, value))
+    builder.append(key, value, [], timeMs)
+    const batch = builder.finish()
+    const level = batchLevel(sectionTypesOf(leader.copy.topic), batch)
+    requireFeatureLevel(this.context.metadata, { feature: `this record of ${name}`, level })
+    const hash = xxh32(key)
+    return new Promise((resolve, reject) => {
+      const sink: ProduceSink = {
+        produced: (_slot, offset) => {
+          const { state } = leader.copy
+          assert(state !== undefined, 'the range state is loaded when an entry commits')
+          const rejection = state.sections.rejectionOf(batch)
+          if (rejection === undefined) resolve(offset)
+          else reject(rejection)
+        },
+        refused: (_slot, code, message, redirect) => {
+          const moved = code === 'NOT_LEADER' && redirect !== undefined
+          reject(moved ? redirectError(code, message, redirect) : new EastGuardError(code, message))
+        },
+      }
+      leader.produce(partition, batch, hash, hash, ACKS_ALL, WAIT_MS, sink, 0)
+      this.context.store.commit()
+    })
+  }
+
+  /**
+   * Calls `view` with the committed section and the offset of the first record not yet applied to
+   * it. Waits until the range is writable: before that, the state may lack acknowledged records.
+   */
+  async read<S extends StateSection, T>(
+    name: string,
+    partition: number,
+    type: SectionType<S>,
+    view: (section: S, nextOffset: number) => T,
+  ): Promise<T> {
+    const { clock, hooks } = this.context
+    const deadline = clock.monotonic() + WAIT_MS
+    for (;;) {
+      const leader = this.localLeader(await this.ensure(name), partition)
+      const { copy } = leader
+      await copy.ensureLoaded()?.catch((error: unknown) => {
+        if (copy.fault === undefined) throw error
+      })
+      const { state, writeFault: fault, key } = copy
+      if (fault !== undefined) throw new EastGuardError(fault.code, fault.message)
+      if (leader.segment === undefined || !this.context.leased(key)) hooks.waits(key)
+      else if (state !== undefined && leader.segment.mayAppend) {
+        return view(state.sections.get(type, partition), state.committedOffset(partition))
+      }
+      if (clock.monotonic() >= deadline) {
+        throw new EastGuardError('NOT_LEADER', `${copy.name} is rolling or has no leader lease`)
+      }
+      await sleep(clock, POLL_MS)
+    }
+  }
+
+  private known(name: string): Topic | undefined {
+    return this.context.metadata.state.topicsByName.get(name)
+  }
+
+  private localLeader(topic: Topic, partition: number): RangeLeader {
+    const leader = this.runtimes.get(topic.topicId)?.leaderOf(partition)
+    if (leader !== undefined) return leader
+    const message = `another broker leads partition ${partition} of ${topic.name}`
+    throw redirectError('NOT_LEADER', message, this.redirect(topic, partition))
+  }
+
+  private redirect(topic: Topic, partition: number): Redirect {
+    const range = activeRange(topic, partition)
+    const open = range === undefined ? undefined : openOf(range)
+    if (open === undefined) {
+      throw new EastGuardError('UNKNOWN_PARTITION', `${topic.name} has no partition ${partition}`)
+    }
+    return { segment: open.segment, brokers: this.context.reachable(open.replicas.slice(0, 1)) }
+  }
+}

@@ -1,0 +1,151 @@
+// Builds this broker's view of the cluster: brokers, metadata shards and range health.
+
+import type { MetadataView } from '../../core/metadata/types.ts'
+import type { DescribeClusterResponse } from '../../model/cluster/admin.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { RedirectBroker } from '../../model/topic/redirect.ts'
+import { userTopicCount } from '../../model/topic/system-topics.ts'
+import type { DiskSpace } from '../../ports/disk.ts'
+import type { BrokerOptions, PeerInfo } from '../common/options.ts'
+import { usablePlaces } from '../coordinator/placement/new-ranges.ts'
+import type { RangeAlert } from '../coordinator/types.ts'
+import type { ReplicaIndex } from '../range/replica-index.ts'
+import type { Liveness } from './health.ts'
+import type { TopicTotals } from './topic-totals.ts'
+
+type Described = DescribeClusterResponse['brokers'][number]
+type Known = Pick<PeerInfo, 'displayName' | 'client' | 'state' | 'hostLabel' | 'rackLabel'>
+
+/** A registered broker that no running broker has seen: its name and address are unknown. */
+const UNSEEN: Known = {
+  displayName: '',
+  client: { host: '', port: 0 },
+  state: 'dead',
+  hostLabel: '',
+  rackLabel: '',
+}
+
+export function describeCluster(
+  options: BrokerOptions,
+  state: MetadataView,
+  totals: TopicTotals,
+  space: DiskSpace,
+  troubles: readonly RangeAlert[] = [],
+  diskFull: (node: NodeId) => boolean = () => false,
+): DescribeClusterResponse {
+  const shards = leaderships(options)
+  return {
+    clusterId: options.clusterId,
+    topics: userTopicCount(state.topicsByName),
+    shards: shards.length,
+    shardsLed: shards.filter(({ leader }) => leader !== undefined).length,
+    ...totals.read(livenessOf(options, state), troubles),
+    brokers: describeBrokers(options, state, shards, space, diskFull),
+  }
+}
+
+/** Alerts for damaged local replicas, which the coordinator may not have reported yet. */
+export function localDamageAlerts({ unfit }: Pick<ReplicaIndex, 'unfit'>): readonly RangeAlert[] {
+  return Array.from(unfit).flatMap(({ key, status, fault }) => {
+    return status === 'broken' ? [{ key, text: `damaged here: ${fault?.message ?? ''}` }] : []
+  })
+}
+
+function livenessOf(options: BrokerOptions, { nodes }: MetadataView): Liveness {
+  const there = options.others().filter(({ state }) => state === 'alive' || state === 'suspect')
+  const alive = new Set([options.nodeId, ...there.map(({ nodeId }) => nodeId)])
+  return { alive, usable: usablePlaces(options, nodes).length }
+}
+
+function describeBrokers(
+  options: BrokerOptions,
+  { nodes }: MetadataView,
+  shards: ReturnType<BrokerOptions['shards']>,
+  space: DiskSpace,
+  diskFull: (node: NodeId) => boolean,
+): readonly Described[] {
+  const brokers = new Map<NodeId, Described>()
+  for (const [nodeId, known] of knownBrokers(options, nodes)) {
+    const isSelf = nodeId === options.nodeId
+    brokers.set(nodeId, {
+      nodeNumber: nodes.get(nodeId)?.number ?? 0,
+      role: nodes.get(nodeId)?.role ?? 'member',
+      shards: 0,
+      leads: 0,
+      version: isSelf ? options.version : '',
+      diskTotalBytes: isSelf ? space.totalBytes : 0,
+      diskFreeBytes: isSelf ? space.freeBytes : 0,
+      diskFull: diskFull(nodeId),
+      nodeId,
+      displayName: known.displayName,
+      host: known.client.host,
+      clientPort: known.client.port,
+      hostLabel: known.hostLabel,
+      rackLabel: known.rackLabel,
+      state: known.state,
+    })
+  }
+  countShards(shards, brokers)
+  return [...brokers.values()].sort((a, b) => a.nodeNumber - b.nodeNumber)
+}
+
+function countShards(
+  shards: ReturnType<BrokerOptions['shards']>,
+  brokers: ReadonlyMap<NodeId, { shards: number; leads: number }>,
+): void {
+  for (const { members, leader } of shards) {
+    for (const node of members) {
+      const member = brokers.get(node)
+      if (member !== undefined) member.shards++
+    }
+    const leading = leader === undefined ? undefined : brokers.get(leader)
+    if (leading !== undefined) leading.leads++
+  }
+}
+
+function knownBrokers(
+  options: BrokerOptions,
+  nodes: MetadataView['nodes'],
+): ReadonlyMap<NodeId, Known> {
+  const { nodeId, displayName, advertised: client, hostLabel, rackLabel } = options
+  const known = new Map<NodeId, Known>()
+  known.set(nodeId, { displayName, client, state: 'alive', hostLabel, rackLabel })
+  for (const peer of options.others()) if (!isGone(peer, nodes)) known.set(peer.nodeId, peer)
+  // Gossip is not stored, so after a full restart only the metadata knows an absent broker.
+  for (const [node, { role }] of nodes) {
+    if (!known.has(node) && role !== 'removed') known.set(node, UNSEEN)
+  }
+  return known
+}
+
+/** The client addresses of `nodes`, for redirects. Nodes with unknown addresses are omitted. */
+export function reachable(
+  options: BrokerOptions,
+  nodes: readonly NodeId[],
+): readonly RedirectBroker[] {
+  const addresses = new Map([[options.nodeId, options.advertised]])
+  for (const { nodeId, client } of options.others()) addresses.set(nodeId, client)
+  return nodes.flatMap((nodeId) => {
+    const address = addresses.get(nodeId)
+    return address === undefined ? [] : [{ nodeId, address }]
+  })
+}
+
+/** Shard members and leaders. A last known leader that is dead or has left counts as no leader. */
+function leaderships(options: BrokerOptions): ReturnType<BrokerOptions['shards']> {
+  const others = options.others().filter(({ state }) => state === 'dead' || state === 'left')
+  if (others.length === 0) return options.shards()
+  const silent = new Set(others.map(({ nodeId }) => nodeId))
+  return options
+    .shards()
+    .map(({ members, leader }) =>
+      leader !== undefined && silent.has(leader)
+        ? { members, leader: undefined }
+        : { members, leader },
+    )
+}
+
+/** A stopped broker is still listed until an operator removes it, because it still holds shards. */
+function isGone({ nodeId, state }: PeerInfo, nodes: MetadataView['nodes']): boolean {
+  return state === 'left' && (nodes.get(nodeId)?.role ?? 'removed') === 'removed'
+}

@@ -1,0 +1,119 @@
+// The serving side of calls between brokers: runs handlers and queues their replies.
+
+import { assert } from '../../base/assert.ts'
+import { Deque } from '../../base/deque.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import type { NodeId } from '../../model/ids.ts'
+import { BATCH_BYTES_MAX } from '../../model/limits.ts'
+import { MIB } from '../../model/topic/policy.ts'
+import { replyFrame } from '../../wire/data/payload-messages.ts'
+import type { Call, Reply } from '../../wire/data/types.ts'
+import { toEastGuardError } from '../common/errors.ts'
+import type { Flow, Lane } from '../transport/data/types.ts'
+import { type CallInfo, ERROR_CODEC, encodeBody, type PeerHandler } from './method.ts'
+
+/** The largest request or response. */
+const BODY_BYTES_MAX: number = BATCH_BYTES_MAX + MIB
+/** Limits on unfinished calls, per peer and direction. One call may exceed the byte limit. */
+export const CALLS_MAX = 20_000
+export const CALL_BYTES_MAX: number = 64 * MIB
+
+/** The calls received on one connection. */
+interface Session {
+  readonly flow: Flow
+  readonly replies: Deque<Reply>
+  replyBytes: number
+  running: number
+  requestBytes: number
+}
+
+export class CallServer {
+  private readonly links: Lane
+  private readonly handlers = new Map<string, PeerHandler<Uint8Array, Uint8Array>>()
+  private readonly sessions = new Map<NodeId, Session>()
+
+  constructor(links: Lane) {
+    this.links = links
+  }
+
+  register(method: string, handler: PeerHandler<Uint8Array, Uint8Array>): void {
+    assert(!this.handlers.has(method), `${method} has only one handler`)
+    this.handlers.set(method, handler)
+  }
+
+  /** Starts the handler synchronously, so calls start in the order of their arrival. */
+  async run(method: string, body: Uint8Array, call: CallInfo): Promise<Uint8Array> {
+    const handler = this.handlers.get(method)
+    if (handler === undefined) {
+      throw new EastGuardError('UNKNOWN_OPERATION', `the broker has no method ${method}`)
+    }
+    const response = await handler(body, call)
+    checkBodySize(method, response)
+    return response
+  }
+
+  async receive(from: NodeId, call: Call): Promise<void> {
+    const session = this.sessionOf(from)
+    const outcome = await this.admit(session, from, call).catch(toEastGuardError)
+    if (this.sessions.get(from) !== session) return
+    const failed = outcome instanceof EastGuardError
+    const body = failed ? encodeBody(ERROR_CODEC, outcome) : outcome
+    // If the peer is not reading its replies, this one is dropped and the call times out.
+    if (session.replyBytes >= 2 * CALL_BYTES_MAX) return
+    if (!session.replies.push({ kind: 'reply', id: call.id, failed, body })) return
+    session.replyBytes += body.length
+    session.flow.ready()
+  }
+
+  /** Discards the replies of the previous connection: a restarted peer reuses call ids. */
+  onLinkChanged(node: NodeId): void {
+    this.sessions.get(node)?.flow.close()
+    this.sessions.delete(node)
+  }
+
+  private async admit(session: Session, from: NodeId, call: Call): Promise<Uint8Array> {
+    const { method, body, timeoutMs } = call
+    const bytes = session.requestBytes + session.replyBytes
+    if (session.running >= CALLS_MAX || bytes >= CALL_BYTES_MAX) {
+      throw new EastGuardError('TOO_MANY_REQUESTS', `too many calls from broker ${from}`)
+    }
+    session.running++
+    session.requestBytes += body.length
+    try {
+      return await this.run(method, body, { from, timeoutMs })
+    } finally {
+      session.running--
+      session.requestBytes -= body.length
+    }
+  }
+
+  private sessionOf(node: NodeId): Session {
+    const session: Session = this.sessions.get(node) ?? {
+      flow: this.links.flow(node, { way: 'in', bulk: false, fill: (n) => takeReplies(session, n) }),
+      replies: new Deque(2 * CALLS_MAX),
+      replyBytes: 0,
+      running: 0,
+      requestBytes: 0,
+    }
+    this.sessions.set(node, session)
+    return session
+  }
+}
+
+function takeReplies(session: Session, budgetBytes: number): Uint8Array[] {
+  const frames: Uint8Array[] = []
+  const stopAt = session.replyBytes - budgetBytes
+  while (session.replyBytes >= stopAt) {
+    const reply = session.replies.shift()
+    if (reply === undefined) break
+    session.replyBytes -= reply.body.length
+    frames.push(...replyFrame(reply))
+  }
+  return frames
+}
+
+export function checkBodySize(method: string, { length }: Uint8Array): void {
+  if (length <= BODY_BYTES_MAX) return
+  const message = `a ${method} message has ${length} bytes; the limit is ${BODY_BYTES_MAX}`
+  throw new EastGuardError('FRAME_TOO_LARGE', message)
+}

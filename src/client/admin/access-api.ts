@@ -1,0 +1,60 @@
+// The public types of authentication and user management.
+
+import type {
+  AccessOperation,
+  Identity,
+  Quota,
+  ResourceType,
+  TokenInfo,
+  UserInfo,
+  Verdict,
+} from '../../model/access/types.ts'
+
+/** Both kinds log in with SCRAM-SHA-256 by default, so the secret does not cross the network. */
+export type Credentials =
+  | {
+      readonly user: string
+      readonly password: string
+      readonly mechanism?: 'SCRAM-SHA-256' | 'SCRAM-SHA-512'
+    }
+  | { readonly token: string }
+
+export interface GrantSpec {
+  readonly operation: AccessOperation
+  readonly resource: ResourceType
+  /** Omit it for the cluster. */
+  readonly name?: string
+  /** Matches every name that starts with `name`. Default false. */
+  readonly prefix?: boolean
+}
+
+export interface CreatedToken extends TokenInfo {
+  /** The secret. It cannot be retrieved again. */
+  readonly token: string
+}
+
+/** Calls that resolve with a boolean report whether they changed anything. */
+export interface Access {
+  /** Without a password, the user logs in by certificate or token. Rejects with USER_EXISTS. */
+  createUser(user: string, password?: string): Promise<void>
+  /** Also removes its grants and tokens, and closes its connections. */
+  deleteUser(user: string): Promise<boolean>
+  /** Closes the connections that used the old password. Tokens stay valid. */
+  setPassword(user: string, password: string): Promise<void>
+  /** Omitted limits are unchanged, and 0 removes a limit. */
+  setQuota(user: string, quota: Partial<Quota>): Promise<void>
+  grant(user: string, grants: readonly GrantSpec[]): Promise<boolean>
+  /** Removes exactly these grants, not others that overlap them. */
+  revoke(user: string, grants: readonly GrantSpec[]): Promise<boolean>
+  /** The token has the user's grants. `ttlMs` defaults to 30 days. */
+  createToken(
+    user: string,
+    options?: { readonly ttlMs?: number; readonly label?: string },
+  ): Promise<CreatedToken>
+  revokeToken(user: string, id: string): Promise<boolean>
+  /** All users for an administrator, otherwise only the caller. */
+  listUsers(): Promise<readonly UserInfo[]>
+  whoami(): Promise<Identity>
+  /** Explains whether the caller, or `user`, may perform the action. */
+  check(action: Omit<GrantSpec, 'prefix'>, user?: string): Promise<Verdict>
+}

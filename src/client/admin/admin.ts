@@ -1,0 +1,415 @@
+// The admin client. Each call goes to any broker and is retried until its deadline.
+
+import { toHex } from '../../base/bytes.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import { FORCE_END_DRY_RUN } from '../../model/cluster/admin.ts'
+import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
+import type { Alert } from '../../model/cluster/monitoring.ts'
+import type { GroupSummary } from '../../model/group/offsets.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { CompactionProgress } from '../../model/topic/compaction.ts'
+import type { NodeRole, RangeView, TopicView } from '../../model/topic/metadata.ts'
+import { checkTopicName } from '../../model/topic/name.ts'
+import type { ResizeRequest } from '../../model/topic/resize.ts'
+import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
+import { addPartitions } from '../../wire/native/add-partitions.ts'
+import { alterTopic } from '../../wire/native/alter-topic.ts'
+import { createTopic } from '../../wire/native/create-topic.ts'
+import { deleteTopic } from '../../wire/native/delete-topic.ts'
+import { describeCluster } from '../../wire/native/describe-cluster.ts'
+import { DESCRIBE_TOPICS_MAX, describeTopics } from '../../wire/native/describe-topics.ts'
+import { describeUsage } from '../../wire/native/describe-usage.ts'
+import { forceEnd } from '../../wire/native/force-end.ts'
+import { listGroups } from '../../wire/native/group-offsets.ts'
+import { listAlerts } from '../../wire/native/list-alerts.ts'
+import { LIST_TOPICS_MAX, listTopics } from '../../wire/native/list-topics.ts'
+import { resizeRanges } from '../../wire/native/resize-ranges.ts'
+import { setBrokerRole } from '../../wire/native/set-broker-role.ts'
+import type {
+  Admin,
+  CallOptions,
+  ClusterInfo,
+  CompactOptions,
+  CreatedTopic,
+  CreateTopicOptions,
+  ForceableEnd,
+  OffsetAt,
+  PartitionOffset,
+  PolicyChanges,
+  ScrubOptions,
+  ScrubReport,
+} from '../api.ts'
+import type { Cluster } from '../network/cluster.ts'
+import { offsetsAt } from '../offsets/lookup.ts'
+import { type Deadline, deadlineIn } from '../timing.ts'
+import {
+  type Fields,
+  objectArgument,
+  optionalList,
+  optionalObject,
+  partitionsArgument,
+  topicArgument,
+  wholeArgument,
+} from '../validation/arguments.ts'
+import { signalOption, timeoutOption } from '../validation/call-options.ts'
+import { checkNames } from '../validation/names.ts'
+import {
+  checkRole,
+  checkTopicView,
+  flagArgument,
+  nodeIdArgument,
+  offsetAtArgument,
+  policyArgument,
+} from './arguments.ts'
+import { compactAndWait } from './compact.ts'
+import { deleteRecordsBefore } from './delete-records.ts'
+import { deleteGroup, describeGroup, resetOffsets } from './groups.ts'
+import type {
+  GroupDescription,
+  OffsetReset,
+  ResetOffsetsOptions,
+  ResetTarget,
+} from './groups-api.ts'
+import { queryReplicas } from './query-replicas.ts'
+import { scrubCluster } from './scrub.ts'
+
+const TOKEN_BYTES = 16
+const CALL_OPTIONS: readonly (keyof CallOptions)[] = ['timeoutMs', 'signal']
+const CREATE_OPTIONS: readonly (keyof CreateTopicOptions)[] = [
+  'policy',
+  'ifNotExists',
+  'timeoutMs',
+  'signal',
+]
+
+export class ClusterAdmin implements Admin {
+  private readonly cluster: Cluster
+
+  constructor(cluster: Cluster) {
+    this.cluster = cluster
+  }
+
+  async createTopic(name: string, options: CreateTopicOptions = {}): Promise<CreatedTopic> {
+    checkTopicName(topicArgument(name))
+    const given = optionalObject('the options argument of createTopic', options)
+    checkNames('createTopic', given, CREATE_OPTIONS)
+    const policy = policyArgument(optionalObject('the policy', given['policy']))
+    const ifNotExists = flagArgument('ifNotExists', given['ifNotExists'])
+    const deadline = this.deadlineOf(given)
+    // All attempts share one idempotency token, so a retry gets the result of the first attempt.
+    const token = toHex(this.cluster.ports.random.bytes(TOKEN_BYTES))
+    const request = { name, token, ifNotExists, policy }
+    const what = `creating topic '${name}'`
+    await this.cluster.checkSeeds(what, deadline)
+    const { created, topicId } = await this.cluster.call(what, createTopic, request, deadline)
+    this.cluster.forgetTopic(name)
+    const view = await this.describe(name, deadline)
+    if (view.topicId !== topicId) {
+      const message = `topic '${name}' was created, but another client has since deleted it`
+      throw new EastGuardError('UNKNOWN_TOPIC', message, { detail: { topicId } })
+    }
+    return { ...view, created }
+  }
+
+  async deleteTopic(name: string, options: CallOptions = {}): Promise<void> {
+    let retried = false
+    const onRetry = (): void => {
+      retried = true
+    }
+    const deadline = this.deadline('deleteTopic', options)
+    const what = `deleting topic '${topicArgument(name)}'`
+    await this.cluster.checkSeeds(what, deadline)
+    try {
+      await this.cluster.call(what, deleteTopic, { name }, deadline, undefined, onRetry)
+    } catch (error) {
+      // UNKNOWN_TOPIC on a retry means that an earlier attempt deleted the topic.
+      const gone = error instanceof EastGuardError && error.code === 'UNKNOWN_TOPIC'
+      if (!gone || !retried) throw error
+    }
+    this.cluster.forgetTopic(name)
+  }
+
+  async alterTopic(
+    name: string,
+    changes: PolicyChanges,
+    options: CallOptions = {},
+  ): Promise<TopicView> {
+    const request = { name: topicArgument(name), changes: policyArgument(changes) }
+    const deadline = this.deadline('alterTopic', options)
+    const what = `altering topic '${name}'`
+    await this.cluster.checkSeeds(what, deadline)
+    await this.cluster.call(what, alterTopic, request, deadline)
+    return this.describe(name, deadline)
+  }
+
+  async addPartitions(
+    name: string,
+    partitions: number,
+    options: CallOptions = {},
+  ): Promise<TopicView> {
+    const deadline = this.deadline('addPartitions', options)
+    const request = {
+      name: topicArgument(name),
+      partitions: wholeArgument('partitions', partitions),
+    }
+    const what = `adding partitions to '${name}'`
+    await this.cluster.checkSeeds(what, deadline)
+    await this.cluster.call(what, addPartitions, request, deadline)
+    this.cluster.forgetTopic(name)
+    return this.describe(name, deadline)
+  }
+
+  async describeTopic(name: string, options: CallOptions = {}): Promise<TopicView> {
+    return this.describe(topicArgument(name), this.deadline('describeTopic', options))
+  }
+
+  async describeReplicas(
+    topic: TopicView,
+    options: CallOptions = {},
+  ): Promise<ReadonlyMap<NodeId, TopicView>> {
+    checkTopicView(topic)
+    return queryReplicas(this.cluster, topic, this.deadline('describeReplicas', options))
+  }
+
+  async describeTopics(
+    names?: readonly string[],
+    options: CallOptions = {},
+  ): Promise<readonly TopicView[]> {
+    const deadline = this.deadline('describeTopics', options)
+    const named = optionalList(names, topicArgument)
+    const all = named ?? (await this.names(deadline))
+    const views: TopicView[] = []
+    for (let at = 0; at < all.length; at += DESCRIBE_TOPICS_MAX) {
+      const request = { names: all.slice(at, at + DESCRIBE_TOPICS_MAX), brief: false }
+      const answer = await this.cluster.call('describing topics', describeTopics, request, deadline)
+      for (const item of answer.topics) {
+        if (!('error' in item)) views.push(item.topic)
+        // When describing all topics, skip those deleted since they were listed.
+        else if (named !== undefined) throw new EastGuardError(item.error, item.message)
+      }
+    }
+    return views
+  }
+
+  async listTopics(
+    options: CallOptions & { readonly internal?: boolean } = {},
+  ): Promise<readonly string[]> {
+    const given = this.cluster.callOptions.read('listTopics', options, [
+      ...CALL_OPTIONS,
+      'internal',
+    ])
+    const deadline = this.deadlineOf(given)
+    if (!flagArgument('internal', given['internal'])) return this.names(deadline)
+    const request = { names: [ASSIGNMENTS_TOPIC, OFFSETS_TOPIC], brief: true }
+    const { topics } = await this.cluster.call('listing topics', describeTopics, request, deadline)
+    const system = topics.flatMap((item) => ('error' in item ? [] : item.topic.name))
+    return [...system, ...(await this.names(deadline))].sort()
+  }
+
+  async listGroups(options: CallOptions = {}): Promise<readonly GroupSummary[]> {
+    const deadline = this.deadline('listGroups', options)
+    return (await this.cluster.call('listing groups', listGroups, {}, deadline)).groups
+  }
+
+  async describeGroup(group: string, options: CallOptions = {}): Promise<GroupDescription> {
+    return describeGroup(this.cluster, group, this.deadline('describeGroup', options))
+  }
+
+  async resetOffsets(
+    group: string,
+    to: ResetTarget,
+    options: ResetOffsetsOptions & CallOptions = {},
+  ): Promise<readonly OffsetReset[]> {
+    const given = optionalObject('the options argument of resetOffsets', options)
+    checkNames('resetOffsets', given, [...CALL_OPTIONS, 'topic', 'partitions', 'dryRun'])
+    return resetOffsets(this.cluster, group, to, given, this.deadlineOf(given))
+  }
+
+  async deleteGroup(group: string, options: CallOptions = {}): Promise<void> {
+    await deleteGroup(this.cluster, group, this.deadline('deleteGroup', options))
+  }
+
+  async describeCluster(options: CallOptions = {}): Promise<ClusterInfo> {
+    const { cluster } = this
+    const deadline = this.deadline('describeCluster', options)
+    const answer = await cluster.call('describing the cluster', describeCluster, {}, deadline)
+    const welcome = cluster.at(undefined).welcome
+    return {
+      ...answer,
+      nodeId: welcome?.nodeId ?? '',
+      brokerVersion: welcome?.brokerVersion ?? '',
+    }
+  }
+
+  async listAlerts(options: CallOptions = {}): Promise<readonly Alert[]> {
+    const deadline = this.deadline('listAlerts', options)
+    return (await this.cluster.call('listing alerts', listAlerts, {}, deadline)).alerts
+  }
+
+  async describeUsage(options: CallOptions = {}): Promise<readonly BrokerUsage[]> {
+    const deadline = this.deadline('describeUsage', options)
+    return (await this.cluster.call('describing broker usage', describeUsage, {}, deadline)).brokers
+  }
+
+  async setBrokerRole(nodeId: NodeId, role: NodeRole, options: CallOptions = {}): Promise<void> {
+    const deadline = this.deadline('setBrokerRole', options)
+    const request = { nodeId: nodeIdArgument(nodeId), role }
+    checkRole(role)
+    const what = `making broker ${nodeId} ${role}`
+    await this.cluster.checkSeeds(what, deadline)
+    await this.cluster.call(what, setBrokerRole, request, deadline)
+  }
+
+  async splitRange(
+    topic: string,
+    range: number,
+    options: CallOptions & { readonly at?: number } = {},
+  ): Promise<readonly [RangeView, RangeView]> {
+    const given = optionalObject('the options argument of splitRange', options)
+    checkNames('splitRange', given, [...CALL_OPTIONS, 'at'])
+    const at = given['at'] === undefined ? undefined : wholeArgument('at', given['at'])
+    if (at === 0)
+      throw new EastGuardError('INVALID_ARGUMENT', 'a range cannot be split at partition 0')
+    const change = { kind: 'split', range: wholeArgument('range', range), at } as const
+    const child = await this.resize(topicArgument(topic), change, this.deadlineOf(given))
+    return [child(0), child(1)]
+  }
+
+  async mergeRanges(
+    topic: string,
+    left: number,
+    right: number,
+    options: CallOptions = {},
+  ): Promise<RangeView> {
+    const ranges = { left: wholeArgument('left', left), right: wholeArgument('right', right) }
+    const deadline = this.deadline('mergeRanges', options)
+    const child = await this.resize(topicArgument(topic), { kind: 'merge', ...ranges }, deadline)
+    return child(0)
+  }
+
+  /** Resolves with a lookup of the new ranges by position. */
+  private async resize(
+    topic: string,
+    change: ResizeRequest,
+    deadline: Deadline,
+  ): Promise<(index: number) => RangeView> {
+    const what = `${change.kind === 'split' ? 'splitting a range' : 'merging ranges'} of '${topic}'`
+    await this.cluster.checkSeeds(what, deadline)
+    const { ranges } = await this.cluster.call(what, resizeRanges, { topic, change }, deadline)
+    const view = await this.describe(topic, deadline)
+    return (index) => {
+      const child = view.ranges.find(({ range }) => range === ranges[index])
+      if (child !== undefined) return child
+      throw new EastGuardError('METADATA_CONFLICT', `${what}: the new range has since been removed`)
+    }
+  }
+
+  async describeForcedEnd(
+    topic: string,
+    range: number,
+    options: CallOptions = {},
+  ): Promise<ForceableEnd> {
+    const target = { topic: topicArgument(topic), range: wholeArgument('range', range) }
+    const what = `asking for the end of range ${range} of '${topic}'`
+    const request = { ...target, segment: FORCE_END_DRY_RUN, end: FORCE_END_DRY_RUN }
+    return this.cluster.call(what, forceEnd, request, this.deadline('describeForcedEnd', options))
+  }
+
+  async forceEnd(
+    topic: string,
+    range: number,
+    at: { readonly segment: number; readonly end: number },
+    options: CallOptions = {},
+  ): Promise<ForceableEnd> {
+    const target = { topic: topicArgument(topic), range: wholeArgument('range', range) }
+    const given = objectArgument('{ segment, end }', at)
+    const segment = wholeArgument('segment', given['segment'], Number.MAX_SAFE_INTEGER)
+    const end = wholeArgument('end', given['end'], Number.MAX_SAFE_INTEGER)
+    const deadline = this.deadline('forceEnd', options)
+    const what = `ending segment ${segment} of range ${range} of '${topic}'`
+    await this.cluster.checkSeeds(what, deadline)
+    return this.cluster.call(what, forceEnd, { ...target, segment, end }, deadline)
+  }
+
+  async scrub(topic?: string, options: ScrubOptions = {}): Promise<ScrubReport> {
+    const given = optionalObject('the options argument of scrub', options)
+    checkNames('scrub', given, [...CALL_OPTIONS, 'onProgress'])
+    if (given['onProgress'] !== undefined && typeof given['onProgress'] !== 'function') {
+      throw new EastGuardError('INVALID_ARGUMENT', 'onProgress must be a function')
+    }
+    const deadline = this.deadlineOf(given)
+    const timeoutMs = Math.ceil(deadline.atMs - this.cluster.ports.clock.monotonic())
+    const view =
+      topic === undefined ? undefined : await this.describe(topicArgument(topic), deadline)
+    return scrubCluster(this.cluster, view, { ...options, timeoutMs }, deadline)
+  }
+
+  async listOffsets(
+    topic: string,
+    at: OffsetAt,
+    options: CallOptions & { readonly partitions?: readonly number[] } = {},
+  ): Promise<readonly PartitionOffset[]> {
+    const given = this.cluster.callOptions.read('listOffsets', options, [
+      ...CALL_OPTIONS,
+      'partitions',
+    ])
+    const chosen = partitionsArgument(given['partitions'])
+    const position = offsetAtArgument(at)
+    const deadline = this.deadlineOf(given)
+    const route = await this.cluster.freshRoute(topicArgument(topic), deadline)
+    const count = route.view.policy.partitions
+    const partitions = chosen ?? Array.from({ length: count }, (_, i) => i)
+    return offsetsAt(this.cluster, route, partitions, position, deadline)
+  }
+
+  async compactTopic(topic: string, options: CompactOptions = {}): Promise<CompactionProgress> {
+    const given = optionalObject('the options argument of compactTopic', options)
+    checkNames('compactTopic', given, [...CALL_OPTIONS, 'onProgress'])
+    return compactAndWait(this.cluster, topicArgument(topic), given, () => this.deadlineOf(given))
+  }
+
+  async deleteRecords(
+    topic: string,
+    before: number | OffsetAt,
+    options: CallOptions & { readonly partitions?: readonly number[] } = {},
+  ): Promise<readonly PartitionOffset[]> {
+    const given = optionalObject('the options argument of deleteRecords', options)
+    checkNames('deleteRecords', given, [...CALL_OPTIONS, 'partitions'])
+    const chosen = partitionsArgument(given['partitions'])
+    const deadline = this.deadlineOf(given)
+    return deleteRecordsBefore(this.cluster, topicArgument(topic), before, chosen, deadline)
+  }
+
+  private deadline(call: keyof Admin, options: unknown): Deadline {
+    return this.deadlineOf(this.cluster.callOptions.read(call, options, CALL_OPTIONS))
+  }
+
+  private deadlineOf(options: Fields): Deadline {
+    const { ports, settings } = this.cluster
+    return deadlineIn(
+      ports.clock,
+      timeoutOption(options) ?? settings.requestTimeoutMs,
+      signalOption(options),
+    )
+  }
+
+  private async describe(name: string, deadline: Deadline): Promise<TopicView> {
+    const what = `describing topic '${name}'`
+    const request = { names: [name], brief: false }
+    const answer = await this.cluster.call(what, describeTopics, request, deadline)
+    const item = answer.topics[0]
+    if (item === undefined) throw new EastGuardError('DECODE_FAILED', `${what}: no answer`)
+    if ('error' in item) throw new EastGuardError(item.error, item.message)
+    return item.topic
+  }
+
+  private async names(deadline: Deadline): Promise<readonly string[]> {
+    const names: string[] = []
+    for (let after = ''; ; after = names.at(-1) ?? '') {
+      const request = { after, limit: LIST_TOPICS_MAX }
+      const page = await this.cluster.call('listing topics', listTopics, request, deadline)
+      for (const topic of page.topics) names.push(topic.name)
+      if (!page.more || page.topics.length === 0) return names
+    }
+  }
+}

@@ -1,0 +1,71 @@
+// Checks of the arguments that only admin calls take. The rules are those of arguments.ts.
+
+import { types } from 'node:util'
+import { type NodeId, nodeId } from '../../model/ids.ts'
+import { NODE_ROLES, type NodeRole } from '../../model/topic/metadata.ts'
+import type { TopicPolicy } from '../../model/topic/policy.ts'
+import { POLICY_PROPERTIES } from '../../model/topic/policy-keys.ts'
+import type { OffsetAt } from '../api.ts'
+import {
+  hasFields,
+  invalidArgument,
+  isOmitted,
+  objectArgument,
+  TEXT_LENGTH_MAX,
+  timeArgument,
+} from '../validation/arguments.ts'
+import { checkNames } from '../validation/names.ts'
+
+/** Returns a copy, so that a retry sends the same. The broker checks the range of each value. */
+export function policyArgument(value: unknown): Partial<TopicPolicy> {
+  const given = objectArgument('the policy', value)
+  checkNames('a policy', given, POLICY_PROPERTIES)
+  const policy: Record<string, unknown> = {}
+  for (const name of POLICY_PROPERTIES) {
+    const field = given[name]
+    if (field === undefined) continue
+    const isWord = typeof field === 'string' && field.length <= TEXT_LENGTH_MAX
+    if (!isWord && typeof field !== 'number' && typeof field !== 'bigint') {
+      throw invalidArgument(name, field, 'a number or a word is needed')
+    }
+    policy[name] = field
+  }
+  return policy
+}
+
+export function flagArgument(name: string, value: unknown): boolean {
+  if (value === true || value === 1 || value === 'true' || value === '1') return true
+  if (isOmitted(value) || value === 0 || value === 'false' || value === '0') return false
+  throw invalidArgument(name, value, 'true or false is allowed')
+}
+
+export function nodeIdArgument(value: unknown): NodeId {
+  if (typeof value === 'string' && /^[0-9a-f]{32}$/i.test(value)) return nodeId(value.toLowerCase())
+  throw invalidArgument('nodeId', value, 'use the 32 hexadecimal digits from describeCluster()')
+}
+
+export function checkRole(role: NodeRole): void {
+  if (NODE_ROLES.includes(role)) return
+  throw invalidArgument('role', role, `one of ${NODE_ROLES.join(', ')} is allowed`)
+}
+
+export function offsetAtArgument(value: unknown): OffsetAt {
+  if (value === 'earliest' || value === 'latest') return value
+  const at = types.isDate(value) ? { timestampMs: value } : value
+  if (hasFields(at) && 'timestampMs' in at) {
+    return { timestampMs: timeArgument('timestampMs', at['timestampMs'], Number.MAX_SAFE_INTEGER) }
+  }
+  throw invalidArgument('the position', value, "'earliest', 'latest' or { timestampMs } is allowed")
+}
+
+export function checkTopicView(value: unknown): void {
+  const isRange = (range: unknown): boolean => hasList(range, 'segments', hasFields)
+  if (hasFields(value) && typeof value['name'] === 'string' && hasList(value, 'ranges', isRange))
+    return
+  throw invalidArgument('the topic', value, 'the result of describeTopic() is needed')
+}
+
+function hasList(value: unknown, name: string, isItem: (item: unknown) => boolean): boolean {
+  const list = hasFields(value) ? value[name] : undefined
+  return Array.isArray(list) && list.every(isItem)
+}

@@ -1,0 +1,50 @@
+// Implements Admin.compactTopic. The timeout applies to each poll, and to a stretch without work.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { CompactionProgress } from '../../model/topic/compaction.ts'
+import { compactTopic } from '../../wire/native/compact-topic.ts'
+import type { CompactOptions } from '../api.ts'
+import type { Cluster } from '../network/cluster.ts'
+import { type Deadline, pause } from '../timing.ts'
+import { invalidArgument } from '../validation/arguments.ts'
+
+const POLL_MS = 200
+
+export async function compactAndWait(
+  cluster: Cluster,
+  topic: string,
+  { onProgress }: CompactOptions,
+  newDeadline: () => Deadline,
+): Promise<CompactionProgress> {
+  if (onProgress !== undefined && typeof onProgress !== 'function') {
+    throw invalidArgument('onProgress', onProgress, 'a function is needed')
+  }
+  const { clock } = cluster.ports
+  const what = `compacting '${topic}'`
+  let idle = newDeadline()
+  await cluster.checkSeeds(what, idle)
+  const { topicId } = (await cluster.freshRoute(topic, idle)).view
+  const request = { topicId, endOffsets: [] as readonly number[] }
+  for (;;) {
+    const { endOffsets, ...progress } = await cluster.call(
+      what,
+      compactTopic,
+      request,
+      newDeadline(),
+    )
+    request.endOffsets = endOffsets
+    onProgress?.(progress)
+    if (progress.phase === 'done' || progress.phase === 'deferred') return progress
+    if (progress.phase === 'compacting') idle = newDeadline()
+    if (clock.monotonic() >= idle.atMs) {
+      throw new EastGuardError(
+        'TIMEOUT',
+        `${what} is waiting for a replica or for another topic's compaction`,
+        {
+          hint: 'it continues in the background; describe-cluster shows brokers that are down',
+        },
+      )
+    }
+    await pause(clock, POLL_MS, idle.signal)
+  }
+}

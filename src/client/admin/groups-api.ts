@@ -1,0 +1,47 @@
+// Public types of group administration.
+
+import type { GroupMember, GroupSummary } from '../../model/group/offsets.ts'
+
+export interface GroupPartition {
+  readonly topic: string
+  readonly partition: number
+  /** The next offset that the group reads; null without a commit. */
+  readonly committed: number | null
+  readonly metadata: string
+  /** The high watermark; null if the topic is unavailable. */
+  readonly end: number | null
+  /** `end - committed`; null if either is unknown. */
+  readonly lag: number | null
+  readonly memberId: string | null
+}
+
+export interface GroupDescription extends GroupSummary {
+  readonly state: 'active' | 'empty'
+  readonly members: readonly GroupMember[]
+  /** The assigned or committed partitions, sorted by topic and number. */
+  readonly partitions: readonly GroupPartition[]
+  /** The sum of the known lags. */
+  readonly lag: number
+}
+
+export type ResetTarget =
+  | 'earliest'
+  | 'latest'
+  | { readonly offset: number }
+  | { readonly timestampMs: number }
+
+export interface ResetOffsetsOptions {
+  /** Default: every topic for which the group has committed. */
+  readonly topic?: string | undefined
+  /** Requires `topic`. Default: all partitions. */
+  readonly partitions?: readonly number[] | undefined
+  /** Computes the result without storing it. */
+  readonly dryRun?: boolean | undefined
+}
+
+export interface OffsetReset {
+  readonly topic: string
+  readonly partition: number
+  readonly previous: number | null
+  readonly offset: number
+}

@@ -1,0 +1,162 @@
+// Describes, resets and deletes groups of any kind.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { groupActive, positionKey, unknownGroup } from '../../core/offsets/rules.ts'
+import { checkGroupName } from '../../model/group/name.ts'
+import type { CommittedOffset, GroupOffsets } from '../../model/group/offsets.ts'
+import * as wire from '../../wire/native/group-offsets.ts'
+import type { Cluster } from '../network/cluster.ts'
+import { fetchOffsets } from '../offsets/committed.ts'
+import { offsetsAt, outOfRange } from '../offsets/lookup.ts'
+import type { Deadline } from '../timing.ts'
+import {
+  type Fields,
+  hasFields,
+  invalidArgument,
+  partitionsArgument,
+  topicArgument,
+  wholeArgument,
+} from '../validation/arguments.ts'
+import { flagArgument, offsetAtArgument } from './arguments.ts'
+import type { GroupDescription, GroupPartition, OffsetReset, ResetTarget } from './groups-api.ts'
+
+export async function describeGroup(
+  cluster: Cluster,
+  group: string,
+  deadline: Deadline,
+): Promise<GroupDescription> {
+  const found = await fetchOffsets(cluster, groupArgument(group), deadline, true)
+  if (found === undefined) throw unknownGroup(group)
+  const { kind, members, offsets } = found
+  const topics = topicsIn([...offsets, ...members.flatMap(({ assignment }) => assignment)])
+  const byTopic = await Promise.all(
+    topics.map((topic) => progress(cluster, found, topic, deadline)),
+  )
+  const partitions = byTopic.flat()
+  const lag = partitions.reduce((sum, each) => sum + (each.lag ?? 0), 0)
+  return { group, kind, state: members.length > 0 ? 'active' : 'empty', members, partitions, lag }
+}
+
+async function progress(
+  cluster: Cluster,
+  { members, offsets }: GroupOffsets,
+  topic: string,
+  deadline: Deadline,
+): Promise<GroupPartition[]> {
+  const commits = new Map(offsets.filter((c) => c.topic === topic).map((c) => [c.partition, c]))
+  const owners = new Map<number, string>()
+  for (const { memberId, assignment } of members) {
+    const owned = assignment.flatMap((each) => (each.topic === topic ? each.partitions : []))
+    for (const partition of owned) owners.set(partition, memberId)
+  }
+  const partitions = [...new Set([...commits.keys(), ...owners.keys()])].sort((a, b) => a - b)
+  const ends = await cluster
+    .freshRoute(topic, deadline)
+    .then((route) => offsetsAt(cluster, route, partitions, 'latest', deadline))
+    .catch((error: unknown) => {
+      // One unavailable topic must not hide the rest of the group.
+      if (error instanceof EastGuardError && !['ABORTED', 'CLOSED'].includes(error.code)) return []
+      throw error
+    })
+  return partitions.map((partition, i) => {
+    const { offset: committed = null, metadata = '' } = commits.get(partition) ?? {}
+    const end = ends[i]?.offset ?? null
+    const lag = committed === null || end === null ? null : Math.max(0, end - committed)
+    const memberId = owners.get(partition) ?? null
+    return { topic, partition, committed, metadata, end, lag, memberId }
+  })
+}
+
+export async function resetOffsets(
+  cluster: Cluster,
+  group: string,
+  to: ResetTarget,
+  options: Fields,
+  deadline: Deadline,
+): Promise<readonly OffsetReset[]> {
+  const target = targetArgument(to)
+  const only = options['topic'] === undefined ? undefined : topicArgument(options['topic'])
+  const chosen = partitionsArgument(options['partitions'])
+  const dryRun = flagArgument('dryRun', options['dryRun'])
+  if (chosen !== undefined && only === undefined) {
+    throw invalidArgument('partitions', chosen, 'a topic is needed as well')
+  }
+  const found = await fetchOffsets(cluster, groupArgument(group), deadline, true)
+  if (found === undefined && only === undefined) throw unknownGroup(group)
+  const { members = [], offsets: current = [] } = found ?? {}
+  if (members.length > 0) throw groupActive(group)
+  const topics = only === undefined ? topicsIn(current) : [only]
+  const byTopic = await Promise.all(
+    topics.map((topic) => resolveTarget(cluster, topic, chosen, target, deadline)),
+  )
+  const offsets = byTopic.flat()
+  if (!dryRun) {
+    const what = `resetting the offsets of group '${group}'`
+    await cluster.checkSeeds(what, deadline)
+    await cluster.call(what, wire.resetOffsets, { group, kind: 'native', offsets }, deadline)
+  }
+  const before = new Map(current.map((commit) => [positionKey(commit), commit.offset]))
+  return offsets.map((next) => {
+    const { topic, partition, offset } = next
+    return { topic, partition, previous: before.get(positionKey(next)) ?? null, offset }
+  })
+}
+
+async function resolveTarget(
+  cluster: Cluster,
+  topic: string,
+  chosen: readonly number[] | undefined,
+  target: ResetTarget,
+  deadline: Deadline,
+): Promise<CommittedOffset[]> {
+  const route = await cluster.freshRoute(topic, deadline)
+  const { topicId, policy } = route.view
+  const partitions = chosen ?? Array.from({ length: policy.partitions }, (_, i) => i)
+  const common = { topic, topicId, metadata: '' }
+  if (typeof target === 'string' || 'timestampMs' in target) {
+    const found = await offsetsAt(cluster, route, partitions, target, deadline)
+    return found.map(({ partition, offset }) => ({ ...common, partition, offset }))
+  }
+  const { offset } = target
+  const starts = await offsetsAt(cluster, route, partitions, 'earliest', deadline)
+  const ends = await offsetsAt(cluster, route, partitions, 'latest', deadline)
+  return ends.map(({ partition, offset: latest }, i) => {
+    const earliest = starts[i]?.offset ?? 0
+    if (offset >= earliest && offset <= latest) return { ...common, partition, offset }
+    throw outOfRange(topic, partition, offset, { earliest, latest })
+  })
+}
+
+export async function deleteGroup(
+  cluster: Cluster,
+  group: string,
+  deadline: Deadline,
+): Promise<void> {
+  const what = `deleting group '${groupArgument(group)}'`
+  await cluster.checkSeeds(what, deadline)
+  if ((await fetchOffsets(cluster, group, deadline)) === undefined) throw unknownGroup(group)
+  try {
+    await cluster.call(what, wire.deleteGroup, { group }, deadline)
+  } catch (error) {
+    // The group existed, so an earlier attempt or another client has deleted it.
+    if (!(error instanceof EastGuardError) || error.code !== 'UNKNOWN_GROUP') throw error
+  }
+}
+
+function topicsIn(items: readonly { readonly topic: string }[]): string[] {
+  return [...new Set(items.map(({ topic }) => topic))].sort()
+}
+
+function groupArgument(value: unknown): string {
+  if (typeof value !== 'string') throw invalidArgument('the group', value, 'a string is needed')
+  checkGroupName(value)
+  return value
+}
+
+function targetArgument(value: unknown): ResetTarget {
+  if (typeof value === 'number') {
+    throw invalidArgument('the position', value, 'write { offset } or { timestampMs }')
+  }
+  if (!hasFields(value) || !('offset' in value)) return offsetAtArgument(value)
+  return { offset: wholeArgument('offset', value['offset'], Number.MAX_SAFE_INTEGER) }
+}

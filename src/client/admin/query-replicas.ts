@@ -1,0 +1,55 @@
+// `describeReplicas`: queries each replica's broker directly, once. Only that broker knows what its
+// copy contains.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { BrokerView, TopicView } from '../../model/topic/metadata.ts'
+import { describeCluster } from '../../wire/native/describe-cluster.ts'
+import { describeTopics } from '../../wire/native/describe-topics.ts'
+import type { Cluster } from '../network/cluster.ts'
+import type { Deadline } from '../timing.ts'
+
+/** Exceeds the 2 s that a broker spends finding a shard leader. */
+const ANSWER_MS = 3000
+
+export async function queryReplicas(
+  cluster: Cluster,
+  topic: TopicView,
+  deadline: Deadline,
+): Promise<ReadonlyMap<NodeId, TopicView>> {
+  const { brokers } = await cluster.call('describing the cluster', describeCluster, {}, deadline)
+  const segments = topic.ranges.flatMap((range) => range.segments)
+  const holders = new Set(segments.flatMap(({ replicas }) => replicas))
+  const asked = brokers.filter(
+    ({ nodeId, state }) => holders.has(nodeId) && (state === 'alive' || state === 'suspect'),
+  )
+  const views = new Map<NodeId, TopicView>()
+  await Promise.all(
+    asked.map(async (broker) => {
+      const view = await viewAt(cluster, broker, topic.name, deadline)
+      if (view?.topicId === topic.topicId) views.set(broker.nodeId, view)
+    }),
+  )
+  return views
+}
+
+async function viewAt(
+  cluster: Cluster,
+  { nodeId, host, clientPort: port }: BrokerView,
+  name: string,
+  { atMs, signal }: Deadline,
+): Promise<TopicView | undefined> {
+  const withinMs = Math.max(1, Math.min(ANSWER_MS, atMs - cluster.ports.clock.monotonic()))
+  const connection = cluster.at({ host, port })
+  const request = { names: [name], brief: false }
+  try {
+    const [item] = (await connection.request(describeTopics, request, withinMs, signal)).topics
+    // Another broker may have the address by now.
+    if (item === undefined || 'error' in item || connection.welcome?.nodeId !== nodeId)
+      return undefined
+    return item.topic
+  } catch (error) {
+    if (error instanceof EastGuardError && error.retriable) return undefined
+    throw error
+  }
+}

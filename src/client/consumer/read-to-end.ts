@@ -1,0 +1,240 @@
+// A consumer with `stopAtEnd`. It fixes its end offsets when it starts, but compaction may then remove
+// records below them in favour of newer ones above. If that can have happened, it reads on to the
+// new end, so that no live key is missing.
+//
+//   at the start   a=1 b=1 │ end                 read: a=1
+//   compacted      a=1     │ b=2 │ new end       read: nothing, and then b=2
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { TopicView } from '../../model/topic/metadata.ts'
+import { compactionPolicy, isCompacted } from '../../model/topic/policy.ts'
+import { ClusterAdmin } from '../admin/admin.ts'
+import type { Consumer, ConsumerBatch, ConsumerRecord } from '../api.ts'
+import type { Cluster } from '../network/cluster.ts'
+import { deadlineIn } from '../timing.ts'
+import { LogConsumer } from './consumer.ts'
+import { type Gap, GapTracker, isSealed } from './gaps.ts'
+import type { ConsumerSettings } from './settings.ts'
+
+/** A reader that is slower than the writers would never finish. */
+export const PASSES_MAX = 20
+
+type Result<T> = IteratorResult<T, undefined>
+const END: Result<never> = { done: true, value: undefined }
+
+export class ReadToEnd implements Consumer {
+  private readonly cluster: Cluster
+  private readonly settings: ConsumerSettings
+  private readonly onClosed: () => void
+  private readonly tracker: GapTracker
+  private consumer: LogConsumer
+  private passes = 1
+  /** The positions at which the current pass began; empty in the first. */
+  private readonly starts = new Map<number, number>()
+  /** The partitions in `toggled` are paused, or with `pausedAll` the others. */
+  private pausedAll = false
+  private readonly toggled = new Set<number>()
+  private startMs: number | undefined
+  /** The segments of a compacted topic when its first record arrived. */
+  private before: Promise<TopicView | undefined> | undefined
+  /** Set once the current pass has ended. Resolves with whether another one follows. */
+  private ending: Promise<boolean> | undefined
+  private readonly closing = new AbortController()
+
+  constructor(cluster: Cluster, settings: ConsumerSettings, onClosed: () => void) {
+    this.cluster = cluster
+    this.settings = settings
+    this.onClosed = onClosed
+    this.tracker = new GapTracker(settings.from, () => cluster.ports.clock.monotonic())
+    this.consumer = new LogConsumer(cluster, settings, () => {})
+  }
+
+  [Symbol.asyncIterator](): AsyncIterator<ConsumerRecord, undefined> {
+    return this.iterate(
+      (consumer) => consumer,
+      (record) => this.tracker.onRecord(record),
+    )
+  }
+
+  batches(): AsyncIterable<ConsumerBatch> {
+    return {
+      [Symbol.asyncIterator]: () =>
+        this.iterate(
+          (consumer) => consumer.batches(),
+          ({ records }) => this.tracker.onRecords(records),
+        ),
+    }
+  }
+
+  pause(partitions?: readonly number[]): void {
+    this.consumer.pause(partitions)
+    this.setPaused(partitions, true)
+  }
+
+  resume(partitions?: readonly number[]): void {
+    this.consumer.resume(partitions)
+    this.setPaused(partitions, false)
+  }
+
+  seek(partition: number, offset: number): void {
+    this.consumer.seek(partition, offset)
+    this.tracker.seek(partition, offset)
+  }
+
+  putBack({ partition, offset }: ConsumerRecord): void {
+    this.seek(partition, offset)
+  }
+
+  position(partition: number): number | undefined {
+    return this.consumer.position(partition) ?? this.starts.get(partition)
+  }
+
+  partitions(): readonly number[] {
+    return this.passes === 1 ? this.consumer.partitions() : [...this.starts.keys()]
+  }
+
+  close(): Promise<void> {
+    this.closing.abort()
+    this.onClosed()
+    return this.consumer.close()
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  private setPaused(partitions: readonly number[] | undefined, paused: boolean): void {
+    if (!Array.isArray(partitions)) {
+      this.pausedAll = paused
+      this.toggled.clear()
+    }
+    for (const partition of partitions ?? []) {
+      if (paused === this.pausedAll) this.toggled.delete(partition)
+      else this.toggled.add(partition)
+    }
+  }
+
+  private iterate<T>(
+    itemsOf: (consumer: LogConsumer) => AsyncIterable<T>,
+    track: (item: T) => void,
+  ): AsyncIterator<T, undefined> {
+    const fail = (error: unknown): never => {
+      this.onClosed()
+      throw error
+    }
+    // Built once per pass, because an async function would cost more than a small record.
+    const readerOf = (consumer: LogConsumer): (() => Promise<Result<T>>) => {
+      const items = itemsOf(consumer)[Symbol.asyncIterator]()
+      const onResult = (result: IteratorResult<T>): Result<T> | Promise<Result<T>> => {
+        if (result.done !== true) {
+          this.before ??= this.describeIfCompacted()
+          track(result.value)
+          return result
+        }
+        // An overlapping call may already have begun the next pass.
+        if (consumer !== this.consumer) return next()
+        return (this.ending ??= this.endPass()).then((goesOn) => (goesOn ? next() : END), fail)
+      }
+      return () => items.next().then(onResult, fail)
+    }
+    let pass = { consumer: this.consumer, read: readerOf(this.consumer) }
+    const next = (): Promise<Result<T>> => {
+      const { consumer } = this
+      this.startMs ??= this.cluster.ports.clock.monotonic()
+      if (pass.consumer !== consumer) pass = { consumer, read: readerOf(consumer) }
+      return pass.read()
+    }
+    return { next, return: () => this.close().then(() => END) }
+  }
+
+  private describeIfCompacted(): Promise<TopicView | undefined> {
+    const policy = this.cluster.routeIfKnown(this.settings.topic)?.view.policy
+    if (policy !== undefined && !isCompacted(policy)) return Promise.resolve(undefined)
+    return this.describe(this.closing.signal).then(
+      (topic) => (isCompacted(topic.policy) ? topic : undefined),
+      () => undefined,
+    )
+  }
+
+  private describe(signal: AbortSignal): Promise<TopicView> {
+    return new ClusterAdmin(this.cluster).describeTopic(this.settings.topic, { signal })
+  }
+
+  private async endPass(): Promise<boolean> {
+    const { consumer, closing, settings } = this
+    const ends = new Map(consumer.partitions().map((one) => [one, consumer.position(one) ?? 0]))
+    for (const [partition, end] of ends) this.tracker.reach(partition, end)
+    const topic = await this.overtaken(ends).catch((error: unknown) => {
+      if (!closing.signal.aborted) throw error
+    })
+    if (topic === undefined || closing.signal.aborted) {
+      await this.close()
+      return false
+    }
+    if (++this.passes > PASSES_MAX) {
+      throw tooSlow(
+        `'${settings.topic}' was compacted ${PASSES_MAX} times during the read`,
+        'min_compaction_lag_ms',
+      )
+    }
+    // A seek during the check has moved the position.
+    for (const partition of ends.keys())
+      this.starts.set(partition, consumer.position(partition) ?? 0)
+    const from = { offsets: Object.fromEntries(this.starts) }
+    const rest = { ...settings, topicId: topic.topicId, partitions: [...ends.keys()], from }
+    this.consumer = new LogConsumer(this.cluster, rest, () => {})
+    this.consumer.pause([...ends.keys()].filter((one) => this.toggled.has(one) !== this.pausedAll))
+    this.tracker.gaps.clear()
+    this.ending = undefined
+    return true
+  }
+
+  /** The topic, if a record above `ends` may have replaced one that the pass did not get. */
+  private async overtaken(ends: ReadonlyMap<number, number>): Promise<TopicView | undefined> {
+    const { cluster, settings, tracker, closing } = this
+    if (tracker.gaps.size === 0 || closing.signal.aborted) return undefined
+    const signal = AbortSignal.any([closing.signal, settings.signal ?? closing.signal])
+    const before = await this.before
+    if (before === undefined) {
+      const deadline = deadlineIn(cluster.ports.clock, cluster.settings.requestTimeoutMs, signal)
+      const { view } = await cluster.freshRoute(settings.topic, deadline)
+      if (!isCompacted(view.policy)) return undefined
+    }
+    const after = await this.describe(signal)
+    if (after.topicId !== (before ?? after).topicId) {
+      throw new EastGuardError(
+        'UNKNOWN_TOPIC',
+        `the topic '${settings.topic}' was deleted and recreated`,
+      )
+    }
+    const fresh = tracker.newGaps(before, after)
+    this.checkTombstones(after, fresh)
+    const isPassed = (topic: TopicView | undefined, { partition }: Gap): boolean =>
+      topic !== undefined && isSealed(topic, partition, ends.get(partition) ?? 0)
+    // `before` was taken after the first ends were fixed, so it may already show the compaction.
+    const isOvertaken =
+      fresh.some((gap) => isPassed(after, gap)) ||
+      [...tracker.gaps.values()].some((gap) => isPassed(before, gap))
+    return isOvertaken ? after : undefined
+  }
+
+  /** A value that was delivered may have been deleted by a tombstone that has since expired. */
+  private checkTombstones({ name, policy }: TopicView, gaps: readonly Gap[]): void {
+    const { deleteRetentionMs } = compactionPolicy(policy)
+    const expiryMs = (this.startMs ?? 0) + deleteRetentionMs
+    if (!gaps.some(({ atMs, followsRecord }) => followsRecord && atMs >= expiryMs)) return
+    const message = `'${name}' was compacted during a read that took longer than its delete_retention_ms of ${deleteRetentionMs}, so deletions may be missing`
+    if (this.settings.onOffsetOutOfRange === 'error') throw tooSlow(message, 'delete_retention_ms')
+    this.cluster.ports.log.warn(message, { topic: name })
+  }
+}
+
+function tooSlow(message: string, policyKey: string): EastGuardError {
+  const hint = `discard the result and read again; if this recurs, read faster or raise ${policyKey}`
+  return new EastGuardError('TIMEOUT', message, { hint, detail: { policyKey } })
+}
+
+/** Whether a read failed only because it was too slow for compaction. */
+export function wasTooSlow(error: unknown): boolean {
+  return error instanceof EastGuardError && 'policyKey' in error.detail
+}

@@ -1,0 +1,353 @@
+// The client's connection pool and metadata cache. Topic routes are loaded through the seeds and
+// reloaded when a response shows that they are stale. Also retries all requests except produce and
+// consume, which have their own retry rules.
+
+import { Backoff } from '../../base/backoff.ts'
+import { DecompressionBudget } from '../../base/compression/budget.ts'
+import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
+import type { BrokerView, TopicView } from '../../model/topic/metadata.ts'
+import { redirectIn } from '../../model/topic/redirect.ts'
+import type { Address } from '../../ports/streams.ts'
+import { describeCluster } from '../../wire/native/describe-cluster.ts'
+import { describeTopics } from '../../wire/native/describe-topics.ts'
+import type { Message } from '../../wire/native/message.ts'
+import type { ClientPorts } from '../ports.ts'
+import { aborted, type Deadline, pause, within } from '../timing.ts'
+import { CallOptionsReader } from '../validation/call-options.ts'
+import { BrokerConnection, type ClusterIdentity, type ConnectionSettings } from './connection.ts'
+import { mostInformative, retriesTimedOut } from './failures.ts'
+import { addressName, routeOf, type TopicRoute } from './route.ts'
+import { type Membership, SeedCheck } from './seed-check.ts'
+
+export interface ClusterSettings extends ConnectionSettings {
+  readonly seeds: readonly Address[]
+  readonly requestTimeoutMs: number
+  /** The client's own location, if known. */
+  readonly near?: Locality
+}
+
+/** Host and rack labels; empty if unknown. */
+export interface Locality {
+  readonly hostLabel: string
+  readonly rackLabel: string
+}
+
+const UNKNOWN_LOCALITY: Locality = { hostLabel: '', rackLabel: '' }
+
+interface KnownRoute {
+  readonly route: TopicRoute
+  /** A stale route is kept to detect lookups that return an even older version. */
+  stale: boolean
+  /** A leader named in the route responded with NOT_LEADER. */
+  denied: boolean
+}
+
+/** A topic lookup shared by concurrent callers, with its most informative failure so far. */
+interface Lookup {
+  readonly found: Promise<TopicRoute>
+  readonly trouble: { last: EastGuardError | undefined }
+}
+
+interface CallDeadline extends Deadline {
+  /** Limits the first attempt if there are other brokers to try. Doubles with each retry. */
+  readonly firstAttemptMs?: number
+}
+
+/** Handshake timeout when there are other brokers to try. */
+const SEED_HELLO_MS = 1000
+/** Minimum timeout of one attempt. Exceeds the 2 s that a broker spends finding a shard leader. */
+const SEED_ATTEMPT_MS_MIN = 3000
+/** A route older than this is looked up again before it is used: partitions may have been added. */
+const ROUTE_AGE_MS_MAX = 60_000
+
+/** Errors after which the request is retried on a different broker. */
+const TRY_NEXT_BROKER: ReadonlySet<ErrorCode> = new Set([
+  'CLUSTER_MISMATCH',
+  'CONNECTION_FAILED',
+  'TIMEOUT',
+  'METADATA_UNAVAILABLE',
+  'NOT_READY',
+])
+
+export class Cluster {
+  /** Shared by the client's consumers. */
+  readonly decompression: DecompressionBudget = new DecompressionBudget()
+  readonly ports: ClientPorts
+  readonly settings: ClusterSettings
+  readonly callOptions: CallOptionsReader
+  private readonly seedCheck: SeedCheck
+  /** From the latest topic lookup. */
+  private membership: Membership | undefined
+  private readonly identity: ClusterIdentity = { clusterId: undefined }
+  private readonly connections = new Map<string, BrokerConnection>()
+  private readonly routes = new Map<string, KnownRoute>()
+  private readonly lookups = new Map<string, Lookup>()
+  /** The topics whose next lookup must be linearizable. */
+  private readonly doubted = new Set<string>()
+  /** Discovered brokers, tried when the seeds do not respond. */
+  private discovered: readonly Address[] = []
+  private seed = 0
+  private closed = false
+
+  constructor(ports: ClientPorts, settings: ClusterSettings) {
+    this.ports = ports
+    this.settings = settings
+    this.callOptions = new CallOptionsReader(ports.log)
+    this.seedCheck = new SeedCheck(settings.seeds, ports, settings)
+  }
+
+  get near(): Locality {
+    return this.settings.near ?? UNKNOWN_LOCALITY
+  }
+
+  /** The seeds and the brokers discovered so far. */
+  get addresses(): readonly Address[] {
+    return [...this.settings.seeds, ...this.discovered]
+  }
+
+  /** Discovers the other brokers, unless a topic lookup already has. */
+  async discover(what: string, deadline: Deadline): Promise<void> {
+    this.membership ??= await this.call(what, describeCluster, {}, deadline).then((cluster) => {
+      this.remember(cluster.brokers)
+      return cluster
+    })
+  }
+
+  /** The connection to `address`, or without one to the broker currently used for metadata. */
+  at(address: Address | undefined): BrokerConnection {
+    const known = address ?? this.seedAddress()
+    const name = addressName(known)
+    let connection = this.connections.get(name)
+    if (connection === undefined) {
+      connection = new BrokerConnection(known, this.ports, this.settings, this.identity)
+      if (this.closed) connection.close()
+      this.connections.set(name, connection)
+    }
+    return connection
+  }
+
+  /** Sends a request to any broker, retrying retriable errors until the deadline. */
+  async call<Request, Response>(
+    what: string,
+    message: Message<Request, Response>,
+    request: Request,
+    deadline: CallDeadline,
+    address?: Address,
+    onRetry?: (error: EastGuardError) => void,
+  ): Promise<Response> {
+    const { clock, random } = this.ports
+    const backoff = new Backoff(random, this.settings.backoffMs, this.settings.backoffMaxMs)
+    let to = address
+    let last: EastGuardError | undefined
+    let mismatches = 0
+    for (let limitMs = deadline.firstAttemptMs ?? Infinity; ; limitMs *= 2) {
+      if (deadline.signal?.aborted === true) throw aborted(deadline.signal, what)
+      const leftMs = deadline.atMs - clock.monotonic()
+      const asked = this.seed
+      try {
+        const { answerMs, helloMs } = this.attemptTimeouts(to, Math.max(1, leftMs), limitMs)
+        return await this.at(to).request(message, request, answerMs, deadline.signal, helloMs)
+      } catch (error) {
+        if (!(error instanceof EastGuardError)) throw error
+        // One broker may have been wiped while the others still form this client's cluster.
+        const brokers = this.settings.seeds.length + this.discovered.length
+        const skip = error.code === 'CLUSTER_MISMATCH' && ++mismatches < brokers
+        if (!error.retriable && !skip) throw error
+        if (error.code === 'NOT_LEADER') to = redirectIn(error).brokers[0]?.address ?? to
+        if (TRY_NEXT_BROKER.has(error.code)) {
+          if (to === undefined) this.nextSeed(asked)
+          to = undefined
+        }
+        onRetry?.(error)
+        last = mostInformative(last, error)
+        const restMs = backoff.next()
+        if (clock.monotonic() + restMs >= deadline.atMs) throw retriesTimedOut(what, last)
+        await pause(clock, restMs, deadline.signal)
+      }
+    }
+  }
+
+  /**
+   * Returns the topic's route, reloading it if the cached one is missing, stale or is `newerThan`.
+   * Rejects with UNKNOWN_TOPIC.
+   */
+  async route(topic: string, deadline: Deadline, newerThan?: TopicRoute): Promise<TopicRoute> {
+    const known = this.routeIfKnown(topic)
+    if (known !== undefined && known !== newerThan) return known
+    const what = `looking up topic '${topic}'`
+    const lookup = this.lookUp(topic)
+    try {
+      return await within(this.ports.clock, deadline, what, lookup.found)
+    } catch (error) {
+      const late = error instanceof EastGuardError && error.code === 'TIMEOUT'
+      const { last } = lookup.trouble
+      throw late && last !== undefined ? retriesTimedOut(what, last) : error
+    }
+  }
+
+  /** As `route`, and rejects with CLUSTER_MISMATCH when the seeds show that writing is unsafe. */
+  async routeForWriting(topic: string, deadline: Deadline): Promise<TopicRoute> {
+    try {
+      return await this.route(topic, deadline)
+    } finally {
+      // Also after a failure: the wrong cluster explains an unknown topic.
+      if (this.membership !== undefined) await this.checkSeeds(`writing to '${topic}'`, deadline)
+    }
+  }
+
+  /** Must precede every write. Rejects with CLUSTER_MISMATCH: see seed-check.ts. */
+  async checkSeeds(what: string, deadline: Deadline): Promise<void> {
+    if (!this.seedCheck.due || this.closed) return
+    const membership = this.membership ?? (await this.call(what, describeCluster, {}, deadline))
+    await within(this.ports.clock, deadline, what, this.seedCheck.run(membership))
+  }
+
+  /** The most informative failure of the topic's pending lookup. */
+  lookupError(topic: string): EastGuardError | undefined {
+    return this.lookups.get(topic)?.trouble.last
+  }
+
+  /** The cached route, unless it is stale or expired. */
+  routeIfKnown(topic: string): TopicRoute | undefined {
+    const known = this.routes.get(topic)
+    if (known === undefined || known.stale) return undefined
+    const { route } = known
+    return this.ports.clock.monotonic() - route.loadedAtMs < ROUTE_AGE_MS_MAX ? route : undefined
+  }
+
+  /** Caches a route and evicts expired ones. The map is ordered oldest first. */
+  private cacheRoute(topic: string, route: TopicRoute): void {
+    this.routes.delete(topic)
+    for (const [name, known] of this.routes) {
+      if (route.loadedAtMs - known.route.loadedAtMs < ROUTE_AGE_MS_MAX) break
+      this.routes.delete(name)
+    }
+    this.routes.set(topic, { route, stale: false, denied: false })
+  }
+
+  /** Marks the route as stale. */
+  markRouteStale(route: TopicRoute): void {
+    const known = this.routes.get(route.view.name)
+    if (known?.route === route) known.stale = true
+  }
+
+  /** Records NOT_LEADER. If the next lookup is no newer, later lookups use another broker. */
+  onNotLeader(route: TopicRoute): void {
+    const known = this.routes.get(route.view.name)
+    if (known?.route === route) known.denied = true
+  }
+
+  /** Drops the cached route of a topic that was created, deleted or altered. */
+  forgetTopic(name: string): void {
+    this.routes.delete(name)
+  }
+
+  /** Drops the cached route. The next lookup fails rather than return a broker's stale metadata. */
+  doubtRoute(name: string): void {
+    this.routes.delete(name)
+    this.doubted.add(name)
+  }
+
+  /** Bypasses the cache, in case another client has recreated the topic. */
+  freshRoute(topic: string, deadline: Deadline): Promise<TopicRoute> {
+    const known = this.routes.get(topic)
+    if (known !== undefined) known.stale = true
+    return this.route(topic, deadline)
+  }
+
+  close(): void {
+    this.closed = true
+    this.seedCheck.close()
+    for (const connection of this.connections.values()) connection.close()
+  }
+
+  private seedAddress(): Address {
+    const { seeds } = this.settings
+    const at = this.seed % (seeds.length + this.discovered.length)
+    return (at < seeds.length ? seeds[at] : this.discovered[at - seeds.length]) as Address
+  }
+
+  private remember(brokers: readonly BrokerView[]): void {
+    const seeds = new Set(this.settings.seeds.map(addressName))
+    this.discovered = brokers
+      .filter(({ state }) => state === 'alive')
+      .map(({ host, clientPort: port }) => ({ host, port }))
+      .filter((address) => !seeds.has(addressName(address)))
+  }
+
+  /** Limits one attempt so that an unresponsive broker leaves time to try the next. */
+  private attemptTimeouts(
+    to: Address | undefined,
+    leftMs: number,
+    limitMs: number,
+  ): { readonly answerMs: number; readonly helloMs: number } {
+    if (this.settings.seeds.length + this.discovered.length < 2) {
+      return { answerMs: leftMs, helloMs: leftMs }
+    }
+    const answerMs = Math.min(leftMs, limitMs, Math.max(leftMs / 2, SEED_ATTEMPT_MS_MIN))
+    return { answerMs, helloMs: this.at(to).ready ? answerMs : SEED_HELLO_MS }
+  }
+
+  private nextSeed(asked: number): void {
+    // Concurrent failures of one seed advance the index only once.
+    if (this.seed === asked) this.seed++
+  }
+
+  /** The newer of `view` and the cached view: a partitioned broker returns stale metadata. */
+  private newest(view: TopicView, asked: number): TopicView {
+    const before = this.routes.get(view.name)
+    const known = before?.route.view
+    if (before === undefined || known?.topicId !== view.topicId) return view
+    if (before.denied && view.version <= known.version) this.nextSeed(asked)
+    return view.version < known.version ? known : view
+  }
+
+  private lookUp(topic: string): Lookup {
+    const running = this.lookups.get(topic)
+    if (running !== undefined) return running
+    const trouble: Lookup['trouble'] = { last: undefined }
+    const note = (error: EastGuardError): void => {
+      trouble.last = mostInformative(trouble.last, error)
+    }
+    const found = this.load(topic, note).finally(() => this.lookups.delete(topic))
+    const lookup = { found, trouble }
+    this.lookups.set(topic, lookup)
+    return lookup
+  }
+
+  private async load(topic: string, onRetry: (error: EastGuardError) => void): Promise<TopicRoute> {
+    const { clock } = this.ports
+    const deadline: CallDeadline = {
+      atMs: clock.monotonic() + this.settings.requestTimeoutMs,
+      signal: undefined,
+      // The broker that is asked may be the hung leader whose successor is wanted.
+      firstAttemptMs: SEED_ATTEMPT_MS_MIN,
+    }
+    const what = `looking up topic '${topic}'`
+    const asked = this.seed
+    const [topics, cluster] = await Promise.all([
+      this.call(
+        what,
+        describeTopics,
+        { names: [topic], brief: !this.doubted.delete(topic) },
+        deadline,
+        undefined,
+        onRetry,
+      ),
+      this.call(what, describeCluster, {}, deadline, undefined, onRetry),
+    ])
+    this.membership = cluster
+    const description = topics.topics[0]
+    if (description === undefined || 'error' in description) {
+      this.routes.delete(topic)
+      throw description === undefined
+        ? new EastGuardError('UNKNOWN_TOPIC', `there is no topic '${topic}'`)
+        : new EastGuardError(description.error, description.message)
+    }
+    const view = description.topic
+    this.remember(cluster.brokers)
+    const route = routeOf(this.newest(view, asked), cluster, clock.monotonic())
+    this.cacheRoute(topic, route)
+    return route
+  }
+}

@@ -1,0 +1,483 @@
+// A multiplexed connection to one broker. It connects and reconnects on demand, and matches
+// responses to requests by id (calls.ts).
+//
+//    idle ──call──> opening ──hello──> ready ──lost──> idle
+//      ^  (back-off)   │ failed
+//      └───────────────┘
+//
+// Retrying is up to the caller. Each failure reports `maybeArrived`, which is false if no byte of
+// the request was written. Requests written in one event loop turn share one system call.
+
+import { Backoff } from '../../base/backoff.ts'
+import { putU32 } from '../../base/bytes.ts'
+import { Deque } from '../../base/deque.ts'
+import { EastGuardError, messageOf } from '../../base/errors.ts'
+import { FrameReader } from '../../model/frame-reader.ts'
+import { FRAME_BYTES_MAX, REQUESTS_IN_FLIGHT_MAX } from '../../model/limits.ts'
+import type { Timer } from '../../ports/clock.ts'
+import type { Address, Connection as Stream } from '../../ports/streams.ts'
+import { describeTopics } from '../../wire/native/describe-topics.ts'
+import { operationOf, readResponse, requestFrame, requestIdOf } from '../../wire/native/header.ts'
+import { type HelloResponse, hello } from '../../wire/native/hello.ts'
+import type { Message } from '../../wire/native/message.ts'
+import { OPERATION, VERSION_MAX, VERSION_MIN } from '../../wire/native/operations.ts'
+import { type Abortable, unwatchAbort, watchAbort } from '../aborts.ts'
+import type { ClientPorts } from '../ports.ts'
+import { aborted } from '../timing.ts'
+import { type Call, HELLO_REQUEST_ID, PendingCalls, type Reply } from './calls.ts'
+import { KeepAlive } from './keep-alive.ts'
+import type { LogIn } from './login.ts'
+import { closedBeforeHandshake, tlsRequired } from './tls-errors.ts'
+
+/** Receives the pushed frames of an open stream, then at most one connection error. */
+export interface StreamHandler {
+  onPush(payload: Uint8Array): void
+  onLost(error: EastGuardError): void
+}
+
+export interface ConnectionSettings {
+  readonly clientName: string
+  readonly logIn?: LogIn | undefined
+  readonly connectTimeoutMs: number
+  readonly backoffMs: number
+  readonly backoffMaxMs: number
+}
+
+/** The cluster id from the first handshake. Brokers of any other cluster are rejected. */
+export interface ClusterIdentity {
+  clusterId: string | undefined
+}
+
+/** Maximum requests queued while the connection is opening or at capacity. */
+const WAITING_MAX = 2 * REQUESTS_IN_FLIGHT_MAX
+/** Longer than KeepAlive takes to declare the broker dead. */
+const PING_TIMEOUT_MS = 10_000
+/** Byte position of the request id in a frame, after length, operation and version. */
+const REQUEST_ID_AT = 6
+
+export class BrokerConnection {
+  readonly address: Address
+  /** The broker's latest handshake response. */
+  welcome: HelloResponse | undefined
+  private readonly ports: ClientPorts
+  private readonly settings: ConnectionSettings
+  private readonly cluster: ClusterIdentity
+  private readonly backoff: Backoff
+  private state: 'idle' | 'pausing' | 'opening' | 'ready' | 'closed' = 'idle'
+  private stream: Stream | undefined
+  private readonly calls: PendingCalls
+  private readonly waiting = new Deque<Call>(WAITING_MAX)
+  private readonly streams = new Map<number, StreamHandler>()
+  private written = 0
+  private inFlightMax = REQUESTS_IN_FLIGHT_MAX
+  private backPressured = false
+  private notBeforeMs = 0
+  /** The last connection failure; undefined while connected. */
+  private lastError: EastGuardError | undefined
+  private pauseTimer: Timer | undefined
+  private readonly opening = new AbortController()
+  private readonly keepAlive: KeepAlive
+
+  constructor(
+    address: Address,
+    ports: ClientPorts,
+    settings: ConnectionSettings,
+    cluster: ClusterIdentity,
+  ) {
+    this.address = address
+    this.ports = ports
+    this.settings = settings
+    this.cluster = cluster
+    this.calls = new PendingCalls(ports.clock, (late) => this.onTimedOut(late))
+    this.backoff = new Backoff(ports.random, settings.backoffMs, settings.backoffMaxMs)
+    this.keepAlive = new KeepAlive(ports.clock, {
+      isWaiting: () => this.state === 'ready' && (this.calls.size > 0 || this.streams.size > 0),
+      ping: () => this.ping(),
+      onDead: () => this.onKeepAliveTimeout(),
+    })
+  }
+
+  get name(): string {
+    return `${this.address.host}:${this.address.port}`
+  }
+
+  get ready(): boolean {
+    return this.state === 'ready'
+  }
+
+  /**
+   * Sends a frame and returns the request id assigned to it. The buffers must not change until the
+   * request completes. With `onWritten` no response is expected, and `reply` only receives
+   * failures. `writtenInMs` limits the time spent queued.
+   */
+  call(
+    frame: readonly Uint8Array[],
+    timeoutMs: number,
+    reply: Reply,
+    onWritten?: () => void,
+    writtenInMs: number = timeoutMs,
+  ): number {
+    const requestId = this.calls.nextRequestId()
+    const nowMs = this.ports.clock.monotonic()
+    putU32(frame[0] as Uint8Array, REQUEST_ID_AT, requestId)
+    const call: Call = {
+      requestId,
+      frame,
+      reply,
+      deadlineMs: nowMs + timeoutMs,
+      writtenByMs: nowMs + writtenInMs,
+      onWritten,
+      written: false,
+    }
+    if (this.state === 'closed') {
+      reply.onFailure(closed(this.name), false)
+      return requestId
+    }
+    this.calls.add(call)
+    if (this.state === 'ready' && this.waiting.size === 0 && this.hasCapacity()) this.write(call)
+    else if (!this.waiting.push(call)) {
+      this.calls.take(requestId)
+      const message = `${this.waiting.limit} requests wait for ${this.name}`
+      reply.onFailure(new EastGuardError('TOO_MANY_REQUESTS', message), false)
+    } else if (this.state === 'idle') this.openSoon()
+    return requestId
+  }
+
+  /** `call` as a promise of the decoded answer. */
+  request<Request, Response>(
+    message: Message<Request, Response>,
+    request: Request,
+    timeoutMs: number,
+    signal?: AbortSignal,
+    writtenInMs?: number,
+  ): Promise<Response> {
+    return new Promise((resolve, reject) => {
+      if (signal?.aborted === true) {
+        reject(aborted(signal, 'a request'))
+        return
+      }
+      const settle = (): void => {
+        if (signal !== undefined) unwatchAbort(signal, waiting)
+      }
+      const waiting: Abortable = {
+        onAbort: (by) => {
+          this.forget(requestId)
+          reject(aborted(by, 'a request'))
+        },
+      }
+      const frame = requestFrame(message, VERSION_MAX, 0, request)
+      // Register first, because `call` may fail synchronously.
+      if (signal !== undefined) watchAbort(signal, waiting)
+      const reply: Reply = {
+        onResponse: (payload) => {
+          settle()
+          try {
+            resolve(readResponse(message, payload))
+          } catch (error) {
+            reject(error instanceof Error ? error : new Error(String(error)))
+          }
+        },
+        onFailure: (error) => {
+          settle()
+          reject(error)
+        },
+      }
+      const requestId = this.call([frame], timeoutMs, reply, undefined, writtenInMs)
+    })
+  }
+
+  /** Sends a frame that has no response. Drops it if not connected. */
+  sendOneWay(frame: Uint8Array): void {
+    if (this.state === 'ready' && this.stream !== undefined && !this.stream.write([frame])) {
+      this.backPressured = true
+    }
+  }
+
+  /**
+   * Routes pushes for this request id to `handler`. Call in the same turn as the opening `call`.
+   */
+  attach(requestId: number, handler: StreamHandler): void {
+    this.streams.set(requestId, handler)
+    if (this.state === 'ready') this.keepAlive.begin()
+  }
+
+  detach(requestId: number): void {
+    this.streams.delete(requestId)
+  }
+
+  /** Ignores the outcome of a request. The broker may still execute it. */
+  forget(requestId: number): void {
+    if (this.calls.take(requestId)?.written === true) this.written--
+  }
+
+  /** Cancels an unsent request. Returns false if it was already written or has completed. */
+  withdraw(requestId: number): boolean {
+    if (this.calls.get(requestId)?.written !== false) return false
+    this.calls.take(requestId)
+    return true
+  }
+
+  private onTimedOut(calls: readonly Call[]): void {
+    for (const call of calls) if (call.written) this.written--
+    for (const call of calls) {
+      const message = `${this.name} did not answer in time`
+      // For an unsent request, the connection failure is more informative than a timeout.
+      const error = call.written ? undefined : this.lastError
+      call.reply.onFailure(error ?? new EastGuardError('TIMEOUT', message), call.written)
+    }
+  }
+
+  /** Closes the connection. Pending requests fail with CLOSED. */
+  close(): void {
+    if (this.state === 'closed') return
+    const greeted = this.state === 'ready'
+    this.state = 'closed'
+    this.opening.abort()
+    this.pauseTimer?.cancel()
+    this.keepAlive.stop()
+    const { stream } = this
+    this.stream = undefined
+    this.failEverything(closed(this.name))
+    // Before the handshake there is nothing to flush, and the peer may be unresponsive.
+    if (greeted) stream?.end()
+    else stream?.destroy()
+  }
+
+  /** Sends an empty describeTopics request as a cheap ping. */
+  private ping(): boolean {
+    if (!this.hasCapacity()) return false
+    const frame = requestFrame(describeTopics, VERSION_MAX, 0, { names: [], brief: true })
+    this.call([frame], PING_TIMEOUT_MS, { onResponse: () => {}, onFailure: () => {} })
+    return true
+  }
+
+  private onKeepAliveTimeout(): void {
+    const message = `the connection to ${this.name} was closed: the broker does not answer`
+    if (this.stream !== undefined) {
+      this.drop(this.stream, new EastGuardError('CONNECTION_LOST', message))
+    }
+  }
+
+  private hasCapacity(): boolean {
+    return !this.backPressured && this.written < this.inFlightMax
+  }
+
+  private write(call: Call): void {
+    const { stream } = this
+    if (stream === undefined) return
+    call.written = true
+    if (!stream.write(call.frame)) this.backPressured = true
+    if (this.state === 'ready') this.keepAlive.begin()
+    if (call.onWritten === undefined) {
+      this.written++
+      return
+    }
+    this.calls.take(call.requestId)
+    call.onWritten()
+  }
+
+  private writeWaiting(): void {
+    while (this.state === 'ready' && this.hasCapacity()) {
+      const call = this.waiting.shift()
+      if (call === undefined) return
+      // Skip cancelled and timed-out requests, which stay in the queue.
+      if (this.calls.get(call.requestId) === call) this.write(call)
+    }
+  }
+
+  private openSoon(): void {
+    const pauseMs = this.notBeforeMs - this.ports.clock.monotonic()
+    if (pauseMs <= 0) {
+      this.open()
+      return
+    }
+    this.state = 'pausing'
+    this.pauseTimer = this.ports.clock.after(pauseMs, () => this.open())
+  }
+
+  private open(): void {
+    this.state = 'opening'
+    const { connectTimeoutMs } = this.settings
+    const options = { timeoutMs: connectTimeoutMs, signal: this.opening.signal }
+    this.ports.streams.connect(this.address, options).then(
+      (stream) => this.onConnected(stream),
+      (cause: unknown) => this.openFailed(cause),
+    )
+  }
+
+  /** Starts reading from a new stream and sends the handshake. */
+  private onConnected(stream: Stream): void {
+    if (this.state === 'closed') {
+      stream.destroy()
+      return
+    }
+    this.stream = stream
+    const frames = new FrameReader(FRAME_BYTES_MAX)
+    stream.handle({
+      onData: (chunk) => {
+        if (this.stream !== stream) return
+        this.keepAlive.onData()
+        this.read(stream, frames, chunk)
+      },
+      onDrain: () => {
+        this.backPressured = false
+        this.writeWaiting()
+      },
+      onClose: (error) => {
+        if (this.stream === stream) this.onDisconnected(error)
+      },
+    })
+    this.sendHello(stream)
+  }
+
+  private sendHello(stream: Stream): void {
+    const frame = requestFrame(hello, VERSION_MIN, HELLO_REQUEST_ID, {
+      versionMin: VERSION_MIN,
+      versionMax: VERSION_MAX,
+      clientName: this.settings.clientName,
+      clusterId: this.cluster.clusterId ?? '',
+    })
+    this.sendHandshake(stream, frame, (payload) => this.onHelloResponse(stream, payload))
+  }
+
+  private sendHandshake(stream: Stream, frame: Uint8Array, onResponse: Reply['onResponse']): void {
+    if (this.stream !== stream) return
+    const deadlineMs = this.ports.clock.monotonic() + this.settings.connectTimeoutMs
+    const reply: Reply = {
+      onResponse,
+      onFailure: (error) => {
+        if (this.stream === stream) this.drop(stream, this.handshakeError(error))
+      },
+    }
+    const requestId = HELLO_REQUEST_ID
+    const call: Call = {
+      requestId,
+      frame: [frame],
+      reply,
+      deadlineMs,
+      writtenByMs: deadlineMs,
+      onWritten: undefined,
+      written: false,
+    }
+    this.calls.add(call)
+    this.write(call)
+  }
+
+  private onHelloResponse(stream: Stream, payload: Uint8Array): void {
+    // Throws if the broker rejected the handshake; `read` then drops the connection.
+    const welcome = readResponse(hello, payload)
+    const expected = this.cluster.clusterId
+    if (expected !== undefined && expected !== welcome.clusterId) {
+      const message = `${this.name} belongs to cluster ${welcome.clusterId}, not ${expected}`
+      this.drop(stream, new EastGuardError('CLUSTER_MISMATCH', message))
+      return
+    }
+    this.cluster.clusterId = welcome.clusterId
+    this.welcome = welcome
+    const { logIn } = this.settings
+    if (logIn === undefined) return this.onReady(stream, welcome)
+    logIn((frame, onResponse) => this.sendHandshake(stream, frame, onResponse)).then(
+      () => this.onReady(stream, welcome),
+      (cause: unknown) => this.drop(stream, this.protocolError(cause, true)),
+    )
+  }
+
+  private onReady(stream: Stream, welcome: HelloResponse): void {
+    if (this.stream !== stream) return
+    this.inFlightMax = Math.max(1, welcome.requestsInFlightMax)
+    this.state = 'ready'
+    this.lastError = undefined
+    this.backoff.reset()
+    this.writeWaiting()
+  }
+
+  private read(stream: Stream, frames: FrameReader, chunk: Uint8Array): void {
+    let answered = false
+    try {
+      frames.push(chunk, (frame) => {
+        answered = true
+        this.dispatch(frame)
+      })
+    } catch (cause) {
+      this.drop(stream, tlsRequired(this.name, chunk) ?? this.protocolError(cause, answered))
+    }
+    this.writeWaiting()
+  }
+
+  private protocolError(cause: unknown, answered: boolean): EastGuardError {
+    const opening = this.state === 'opening'
+    // The broker rejected the handshake: pass its error on.
+    if (opening && answered && cause instanceof EastGuardError) return cause
+    if (opening) return this.handshakeError(cause)
+    const message = `${this.name} sent an invalid frame`
+    return new EastGuardError('CONNECTION_LOST', message, { cause })
+  }
+
+  /** The error for a peer that accepts the connection but does not complete the handshake. */
+  private handshakeError(cause: unknown): EastGuardError {
+    const silent = cause instanceof EastGuardError && cause.code === 'TIMEOUT'
+    const why = silent ? 'it does not answer' : 'the peer is not an EastGuard broker'
+    return new EastGuardError('CONNECTION_FAILED', `no connection to ${this.name}: ${why}`, {
+      cause,
+    })
+  }
+
+  private dispatch(frame: Uint8Array): void {
+    const requestId = requestIdOf(frame)
+    if (operationOf(frame) === OPERATION.CONSUME_DATA) {
+      this.streams.get(requestId)?.onPush(frame)
+      return
+    }
+    const call = this.calls.take(requestId)
+    if (call === undefined) return
+    this.written--
+    call.reply.onResponse(frame)
+  }
+
+  private openFailed(cause: unknown): void {
+    if (this.state === 'closed') return
+    const why = messageOf(cause)
+    const message = `no connection to ${this.name}: ${why}`
+    this.resetAfterFailure(new EastGuardError('CONNECTION_FAILED', message, { cause }))
+  }
+
+  private onDisconnected(cause: Error | undefined): void {
+    const why = cause === undefined ? 'the broker closed it' : cause.message
+    const greeted = this.state === 'ready'
+    const message = greeted
+      ? `the connection to ${this.name} was lost: ${why}`
+      : closedBeforeHandshake(this.name, why, this.stream?.tls !== undefined)
+    const code = greeted ? 'CONNECTION_LOST' : 'CONNECTION_FAILED'
+    this.resetAfterFailure(new EastGuardError(code, message, { cause }))
+  }
+
+  private drop(stream: Stream, error: EastGuardError): void {
+    stream.destroy()
+    if (this.stream === stream) this.resetAfterFailure(error)
+  }
+
+  private resetAfterFailure(error: EastGuardError): void {
+    this.stream = undefined
+    this.backPressured = false
+    this.keepAlive.stop()
+    this.state = 'idle'
+    this.lastError = error
+    this.notBeforeMs = this.ports.clock.monotonic() + this.backoff.next()
+    this.ports.log.debug(error.message, { code: error.code })
+    this.failEverything(error)
+  }
+
+  private failEverything(error: EastGuardError): void {
+    const calls = this.calls.takeAll()
+    const streams = [...this.streams.values()]
+    this.streams.clear()
+    while (this.waiting.shift() !== undefined) continue
+    this.written = 0
+    for (const call of calls) call.reply.onFailure(error, call.written)
+    for (const handler of streams) handler.onLost(error)
+  }
+}
+
+function closed(name: string): EastGuardError {
+  return new EastGuardError('CLOSED', `the connection to ${name} is closed`)
+}

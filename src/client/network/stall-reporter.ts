@@ -1,0 +1,56 @@
+// Logs a warning when partitions have been failing for longer than a normal fail-over. Partitions
+// tend to fail together, so their warnings are combined.
+
+import type { EastGuardError } from '../../base/errors.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { ClientLog } from '../api.ts'
+
+export const STALL_WARNING_MS = 5000
+const GATHER_MS = 1000
+
+export class StallReporter {
+  private readonly clock: Clock
+  private readonly log: ClientLog
+  private readonly topic: string
+  private readonly done: 'written' | 'read'
+  /** The time of the first failure, by failing partition. */
+  private readonly sinceMs = new Map<number, number>()
+  private readonly reported = new Set<number>()
+  private reportedAtMs: number | undefined
+
+  /** `done` completes the message "could not be ...". */
+  constructor(clock: Clock, log: ClientLog, topic: string, done: 'written' | 'read') {
+    this.clock = clock
+    this.log = log
+    this.topic = topic
+    this.done = done
+  }
+
+  onFailure(partition: number, error: EastGuardError): void {
+    const nowMs = this.clock.monotonic()
+    const since = this.sinceMs.get(partition) ?? nowMs
+    this.sinceMs.set(partition, since)
+    if (this.reported.has(partition) || nowMs - since < STALL_WARNING_MS) return
+    if (this.reportedAtMs !== undefined && nowMs - this.reportedAtMs < GATHER_MS) return
+    const first = this.reported.size === 0
+    this.reportedAtMs = nowMs
+    const lasting = [...this.sinceMs].filter(([, ms]) => nowMs - ms >= STALL_WARNING_MS)
+    const news = lasting.map(([one]) => one).filter((one) => !this.reported.has(one))
+    for (const one of news) this.reported.add(one)
+    const more = first ? '' : 'more '
+    const which = news.length === 1 ? `partition ${partition}` : `${news.length} ${more}partitions`
+    const seconds = Math.round((nowMs - since) / 1000)
+    const { code, message } = error
+    this.log.warn(
+      `${which} of '${this.topic}' could not be ${this.done} for ${seconds} s, still retrying: ${message}`,
+      { code },
+    )
+  }
+
+  onSuccess(partition: number): void {
+    if (!this.sinceMs.delete(partition) || !this.reported.delete(partition)) return
+    if (this.reported.size > 0) return
+    this.reportedAtMs = undefined
+    this.log.info(`recovered: '${this.topic}' can be ${this.done} again`)
+  }
+}

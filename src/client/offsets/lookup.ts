@@ -1,0 +1,199 @@
+// Offset lookup: the earliest or latest offset, or the first record at or after a timestamp.
+
+import { Backoff } from '../../base/backoff.ts'
+import { DECOMPRESSION_LIMIT } from '../../base/compression/budget.ts'
+import { EastGuardError, ERRORS, type ErrorCode } from '../../base/errors.ts'
+import type { Address } from '../../ports/streams.ts'
+import { AT_EARLIEST, AT_LATEST, listOffsets } from '../../wire/native/list-offsets.ts'
+import { resumeSearch } from '../../wire/native/resume-search.ts'
+import type { OffsetAt, PartitionOffset } from '../api.ts'
+import type { Cluster } from '../network/cluster.ts'
+import { mostInformative } from '../network/failures.ts'
+import { unreachableError } from '../network/out-of-reach.ts'
+import { inRequests, routeTo, type TopicRoute } from '../network/route.ts'
+import { type Deadline, pause } from '../timing.ts'
+import { RedirectHistory } from './redirect-history.ts'
+
+/** Returns offsets in the order of `partitions`. Retries retriable errors until the deadline. */
+export async function offsetsAt(
+  cluster: Cluster,
+  topic: TopicRoute,
+  partitions: readonly number[],
+  at: OffsetAt,
+  deadline: Deadline,
+): Promise<PartitionOffset[]> {
+  const asked = await lookUpOffsets(cluster, topic, partitions, atNumber(at), deadline)
+  return partitions.map((partition) => found(asked, partition))
+}
+
+export interface LogRange {
+  readonly earliest: number
+  readonly latest: number
+}
+
+/** Where the log begins and ends, as its leader knows it. */
+export async function logRange(
+  cluster: Cluster,
+  topic: TopicRoute,
+  partition: number,
+  deadline: Deadline,
+): Promise<LogRange> {
+  const [earliest = -1, latest = -1] = await Promise.all(
+    (['earliest', 'latest'] as const).map(async (at) => {
+      const [place] = await offsetsAt(cluster, topic, [partition], at, deadline)
+      return place?.offset ?? -1
+    }),
+  )
+  return { earliest, latest }
+}
+
+export const OFFSET_RESET = 'the consumer offset was out of range and has been reset'
+
+/** Builds an OFFSET_OUT_OF_RANGE error that includes the valid range. */
+export function outOfRange(
+  topic: string,
+  partition: number,
+  offset: number,
+  { earliest, latest }: LogRange,
+): EastGuardError {
+  return new EastGuardError(
+    'OFFSET_OUT_OF_RANGE',
+    `'${topic}', partition ${partition} has no offset ${offset}: earliest is ${earliest}, latest is ${latest}`,
+    { detail: { topic, partition, offset, earliest, latest } },
+  )
+}
+
+function found(in_: ReadonlyMap<number, PartitionOffset>, partition: number): PartitionOffset {
+  return in_.get(partition) ?? { partition, offset: -1, timestamp: -1 }
+}
+
+function atNumber(at: OffsetAt): number {
+  if (at === 'earliest') return AT_EARLIEST
+  if (at === 'latest') return AT_LATEST
+  if (!Number.isSafeInteger(at.timestampMs) || at.timestampMs < 0) {
+    const message = `timestampMs is ${String(at.timestampMs)}; a whole number from 0 is allowed`
+    throw new EastGuardError('INVALID_ARGUMENT', message)
+  }
+  return at.timestampMs
+}
+
+/** The state of an offset lookup across retries. */
+interface OffsetLookup {
+  route: TopicRoute
+  /** Partitions not yet resolved. */
+  left: readonly number[]
+  /** The most informative error so far. */
+  trouble: EastGuardError | undefined
+}
+
+async function lookUpOffsets(
+  cluster: Cluster,
+  topic: TopicRoute,
+  partitions: readonly number[],
+  at: number,
+  deadline: Deadline,
+): Promise<Map<number, PartitionOffset>> {
+  const asking: OffsetLookup = { route: topic, left: partitions, trouble: undefined }
+  try {
+    return await lookUpWithRetries(cluster, asking, at, deadline)
+  } catch (error) {
+    if (!(error instanceof EastGuardError) || !error.retriable) throw error
+    const { route, left, trouble } = asking
+    throw unreachableError(route, left[0] ?? 0, mostInformative(trouble, error))
+  }
+}
+
+async function lookUpWithRetries(
+  cluster: Cluster,
+  asking: OffsetLookup,
+  at: number,
+  deadline: Deadline,
+): Promise<Map<number, PartitionOffset>> {
+  const { ports, settings } = cluster
+  const { name, topicId } = asking.route.view
+  const what = `listing offsets of '${name}'`
+  const backoff = new Backoff(ports.random, settings.backoffMs, settings.backoffMaxMs)
+  const results = new Map<number, PartitionOffset>()
+  const redirects = new Map(asking.left.map((partition) => [partition, new RedirectHistory()]))
+  for (;;) {
+    const { route, left } = asking
+    const groups = [...byLeader(route, left, redirects)].flatMap(([leader, group]) =>
+      inRequests(group).map((some) => [leader, some] as const),
+    )
+    const answers = await Promise.all(
+      groups.map(([leader, group]) => {
+        const partitions = group.map((partition) => {
+          return { topicId, partition, at, fromSegment: redirects.get(partition)?.fromSegment ?? 0 }
+        })
+        const resumed = at >= 0 && partitions.some(({ fromSegment }) => fromSegment > 0)
+        const message: typeof listOffsets = resumed ? resumeSearch : listOffsets
+        return cluster.call(what, message, { partitions }, deadline, leader)
+      }),
+    )
+    let failure: EastGuardError | undefined
+    let further = false
+    const again: number[] = []
+    for (const [i, answer] of answers.entries()) {
+      const group = groups[i]?.[1] ?? []
+      for (const [j, partition] of group.entries()) {
+        const result = answer.partitions[j]
+        if (result === undefined) {
+          throw new EastGuardError('DECODE_FAILED', `${what}: partition ${partition} has no answer`)
+        }
+        if (result.error === undefined) {
+          results.set(partition, { partition, offset: result.offset, timestamp: result.timestamp })
+          continue
+        }
+        failure = failureOf(result.error, `${what}, partition ${partition}`)
+        if (!failure.retriable) throw failure
+        if (result.error === 'NOT_LEADER') cluster.onNotLeader(route)
+        if (redirects.get(partition)?.follow(route, groups[i]?.[0], result) === true) further = true
+        again.push(partition)
+      }
+    }
+    if (failure === undefined) return results
+    asking.left = again
+    if (further) {
+      if (ports.clock.monotonic() < deadline.atMs) continue
+      throw new EastGuardError('TIMEOUT', `${what}: the search timed out`)
+    }
+    asking.trouble = mostInformative(asking.trouble, failure)
+    const restMs = backoff.next()
+    if (ports.clock.monotonic() + restMs >= deadline.atMs) throw failure
+    await pause(ports.clock, restMs, deadline.signal)
+    cluster.markRouteStale(route)
+    asking.route = await cluster.route(name, deadline, route)
+    if (asking.route.view.topicId !== topicId) {
+      throw new EastGuardError('UNKNOWN_TOPIC', `the topic '${name}' was deleted and recreated`)
+    }
+  }
+}
+
+/** An unknown topic is retriable, as the broker may lag. The next route lookup detects deletion. */
+function failureOf(code: ErrorCode, what: string): EastGuardError {
+  if (code === 'DECODE_FAILED') {
+    const why = `the seek by time could not decode its batches within ${DECOMPRESSION_LIMIT}`
+    const hint =
+      'seek in fewer partitions at once or start at an offset, and produce smaller batches'
+    return new EastGuardError(code, `${what}: ${why}`, { hint })
+  }
+  const message = `${what}: ${ERRORS[code].meaning}`
+  const behind = code === 'UNKNOWN_TOPIC' || code === 'UNKNOWN_PARTITION'
+  return new EastGuardError(code, message, behind ? { retriable: true } : {})
+}
+
+/** Groups partitions by redirect target, or else by leader. */
+function byLeader(
+  route: TopicRoute,
+  partitions: readonly number[],
+  redirects: ReadonlyMap<number, RedirectHistory>,
+): Map<Address | undefined, number[]> {
+  const groups = new Map<Address | undefined, number[]>()
+  for (const partition of partitions) {
+    const leader = redirects.get(partition)?.to ?? routeTo(route, partition).leader
+    const group = groups.get(leader)
+    if (group === undefined) groups.set(leader, [partition])
+    else group.push(partition)
+  }
+  return groups
+}

@@ -1,0 +1,125 @@
+// Reading records: one page, or a stream of pages as server-sent events.
+
+import * as z from 'zod'
+import { sleep } from '../../../base/sleep.ts'
+import { toEastGuardError } from '../../../broker/api.ts'
+import type { ApiRecordPage } from '../../../model/http-api.ts'
+import type { TopicView } from '../../../model/topic/metadata.ts'
+import { offsetsAt, partitionsOf } from '../offsets.ts'
+import { type Positions, parseCursor, RecordPager } from '../record-pager.ts'
+import { errorBody, invalid } from '../responses.ts'
+import { type Call, jsonRoute, parse, type Route, wholeNumber } from '../route.ts'
+import { RECORD_PAGE } from '../schemas.ts'
+
+/** Keeps a cursor within the size limit of request headers. */
+const PARTITIONS_MAX = 512
+const HEARTBEAT_MS = 15_000
+/** A tail at the end of the log collects records for this long, instead of one event per batch. */
+const LINGER_MS = 50
+
+const QUERY = z.strictObject({
+  partition: wholeNumber(0).optional().describe('Default: all partitions.'),
+  from: z.enum(['earliest', 'latest']).optional(),
+  offset: wholeNumber(0).optional().describe('Start at this offset of `partition`.'),
+  timestamp: wholeNumber(0).optional().describe('Start at this time, in ms since 1970.'),
+  last: wholeNumber(1)
+    .optional()
+    .describe('Start this many offsets before the end of each partition.'),
+  cursor: z.string().optional().describe('Continue a read. Overrides the start and `partition`.'),
+  contains: z
+    .string()
+    .max(200)
+    .default('')
+    .describe('Only records with this text in the key or value.'),
+  limit: wholeNumber(1, 10_000).default(500).describe('Records per page.'),
+})
+type Query = z.infer<typeof QUERY>
+type Edge = 'earliest' | 'latest'
+
+function checkPartitionCount(count: number): void {
+  if (count <= PARTITIONS_MAX) return
+  throw invalid(`one read covers at most ${PARTITIONS_MAX} partitions; choose a partition`)
+}
+
+async function startOf(call: Call, topic: TopicView, query: Query, edge: Edge): Promise<Positions> {
+  const { from, offset, timestamp, last } = query
+  if ([from, offset, timestamp, last].filter((start) => start !== undefined).length > 1) {
+    throw invalid('give only one of from, offset, timestamp and last')
+  }
+  const partitions = partitionsOf(topic, query.partition)
+  checkPartitionCount(partitions.length)
+  if (offset !== undefined) {
+    if (partitions.length > 1) throw invalid('an offset needs a partition')
+    return new Map(partitions.map((partition) => [partition, offset]))
+  }
+  if (last === undefined) return offsetsAt(call, topic, partitions, timestamp ?? from ?? edge)
+  const positions = await offsetsAt(call, topic, partitions, 'latest')
+  for (const [partition, end] of positions) {
+    positions.set(partition, Math.max(end - last, topic.logStartOffsets[partition] ?? 0))
+  }
+  return positions
+}
+
+async function openPager(call: Call, query: Query, edge: Edge): Promise<RecordPager> {
+  const topic = await call.api.topics.route(call.context, { name: call.name })
+  const positions =
+    query.cursor === undefined
+      ? await startOf(call, topic, query, edge)
+      : parseCursor(query.cursor, topic.topicId)
+  checkPartitionCount(positions.size)
+  return new RecordPager(call, topic.topicId, positions, query)
+}
+
+async function* events(
+  { ports }: Call,
+  pager: RecordPager,
+  first: ApiRecordPage,
+): AsyncIterable<string> {
+  try {
+    for (let page = first; ; page = await pager.next(HEARTBEAT_MS)) {
+      yield `id: ${page.cursor}\ndata: ${JSON.stringify(page)}\n\n`
+      const pauseMs = page.atEnd ? LINGER_MS : 0
+      await sleep(ports.clock, pauseMs)
+    }
+  } catch (error) {
+    yield `event: failure\ndata: ${JSON.stringify({ error: errorBody(toEastGuardError(error)) })}\n\n`
+  }
+}
+
+export const READ_ROUTES: readonly Route[] = [
+  jsonRoute(
+    {
+      id: 'read',
+      method: 'GET',
+      path: '/v1/topics/:name/records',
+      summary: 'Read a page of records, by default from the earliest',
+      query: QUERY.extend({
+        waitMs: wholeNumber(0, 30_000).default(0).describe('How long to wait for a record.'),
+      }),
+      response: RECORD_PAGE,
+    },
+    async (call, query) => (await openPager(call, query, 'earliest')).next(query.waitMs),
+  ),
+  {
+    id: 'tail',
+    method: 'GET',
+    path: '/v1/topics/:name/tail',
+    summary: 'Stream pages of records as server-sent events, by default from the latest',
+    query: QUERY,
+    response: RECORD_PAGE,
+    isStream: true,
+    async respond(call) {
+      const query = parse(QUERY, call.request.query, 'query')
+      const cursor = call.request.headers['last-event-id'] ?? query.cursor
+      const pager = await openPager(call, { ...query, cursor }, 'latest')
+      // Read once before sending the status, so that a refusal is an HTTP error.
+      const body = events(call, pager, await pager.next(0))
+      return {
+        status: 200,
+        contentType: 'text/event-stream',
+        headers: { 'x-accel-buffering': 'no' },
+        body,
+      }
+    },
+  },
+]

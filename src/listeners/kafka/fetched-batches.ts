@@ -1,0 +1,53 @@
+// Turns stored batches into the ones that Kafka would send.
+
+import { batchEndOffset } from '../../model/batch/decode.ts'
+import {
+  BATCH_HEADER_BYTES,
+  baseOffset,
+  leaderEpoch,
+  placeBatch,
+  recordCount,
+} from '../../model/batch/header.ts'
+import { emptyBatch } from '../../model/batch/sparse.ts'
+import type { TopicView } from '../../model/topic/metadata.ts'
+import { type EpochSpan, epochAt } from './epochs.ts'
+
+/**
+ * Stored batches cover every offset, so a gap can be a run of batches without records. Kafka leaves
+ * those out, except for one that shows where the log ends, and kafka-go panics at two in a row.
+ */
+export function withoutEmptyBatches(batches: readonly Uint8Array[]): readonly Uint8Array[] {
+  const [first] = batches
+  const last = batches.at(-1)
+  const filled = batches.filter((batch) => recordCount(batch) > 0)
+  if (filled.length > 0 || first === undefined || last === undefined) return filled
+  return [emptyBatch(baseOffset(first), batchEndOffset(last))]
+}
+
+/**
+ * The bytes of the batches, in parts, with the epochs of their segments. Release 0.1.0 stored the
+ * first epoch of a compacted segment. A higher one than the segment's is kept: it was stored after
+ * a merge, or the local metadata is stale.
+ */
+export function withLeaderEpochs(
+  topic: TopicView,
+  partition: number,
+  batches: readonly Uint8Array[],
+): Uint8Array[] {
+  const parts: Uint8Array[] = []
+  let span: EpochSpan | undefined
+  for (const batch of batches) {
+    const lastOffset = batchEndOffset(batch) - 1
+    if (span === undefined || lastOffset >= span.endOffset)
+      span = epochAt(topic, partition, lastOffset)
+    if (span === undefined || leaderEpoch(batch) >= span.epoch) {
+      parts.push(batch)
+      continue
+    }
+    // The batch is shared with the cache.
+    const header = new Uint8Array(batch.subarray(0, BATCH_HEADER_BYTES))
+    placeBatch(header, baseOffset(batch), span.epoch)
+    parts.push(header, batch.subarray(BATCH_HEADER_BYTES))
+  }
+  return parts
+}

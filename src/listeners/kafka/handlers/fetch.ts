@@ -1,0 +1,165 @@
+// Fetch without sessions: the session id is always 0, so clients send every partition each time.
+
+import { type FetchedPartition, startFetch } from '../../../broker/api.ts'
+import { batchCodec } from '../../../model/batch/header.ts'
+import { type TopicId, topicId } from '../../../model/ids.ts'
+import type { SegmentView } from '../../../model/topic/metadata.ts'
+import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
+import { FETCH } from '../../../wire/kafka/messages/fetch.ts'
+import { totalBytes } from '../../../wire/kafka/primitives.ts'
+import {
+  type Item,
+  type RequestOf,
+  type ResponseOf,
+  ZERO_UUID,
+} from '../../../wire/kafka/schema.ts'
+import { Brokers } from '../brokers.ts'
+import { withLeaderEpochs, withoutEmptyBatches } from '../fetched-batches.ts'
+import { type Handler, handler, perSession, type Session } from '../handler.ts'
+import { mapInChunks } from '../items.ts'
+import {
+  checkRole,
+  findTopic,
+  localTopic,
+  openSegment,
+  type TopicRef,
+  topicFailure,
+} from '../topics.ts'
+
+type Request = RequestOf<typeof FETCH>
+type PartitionResponse = Item<Item<ResponseOf<typeof FETCH>['responses']>['partitions']>
+
+const ZSTD_VERSION = 10
+const FOLLOWER_VERSION = 11
+const TOPIC_ID_VERSION = 13
+
+interface PartitionRead {
+  readonly ref: TopicRef
+  readonly topicId: TopicId
+  readonly partition: number
+  readonly offset: number
+  readonly maxBytes: number
+  /** The replica in the client's rack, which serves the records instead of this broker. */
+  readonly preferredReadReplica: number | undefined
+  /** Undefined until the partition has been rejected or read. */
+  response: PartitionResponse | undefined
+}
+
+const rotationOf = perSession(() => ({ fetches: 0 }))
+
+export const fetchRecords: Handler = handler(FETCH, async (request, session, { version }) => {
+  if (request.sessionId !== 0 && request.sessionEpoch > 0)
+    return { errorCode: KAFKA_ERROR.FETCH_SESSION_ID_NOT_FOUND }
+  const brokers = new Brokers(session)
+  const role = version >= FOLLOWER_VERSION ? 'replica' : 'leader'
+  const topics = await mapInChunks(session, request.topics, async (asked) => {
+    const ref =
+      version >= TOPIC_ID_VERSION ? { topicId: topicId(asked.topicId) } : { name: asked.topic }
+    const found = await findTopic(session, ref)
+    const id = 'errorCode' in found ? topicId(ZERO_UUID) : found.topicId
+    const reads = asked.partitions.map((wanted): PartitionRead => {
+      const { partition, currentLeaderEpoch } = wanted
+      const open = 'errorCode' in found ? undefined : openSegment(found, partition)
+      const errorCode =
+        'errorCode' in found ? found.errorCode : checkRole(session, open, currentLeaderEpoch, role)
+      const preferredReadReplica = open && replicaInRack(session, brokers, open, request.rackId)
+      return {
+        ref,
+        topicId: id,
+        partition,
+        offset: wanted.fetchOffset,
+        maxBytes: preferredReadReplica === undefined ? Math.max(1, wanted.partitionMaxBytes) : 0,
+        preferredReadReplica,
+        response: errorCode === KAFKA_ERROR.NONE ? undefined : { errorCode },
+      }
+    })
+    return { asked, reads }
+  })
+  await readAll(
+    session,
+    request,
+    version,
+    topics.flatMap(({ reads }) => reads),
+  )
+  const responses = topics.map(({ asked, reads }) => ({
+    topic: asked.topic,
+    topicId: asked.topicId,
+    partitions: reads.map(({ ref, partition, response }) => ({
+      partitionIndex: partition,
+      highWatermark: -1,
+      lastStableOffset: response?.highWatermark,
+      abortedTransactions: [],
+      records: [],
+      currentLeader: brokers.currentLeader(ref, partition, response?.errorCode ?? KAFKA_ERROR.NONE),
+      ...response,
+    })),
+  }))
+  const hasMoved = responses.some(({ partitions }) => partitions.some((each) => each.currentLeader))
+  return { responses, nodeEndpoints: hasMoved ? brokers.nodes() : undefined }
+})
+
+/** Only a leader outside the client's rack redirects it. */
+function replicaInRack(
+  { broker }: Session,
+  brokers: Brokers,
+  { replicas }: SegmentView,
+  rack: string,
+): number | undefined {
+  if (rack === '' || replicas[0] !== broker.identity.nodeId) return undefined
+  const nearest = replicas.find((replica) => brokers.node(replica)?.rack === rack)
+  return nearest === replicas[0] ? undefined : brokers.node(nearest)?.nodeId
+}
+
+async function readAll(
+  session: Session,
+  request: Request,
+  version: number,
+  all: readonly PartitionRead[],
+): Promise<void> {
+  const readable = all.filter(({ response }) => response === undefined)
+  if (readable.length === 0) return
+  // Each fetch starts at another partition, so that a busy one cannot starve the rest.
+  const start = rotationOf(session).fetches++ % readable.length
+  const partitions = [...readable.slice(start), ...readable.slice(0, start)]
+  const mayWait = all.every(
+    (read) => read.response === undefined && read.preferredReadReplica === undefined,
+  )
+  const pending = startFetch(session.broker.records, session.context, session.ports.clock, {
+    partitions,
+    minBytes: request.minBytes,
+    maxBytes: Math.max(1, request.maxBytes),
+    maxWaitMs: mayWait ? Math.max(0, request.maxWaitMs) : 0,
+    // Kafka has no error for lost records.
+    skipsGaps: true,
+  })
+  session.delay(pending)
+  let bytes = 0
+  for (const [index, fetched] of (await pending.result).entries()) {
+    const read = partitions[index] as PartitionRead
+    const response = responseTo(session, read, fetched, version)
+    const size = totalBytes(response.records ?? [])
+    // Only the first batch of a response may exceed the client's limit.
+    const fits = bytes === 0 || bytes + size <= request.maxBytes
+    if (fits) bytes += size
+    read.response = fits ? response : { ...response, records: [] }
+  }
+}
+
+function responseTo(
+  session: Session,
+  { ref, partition, preferredReadReplica }: PartitionRead,
+  { error, entries, highWatermark, logStart: logStartOffset }: FetchedPartition,
+  version: number,
+): PartitionResponse {
+  if (error !== undefined)
+    return { ...topicFailure(ref, error, 'NOT_LEADER_OR_FOLLOWER'), highWatermark, logStartOffset }
+  if (entries.length === 0) return { highWatermark, logStartOffset, preferredReadReplica }
+  const batches = withoutEmptyBatches(entries.map(({ batch }) => batch))
+  if (version < ZSTD_VERSION && batches.some((batch) => batchCodec(batch) === 'zstd')) {
+    return { errorCode: KAFKA_ERROR.UNSUPPORTED_COMPRESSION_TYPE }
+  }
+  // Segments may have been rolled or compacted while the fetch waited.
+  const topic = localTopic(session, ref) ?? { errorCode: KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER }
+  if ('errorCode' in topic) return topic
+  return { highWatermark, logStartOffset, records: withLeaderEpochs(topic, partition, batches) }
+}

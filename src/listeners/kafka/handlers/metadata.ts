@@ -1,0 +1,102 @@
+import { EastGuardError, type ErrorCode } from '../../../base/errors.ts'
+import { topicId } from '../../../model/ids.ts'
+import type { TopicView } from '../../../model/topic/metadata.ts'
+import { checkTopicName, isSystemTopic } from '../../../model/topic/name.ts'
+import { encodeElement } from '../../../wire/kafka/codec.ts'
+import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
+import { isFlexible } from '../../../wire/kafka/frame.ts'
+import { METADATA } from '../../../wire/kafka/messages/metadata.ts'
+import { type Item, type ResponseOf, ZERO_UUID } from '../../../wire/kafka/schema.ts'
+import { Brokers } from '../brokers.ts'
+import { type Handler, handler, type Session } from '../handler.ts'
+import { distinct, mapInChunks } from '../items.ts'
+import { type TopicRef, topicFailure } from '../topics.ts'
+
+type TopicResponse = Item<ResponseOf<typeof METADATA>['topics']>
+
+export const metadata: Handler = handler(METADATA, async (request, session, { version }) => {
+  const { broker, context, settings } = session
+  const brokers = new Brokers(session)
+  const mayCreate = request.allowAutoTopicCreation && settings.autoCreateTopics
+  const wantsAll = request.topics === null || (version === 0 && request.topics.length === 0)
+  const named = distinct(request.topics ?? [], (asked) => asked.name || asked.topicId)
+  const [, topicSchema] = METADATA.response.topics
+  const encoded = (topic: TopicView): TopicResponse =>
+    encodeElement(topicSchema, version, isFlexible(METADATA, version), describe(topic, brokers))
+  const topics = wantsAll
+    ? await mapInChunks(session, broker.topics.list(context), async (topic) => encoded(topic))
+    : await mapInChunks(session, named, async (asked) => {
+        const ref =
+          asked.name || asked.topicId === ZERO_UUID
+            ? { name: asked.name ?? '' }
+            : { topicId: topicId(asked.topicId) }
+        try {
+          return encoded(await findOrCreate(session, ref, mayCreate))
+        } catch (error) {
+          return { ...asked, ...topicFailure(ref, error, 'LEADER_NOT_AVAILABLE') }
+        }
+      })
+  return {
+    brokers: brokers.nodes(),
+    clusterId: broker.identity.clusterId,
+    controllerId: brokers.controllerId,
+    topics,
+  }
+})
+
+async function findOrCreate(
+  { broker: { topics }, context }: Session,
+  ref: TopicRef,
+  mayCreate: boolean,
+): Promise<TopicView> {
+  const { name } = ref
+  if (name !== undefined) checkTopicName(name)
+  try {
+    return await topics.route(context, ref)
+  } catch (error) {
+    if (!mayCreate || name === undefined || !hasCode(error, 'UNKNOWN_TOPIC')) throw error
+  }
+  try {
+    return (
+      await topics.create(context, { name, policy: {}, creationToken: '', ifNotExists: true })
+    ).topic
+  } catch (error) {
+    if (!hasCode(error, 'TOPIC_EXISTS')) throw error
+    return await topics.route(context, ref)
+  }
+}
+
+function hasCode(error: unknown, code: ErrorCode): boolean {
+  return error instanceof EastGuardError && error.code === code
+}
+
+function describe(topic: TopicView, brokers: Brokers): TopicResponse {
+  const partitions = Array.from<Item<TopicResponse['partitions']>>({
+    length: topic.policy.partitions,
+  })
+  for (const { state, segments, firstPartition, endPartition } of topic.ranges) {
+    const open = segments.at(-1)
+    if (state !== 'active' || open === undefined) continue
+    const leader = brokers.node(open.replicas[0])
+    const replicaNodes = brokers.ids(open.replicas)
+    const isrNodes = brokers.ids(open.replicas.filter((id) => brokers.node(id) !== undefined))
+    const offlineReplicas = replicaNodes.filter((id) => !isrNodes.includes(id))
+    for (let index = firstPartition; index < endPartition; index++) {
+      partitions[index] = {
+        errorCode: leader === undefined ? KAFKA_ERROR.LEADER_NOT_AVAILABLE : KAFKA_ERROR.NONE,
+        partitionIndex: index,
+        leaderId: leader?.nodeId ?? -1,
+        leaderEpoch: open.segment,
+        replicaNodes,
+        isrNodes,
+        offlineReplicas,
+      }
+    }
+  }
+  return {
+    name: topic.name,
+    topicId: topic.topicId,
+    isInternal: isSystemTopic(topic.name),
+    partitions,
+  }
+}

@@ -1,0 +1,72 @@
+import { type CommittedOffset, NO_OFFSET } from '../../../model/group/offsets.ts'
+import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
+import { OFFSET_FETCH } from '../../../wire/kafka/messages/offset-fetch.ts'
+import type { RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
+import { groupFailure } from '../groups.ts'
+import { type Handler, handler, type Session } from '../handler.ts'
+import { distinct, mapInChunks } from '../items.ts'
+import { localTopic } from '../topics.ts'
+
+type GroupRequest = Pick<RequestOf<typeof OFFSET_FETCH>, 'groupId' | 'topics'>
+type GroupResponse = Pick<ResponseOf<typeof OFFSET_FETCH>, 'errorCode' | 'topics'>
+
+export const offsetFetch: Handler = handler(OFFSET_FETCH, async (request, session, { version }) => {
+  if (version < 8) return fetchGroup(session, request)
+  const groups = distinct(request.groups, ({ groupId }) => groupId)
+  return {
+    groups: await mapInChunks(session, groups, async (group) => ({
+      groupId: group.groupId,
+      ...(await fetchGroup(session, group)),
+    })),
+  }
+})
+
+/** An error is repeated for each partition, because version 1 has no other place for it. */
+async function fetchGroup(
+  session: Session,
+  { groupId, topics }: GroupRequest,
+): Promise<GroupResponse> {
+  const { broker, context } = session
+  const commits = new Map<string, Map<number, CommittedOffset>>()
+  let errorCode: number = KAFKA_ERROR.NONE
+  try {
+    for (const commit of (await broker.offsets.fetchForKafka(context, groupId))?.offsets ?? []) {
+      const ofTopic = commits.get(commit.topic) ?? new Map<number, CommittedOffset>()
+      commits.set(commit.topic, ofTopic.set(commit.partition, commit))
+    }
+  } catch (error) {
+    errorCode = groupFailure(error).errorCode
+  }
+  const wanted = topics === null ? commits : mergeRepeats(topics)
+  return {
+    errorCode,
+    topics: [...wanted].map(([name, partitions]) => {
+      const topicError = errorCode || denialCode(session, name)
+      return {
+        name,
+        partitions: Array.from(partitions.keys(), (partitionIndex) => {
+          const { offset = NO_OFFSET, metadata = '' } = commits.get(name)?.get(partitionIndex) ?? {}
+          return { partitionIndex, committedOffset: offset, metadata, errorCode: topicError }
+        }),
+      }
+    }),
+  }
+}
+
+/** The offsets of a denied topic are hidden. Without an error, a consumer would reset them. */
+function denialCode(session: Session, name: string): number {
+  const topic = localTopic(session, { name })
+  const denied = KAFKA_ERROR.TOPIC_AUTHORIZATION_FAILED
+  return topic && 'errorCode' in topic && topic.errorCode === denied ? denied : KAFKA_ERROR.NONE
+}
+
+/** Keeps a request that repeats a partition from multiplying its metadata in the response. */
+function mergeRepeats(topics: NonNullable<GroupRequest['topics']>): Map<string, Set<number>> {
+  const merged = new Map<string, Set<number>>()
+  for (const { name, partitionIndexes } of topics) {
+    const partitions = merged.get(name) ?? new Set<number>()
+    for (const partition of partitionIndexes) partitions.add(partition)
+    merged.set(name, partitions)
+  }
+  return merged
+}

@@ -1,0 +1,59 @@
+// Consumers check for log truncation with this after each leader change. An answer of -1 resets
+// their position and a stale end offset rewinds it, so any doubt is a retriable error.
+
+import type { TopicView } from '../../../model/topic/metadata.ts'
+import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
+import { OFFSET_FOR_LEADER_EPOCH } from '../../../wire/kafka/messages/offset-for-leader-epoch.ts'
+import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
+import { endOfEpoch } from '../epochs.ts'
+import { failureOf } from '../errors.ts'
+import { findOffset } from '../find-offset.ts'
+import { type Handler, handler, type Session } from '../handler.ts'
+import { mapInChunks } from '../items.ts'
+import { checkRole, findTopic, openSegment } from '../topics.ts'
+
+type PartitionRequest = Item<
+  Item<RequestOf<typeof OFFSET_FOR_LEADER_EPOCH>['topics']>['partitions']
+>
+type PartitionResponse = Item<
+  Item<ResponseOf<typeof OFFSET_FOR_LEADER_EPOCH>['topics']>['partitions']
+>
+
+export const offsetForLeaderEpoch: Handler = handler(
+  OFFSET_FOR_LEADER_EPOCH,
+  async (request, session) => ({
+    topics: await mapInChunks(session, request.topics, async ({ topic: name, partitions }) => {
+      const topic = await findTopic(session, { name })
+      return {
+        topic: name,
+        partitions: await mapInChunks(session, partitions, async (asked) => ({
+          partition: asked.partition,
+          ...('errorCode' in topic ? topic : await lookUp(session, topic, asked)),
+        })),
+      }
+    }),
+  }),
+)
+
+async function lookUp(
+  session: Session,
+  topic: TopicView,
+  { partition, currentLeaderEpoch, leaderEpoch }: PartitionRequest,
+): Promise<PartitionResponse> {
+  const open = openSegment(topic, partition)
+  const errorCode = checkRole(session, open, currentLeaderEpoch, 'leader')
+  if (errorCode !== KAFKA_ERROR.NONE || leaderEpoch < 0) return { errorCode }
+  const endOffset = endOfEpoch(topic, partition, leaderEpoch)
+  // Clients continue with the epoch in the answer, so it must not be lower than the one they saw.
+  if (endOffset !== undefined) return { leaderEpoch, endOffset }
+  try {
+    const { offset } = await findOffset(session, {
+      topicId: topic.topicId,
+      partition,
+      at: 'latest',
+    })
+    return { leaderEpoch: open?.segment, endOffset: offset }
+  } catch (error) {
+    return failureOf(error, 'NOT_LEADER_OR_FOLLOWER')
+  }
+}

@@ -1,0 +1,85 @@
+import { EMPTY } from '../../../base/bytes.ts'
+import { ACKS_ALL } from '../../../broker/api.ts'
+import { BATCH_HEADER_BYTES, maxTimestamp } from '../../../model/batch/header.ts'
+import { topicNameFault } from '../../../model/topic/name.ts'
+import { PRODUCE } from '../../../wire/kafka/messages/produce.ts'
+import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
+import { Brokers } from '../brokers.ts'
+import { type Failure, failure } from '../errors.ts'
+import { type Handler, handler, perSession } from '../handler.ts'
+import { type PartitionWrite, ProducePipeline } from '../produce-pipeline.ts'
+import { localTopic } from '../topics.ts'
+
+type Request = RequestOf<typeof PRODUCE>
+type PartitionResponse = Item<Item<ResponseOf<typeof PRODUCE>['responses']>['partitionResponses']>
+
+/** Older versions are advertised only because librdkafka otherwise disables compression. */
+const VERSION_MIN = 3
+const NO_BATCH = failure('INVALID_RECORD', 'a partition needs exactly one record batch v2')
+
+const pipelineOf = perSession((session) => new ProducePipeline(session))
+
+export const produce: Handler = handler(PRODUCE, async (request, session, { version }) => {
+  const rejected = checkRequest(request, version)
+  const topics = request.topicData.map(({ name, partitionData }) => {
+    const found = rejected ?? localTopic(session, { name }) ?? checkName(name)
+    const [view, failed] =
+      found !== undefined && 'errorCode' in found ? [undefined, found] : [found, undefined]
+    const writes = partitionData.map(({ index: partition, records }): PartitionWrite => {
+      const batch = records ?? EMPTY
+      return {
+        topic: name,
+        partition,
+        batch,
+        view,
+        baseOffset: -1,
+        failed: failed ?? (batch.length < BATCH_HEADER_BYTES ? NO_BATCH : undefined),
+      }
+    })
+    return { name, writes }
+  })
+  const all = topics.flatMap(({ writes }) => writes)
+  const acks = request.acks === -1 ? ACKS_ALL : request.acks
+  await pipelineOf(session).run(all, { acks, timeoutMs: Math.max(0, request.timeoutMs), version })
+  const firstFailure = all.find(({ failed }) => failed !== undefined)?.failed
+  if (request.acks === 0) {
+    // Closing the connection is the only way to make this client refresh its metadata.
+    if (firstFailure !== undefined)
+      session.close(`a write with acks=0 failed: ${firstFailure.errorMessage}`)
+    return undefined
+  }
+  const brokers = new Brokers(session)
+  const responses = topics.map(({ name, writes }) => ({
+    name,
+    partitionResponses: writes.map((write) => respond(write, brokers)),
+  }))
+  const hasMoved = responses.some((topic) =>
+    topic.partitionResponses.some((each) => each.currentLeader),
+  )
+  return { responses, nodeEndpoints: hasMoved ? brokers.nodes() : undefined }
+})
+
+function checkRequest({ acks, transactionalId }: Request, version: number): Failure | undefined {
+  if (version < VERSION_MIN)
+    return failure('UNSUPPORTED_VERSION', 'Produce needs version 3 or later')
+  if (Math.abs(acks) > 1) return failure('INVALID_REQUIRED_ACKS', `acks is ${acks}, not -1, 0 or 1`)
+  return transactionalId
+    ? failure('TRANSACTIONAL_ID_AUTHORIZATION_FAILED', 'transactions are not supported')
+    : undefined
+}
+
+function checkName(name: string): Failure | undefined {
+  const fault = topicNameFault(name)
+  return fault === undefined ? undefined : failure('INVALID_TOPIC_EXCEPTION', fault)
+}
+
+function respond(write: PartitionWrite, brokers: Brokers): PartitionResponse {
+  const { partition: index, baseOffset, view, failed, batch } = write
+  const logStartOffset = view?.logStartOffsets[index]
+  if (failed !== undefined) {
+    const currentLeader = brokers.currentLeader({ name: write.topic }, index, failed.errorCode)
+    return { index, baseOffset, logStartOffset, currentLeader, ...failed }
+  }
+  const logAppendTimeMs = view?.policy.timestampType === 'log_append' ? maxTimestamp(batch) : -1
+  return { index, baseOffset, logStartOffset, logAppendTimeMs }
+}

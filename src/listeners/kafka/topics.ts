@@ -1,0 +1,69 @@
+// Topic and leader lookups for handlers.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { TopicsApi } from '../../broker/api.ts'
+import type { RangeView, SegmentView, TopicView } from '../../model/topic/metadata.ts'
+import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
+import { type Failure, failure, failureOf } from './errors.ts'
+import type { Session } from './handler.ts'
+
+export type TopicRef = Parameters<TopicsApi['route']>[1]
+
+export function localTopic(
+  { broker, context }: Session,
+  ref: TopicRef,
+): TopicView | Failure | undefined {
+  try {
+    return broker.topics.local(context, ref)
+  } catch (error) {
+    return topicFailure(ref, error, 'NOT_LEADER_OR_FOLLOWER')
+  }
+}
+
+/** Catches up on metadata before reporting an unknown topic, which may have just been created. */
+export async function findTopic(session: Session, ref: TopicRef): Promise<TopicView | Failure> {
+  try {
+    return localTopic(session, ref) ?? (await session.broker.topics.route(session.context, ref))
+  } catch (error) {
+    return topicFailure(ref, error, 'NOT_LEADER_OR_FOLLOWER')
+  }
+}
+
+/** Like `failureOf`, but an unknown topic id has a code of its own. */
+export function topicFailure(
+  ref: TopicRef,
+  error: unknown,
+  transient: keyof typeof KAFKA_ERROR,
+): Failure {
+  const isUnknownId =
+    ref.name === undefined && error instanceof EastGuardError && error.code === 'UNKNOWN_TOPIC'
+  return isUnknownId ? failure('UNKNOWN_TOPIC_ID', error.message) : failureOf(error, transient)
+}
+
+export function contains({ firstPartition, endPartition }: RangeView, partition: number): boolean {
+  return partition >= firstPartition && partition < endPartition
+}
+
+export function openSegment(topic: TopicView, partition: number): SegmentView | undefined {
+  const active = topic.ranges.findLast(
+    (range) => contains(range, partition) && range.state === 'active',
+  )
+  return active?.segments.at(-1)
+}
+
+/** The error code for a read that needs this broker in `role`. An epoch of -1 is not checked. */
+export function checkRole(
+  { broker }: Session,
+  open: SegmentView | undefined,
+  currentLeaderEpoch: number,
+  role: 'leader' | 'replica',
+): number {
+  if (open === undefined) return KAFKA_ERROR.UNKNOWN_TOPIC_OR_PARTITION
+  if (currentLeaderEpoch > open.segment) return KAFKA_ERROR.UNKNOWN_LEADER_EPOCH
+  if (currentLeaderEpoch >= 0 && currentLeaderEpoch < open.segment)
+    return KAFKA_ERROR.FENCED_LEADER_EPOCH
+  const index = open.replicas.indexOf(broker.identity.nodeId)
+  return index === 0 || (index > 0 && role === 'replica')
+    ? KAFKA_ERROR.NONE
+    : KAFKA_ERROR.NOT_LEADER_OR_FOLLOWER
+}

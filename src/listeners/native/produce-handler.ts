@@ -1,0 +1,158 @@
+// The produce requests in flight on one connection. Each batch occupies a slot in parallel arrays,
+// so a single-batch request needs no object. A multi-batch request gets its response when its last
+// batch completes.
+
+import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
+import {
+  ACKS_ALL,
+  ACKS_LEADER,
+  ACKS_NONE,
+  type BrokerApi,
+  type ProduceSink,
+  type RequestContext,
+} from '../../broker/api.ts'
+import type { Redirect } from '../../model/topic/redirect.ts'
+import { requestIdOf } from '../../wire/native/header.ts'
+import {
+  PRODUCE_ONE_BYTES,
+  PRODUCE_SLOTS_AT,
+  type ProduceResult,
+  produceAcks,
+  produceCount,
+  producedFrame,
+  produceTimeoutMs,
+  putProducedOne,
+  SLOT_HEAD_BYTES,
+  slotBatchLength,
+  slotGreatestKeyHash,
+  slotLeastKeyHash,
+  slotPartition,
+} from '../../wire/native/produce.ts'
+import type { ResponseWriter } from './response-writer.ts'
+
+/** A produce with several batches. */
+interface MultiBatchRequest {
+  readonly results: ProduceResult[]
+  left: number
+}
+
+/** Marks an acks=0 request, which gets no response. Real request ids are unsigned. */
+const NO_RESPONSE = -1
+
+export class ProduceHandler implements ProduceSink {
+  private readonly writer: ResponseWriter
+  private readonly onTaken: (batches: number, bytes: number) => void
+  private readonly onAnswered: (bytes: number) => void
+  private requestIds: number[] = []
+  private bytes: number[] = []
+  private indexes: number[] = []
+  private several: (MultiBatchRequest | undefined)[] = []
+  private free: number[] = []
+
+  constructor(
+    writer: ResponseWriter,
+    onTaken: (batches: number, bytes: number) => void,
+    onAnswered: (bytes: number) => void,
+  ) {
+    this.writer = writer
+    this.onTaken = onTaken
+    this.onAnswered = onAnswered
+  }
+
+  /**
+   * Handles a produce frame. Throws MALFORMED_REQUEST or INVALID_ACKS before submitting any batch.
+   * Calls `onTaken` first, because a rejected batch completes synchronously.
+   */
+  handle({ records }: BrokerApi, context: RequestContext, frame: Uint8Array): void {
+    const count = produceCount(frame)
+    const acks = produceAcks(frame)
+    if (acks !== ACKS_ALL && acks !== ACKS_LEADER && acks !== ACKS_NONE) {
+      throw new EastGuardError('INVALID_ACKS', `acks is ${acks}; it must be 0, 1 or 255 (all)`)
+    }
+    const timeoutMs = produceTimeoutMs(frame)
+    const requestId = acks === ACKS_NONE ? NO_RESPONSE : requestIdOf(frame)
+    const several = count === 1 ? undefined : { results: [], left: count }
+    this.onTaken(count, frame.length - PRODUCE_SLOTS_AT)
+    let at = PRODUCE_SLOTS_AT
+    for (let i = 0; i < count; i++) {
+      const batchAt = at + SLOT_HEAD_BYTES
+      const end = batchAt + slotBatchLength(frame, at)
+      const slot = this.open(requestId, end - at, i, several)
+      records.produce(
+        context,
+        frame,
+        at,
+        slotPartition(frame, at),
+        slotLeastKeyHash(frame, at),
+        slotGreatestKeyHash(frame, at),
+        frame.subarray(batchAt, end),
+        acks,
+        timeoutMs,
+        this,
+        slot,
+      )
+      at = end
+    }
+  }
+
+  private open(
+    requestId: number,
+    bytes: number,
+    index: number,
+    several?: MultiBatchRequest,
+  ): number {
+    const slot = this.free.pop() ?? this.requestIds.length
+    this.requestIds[slot] = requestId
+    this.bytes[slot] = bytes
+    this.indexes[slot] = index
+    this.several[slot] = several
+    return slot
+  }
+
+  private close(slot: number): void {
+    this.several[slot] = undefined
+    this.free.push(slot)
+    this.onAnswered(this.bytes[slot] as number)
+  }
+
+  produced(slot: number, baseOffset: number, logTimeMs: number): void {
+    const several = this.several[slot]
+    const requestId = this.requestIds[slot] as number
+    if (several !== undefined) {
+      this.settle(several, slot, {
+        error: undefined,
+        message: '',
+        baseOffset,
+        logAppendTimeMs: logTimeMs,
+      })
+    } else if (requestId !== NO_RESPONSE) {
+      const at = this.writer.reserve(PRODUCE_ONE_BYTES)
+      putProducedOne(this.writer.buffer, at, requestId, baseOffset, logTimeMs)
+    }
+    this.close(slot)
+  }
+
+  refused(slot: number, error: ErrorCode, message: string, redirect?: Redirect): void {
+    const result: ProduceResult = {
+      error,
+      message,
+      baseOffset: -1,
+      logAppendTimeMs: -1,
+      ...(redirect === undefined ? {} : { redirect }),
+    }
+    const several = this.several[slot]
+    const requestId = this.requestIds[slot] as number
+    if (several !== undefined) this.settle(several, slot, result)
+    else if (requestId !== NO_RESPONSE) this.writer.push(producedFrame(requestId, [result]))
+    this.close(slot)
+  }
+
+  private settle(several: MultiBatchRequest, slot: number, result: ProduceResult): void {
+    several.results[this.indexes[slot] as number] = result
+    several.left--
+    const requestId = this.requestIds[slot] as number
+    if (several.left === 0 && requestId !== NO_RESPONSE) {
+      this.writer.push(producedFrame(requestId, several.results))
+    }
+  }
+}

@@ -1,0 +1,194 @@
+// The consume streams of one connection, keyed by the request id that opened them. Opening may wait
+// for a range to load, so a credit grant or a close can arrive before it completes.
+
+import { EastGuardError } from '../../base/errors.ts'
+import {
+  type BrokerApi,
+  ConsumeStream,
+  type PartitionReader,
+  type RequestContext,
+  type StreamSink,
+  toEastGuardError,
+} from '../../broker/api.ts'
+import { recordCount } from '../../model/batch/header.ts'
+import type { Entry } from '../../model/segment/entry.ts'
+import { type ConsumedPartition, type ConsumeRequest, consume } from '../../wire/native/consume.ts'
+import { consumeDataHead, consumeEndFrame } from '../../wire/native/consume-data.ts'
+import { responseFrame } from '../../wire/native/header.ts'
+import { statusOf } from '../../wire/native/redirect.ts'
+import type { ResponseWriter } from './response-writer.ts'
+import { STREAMED_PARTITIONS_MAX, STREAMS_MAX } from './settings.ts'
+
+interface OpenStream {
+  stream: ConsumeStream | undefined
+  readonly partitions: number
+  /** Bytes of credit granted before the stream opened. */
+  credit: number
+}
+
+export class StreamHandler {
+  private readonly broker: BrokerApi
+  private readonly writer: ResponseWriter
+  private readonly context: RequestContext
+  private readonly opened = new Map<number, OpenStream>()
+  private streamed = 0
+
+  constructor(broker: BrokerApi, writer: ResponseWriter, context: RequestContext) {
+    this.broker = broker
+    this.writer = writer
+    this.context = context
+  }
+
+  /** Resolves when the response is queued. */
+  async open(requestId: number, request: ConsumeRequest): Promise<void> {
+    if (this.opened.has(requestId)) {
+      throw new EastGuardError('MALFORMED_REQUEST', `stream ${requestId} is already open`)
+    }
+    if (this.opened.size >= STREAMS_MAX) {
+      throw new EastGuardError('TOO_MANY_REQUESTS', `${STREAMS_MAX} streams are open already`)
+    }
+    const { length } = request.partitions
+    if (this.streamed + length > STREAMED_PARTITIONS_MAX) {
+      const message = `${this.streamed} partitions are streamed on this connection and ${length} more were requested; the limit is ${STREAMED_PARTITIONS_MAX}`
+      throw new EastGuardError('TOO_MANY_REQUESTS', message, {
+        hint: 'close unused streams, or open another connection',
+      })
+    }
+    const opened: OpenStream = {
+      stream: undefined,
+      partitions: length,
+      credit: request.creditBytes,
+    }
+    this.opened.set(requestId, opened)
+    this.streamed += length
+    const cursors = request.partitions.map((position) =>
+      this.broker.records.openReader(this.context, position),
+    )
+    const partitions = await Promise.all(cursors.map(partitionStatus))
+    // The stream or the connection was closed while a range was loading.
+    if (this.opened.get(requestId) !== opened) return
+    this.writer.push(responseFrame(consume, requestId, { partitions }))
+    const live: PartitionReader[] = []
+    const indexes: number[] = []
+    for (const [index, cursor] of cursors.entries()) {
+      if (cursor instanceof EastGuardError || partitions[index]?.error !== undefined) continue
+      live.push(cursor)
+      indexes.push(index)
+    }
+    const sink = new FrameSink(this.writer, requestId, indexes)
+    const stream = new ConsumeStream(live, opened.credit, request.keySpan, sink)
+    opened.stream = stream
+    if (this.writer.blocked) stream.block()
+    stream.start()
+  }
+
+  grant(requestId: number, bytes: number): void {
+    const opened = this.opened.get(requestId)
+    if (opened === undefined) return
+    if (opened.stream === undefined) opened.credit += bytes
+    else opened.stream.grant(bytes)
+  }
+
+  close(requestId: number): void {
+    const opened = this.opened.get(requestId)
+    if (opened === undefined) return
+    this.opened.delete(requestId)
+    this.streamed -= opened.partitions
+    opened.stream?.close()
+  }
+
+  onDrained(): void {
+    for (const { stream } of this.opened.values()) stream?.drained()
+  }
+
+  closeAll(): void {
+    for (const requestId of Array.from(this.opened.keys())) this.close(requestId)
+  }
+}
+
+async function partitionStatus(
+  cursor: PartitionReader | EastGuardError,
+): Promise<ConsumedPartition> {
+  if (cursor instanceof EastGuardError) {
+    return { ...statusOf(cursor), highWatermark: -1, logStart: -1 }
+  }
+  try {
+    const highWatermark = await cursor.highWatermark()
+    const { logStart } = cursor
+    const outside = cursor.offsetError() !== undefined
+    return { error: outside ? 'OFFSET_OUT_OF_RANGE' : undefined, highWatermark, logStart }
+  } catch (error) {
+    return { ...statusOf(toEastGuardError(error)), highWatermark: -1, logStart: -1 }
+  }
+}
+
+/** Encodes stream data as frames: a header, then the batches without copying. */
+class FrameSink implements StreamSink {
+  private readonly writer: ResponseWriter
+  private readonly requestId: number
+  /** Maps a partition's index in the stream to its index in the request. */
+  private readonly indexes: readonly number[]
+
+  constructor(writer: ResponseWriter, requestId: number, indexes: readonly number[]) {
+    this.writer = writer
+    this.requestId = requestId
+    this.indexes = indexes
+  }
+
+  push(
+    index: number,
+    highWatermark: number,
+    logStart: number,
+    nextOffset: number,
+    entries: readonly Entry[],
+  ): boolean {
+    // A batch with gaps ends its frame. SDK 0.0.1 takes the end of every other batch to be its base
+    // offset plus its record count, and would move its position backwards.
+    let first = 0
+    for (let end = 1; end < entries.length; end++) {
+      const entry = entries[end - 1] as Entry
+      if (recordCount(entry.batch) === entry.recordCount) continue
+      const endOffset = entry.baseOffset + entry.recordCount
+      this.writeFrame(index, highWatermark, logStart, endOffset, entries.slice(first, end))
+      first = end
+    }
+    const rest = first === 0 ? entries : entries.slice(first)
+    this.writeFrame(index, highWatermark, logStart, nextOffset, rest)
+    return this.canContinue()
+  }
+
+  private writeFrame(
+    index: number,
+    highWatermark: number,
+    logStart: number,
+    nextOffset: number,
+    entries: readonly Entry[],
+  ): void {
+    let bytes = 0
+    for (const entry of entries) bytes += entry.batch.length
+    const place = this.indexes[index] as number
+    const { requestId, writer } = this
+    writer.push(
+      consumeDataHead(requestId, undefined, place, highWatermark, logStart, nextOffset, bytes),
+    )
+    for (const entry of entries) writer.push(entry.batch)
+  }
+
+  ended(index: number, error: EastGuardError): boolean {
+    const place = this.indexes[index] as number
+    const { nextOffset } = error.detail
+    const next = typeof nextOffset === 'number' ? nextOffset : -1
+    this.writer.push(consumeEndFrame(this.requestId, place, next, statusOf(error)))
+    return this.canContinue()
+  }
+
+  /** Whether more may be pushed. Flushes early, because buffered data causes no back-pressure. */
+  private canContinue(): boolean {
+    if (this.writer.blocked) return false
+    if (this.writer.waitingBytes < WAITING_BYTES_MAX) return true
+    this.writer.flush()
+    return !this.writer.blocked
+  }
+}
+
+const WAITING_BYTES_MAX = 1024 * 1024

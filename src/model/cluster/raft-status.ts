@@ -1,0 +1,41 @@
+// One broker's view of a Raft group, for monitoring.
+
+import type { Address } from '../../base/address.ts'
+import type { NodeId } from '../ids.ts'
+import type { Members } from './raft.ts'
+
+export interface LogPosition {
+  readonly term: number
+  readonly index: number
+}
+
+export interface ReplicaStatus {
+  readonly match: LogPosition | undefined
+  readonly ackAgoMs: number | undefined
+}
+
+export interface RaftStatus {
+  /** A broker outside the group follows its log too, and counts as a learner. */
+  readonly role: 'leader' | 'follower' | 'pre-candidate' | 'candidate' | 'learner'
+  readonly term: number
+  readonly leader: NodeId | undefined
+  readonly vote?: NodeId | undefined
+  readonly lastIndex: number
+  readonly applied: LogPosition | undefined
+  readonly snapshot?: LogPosition | undefined
+  /** The last entry that was removed from the log. */
+  readonly purged?: LogPosition | undefined
+  readonly members: Members
+  readonly membersAt?: LogPosition | undefined
+  /** Set on the leader, which is among the replicas. */
+  readonly leading?: {
+    readonly quorumAckAgoMs: number
+    readonly replicas: ReadonlyMap<NodeId, ReplicaStatus>
+  }
+}
+
+/** The Raft group of metadata shard 0, and the cluster addresses of the known brokers. */
+export interface QuorumStatus {
+  readonly raft: RaftStatus
+  readonly addresses: ReadonlyMap<NodeId, Address>
+}

@@ -1,0 +1,145 @@
+// Shard placement by consistent hashing with virtual nodes (Karger et al., 1997) and bounded loads
+// (Mirrokni, Thorup and Zadimoghaddam, 2018).
+//
+//            shard 7                   walk clockwise and take the first brokers with capacity,
+//       t─────┴──t──t──────t──t        on distinct racks and hosts where possible
+//       a        b  a      c  b
+//
+// The plan depends only on the set of brokers, and changes little when one joins or leaves. A
+// shard's first holder is its preferred leader.
+
+import { fromHex, putU32 } from '../../base/bytes.ts'
+import { xxh32 } from '../../base/checksum.ts'
+import type { NodeId } from '../ids.ts'
+
+export interface RingNode {
+  readonly node: NodeId
+  /** Brokers with the same label fail together. */
+  readonly hostLabel: string
+  readonly rackLabel: string
+}
+
+/** A broker's capacity as a multiple of the mean shard count, rounded up. */
+const BOUND = 1.02
+
+interface Token {
+  readonly place: number
+  readonly owner: Owner
+}
+
+interface Owner extends RingNode {
+  held: number
+  led: number
+}
+
+/** Returns up to `copies` brokers for each shard, preferred leader first. */
+export function shardPlan(
+  nodes: readonly RingNode[],
+  shards: number,
+  copies: number,
+  vnodes: number,
+): readonly (readonly NodeId[])[] {
+  const owners = nodes.map((node) => ({ ...node, held: 0, led: 0 }))
+  const tokens = owners.flatMap((owner) => tokensOf(owner, vnodes))
+  tokens.sort((a, b) => a.place - b.place || (a.owner.node < b.owner.node ? -1 : 1))
+  const each = Math.min(copies, owners.length)
+  const heldMax = Math.ceil((BOUND * shards * each) / Math.max(1, owners.length))
+  return Array.from({ length: shards }, (_, shard) => {
+    const order = clockwise(tokens, placeOf(shard), owners.length)
+    const holders = choose(neededFirst(order, shards - shard, each, heldMax), each, heldMax)
+    for (const holder of holders) holder.held++
+    return leaderFirst(holders)
+  })
+}
+
+function tokensOf(owner: Owner, vnodes: number): readonly Token[] {
+  const bytes = new Uint8Array(20)
+  bytes.set(fromHex(owner.node))
+  return Array.from({ length: vnodes }, (_, i) => {
+    putU32(bytes, 16, i)
+    return { place: xxh32(bytes), owner }
+  })
+}
+
+function placeOf(shard: number): number {
+  const bytes = new Uint8Array(4)
+  putU32(bytes, 0, shard)
+  return xxh32(bytes)
+}
+
+/** Brokers in the order of their first token clockwise from `place`. */
+function clockwise(tokens: readonly Token[], place: number, count: number): readonly Owner[] {
+  const order = new Set<Owner>()
+  let low = 0
+  let high = tokens.length
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if ((tokens[middle] as Token).place < place) low = middle + 1
+    else high = middle
+  }
+  for (let i = 0; i < tokens.length && order.size < count; i++) {
+    order.add((tokens[(low + i) % tokens.length] as Token).owner)
+  }
+  return [...order]
+}
+
+/**
+ * Moves to the front the brokers that must be chosen for the remaining shards to fit. A shard uses
+ * a broker only once, so skipping one with capacity for all remaining shards wastes a slot.
+ */
+function neededFirst(
+  order: readonly Owner[],
+  shardsLeft: number,
+  each: number,
+  heldMax: number,
+): readonly Owner[] {
+  const places = order.reduce((sum, { held }) => sum + Math.min(heldMax - held, shardsLeft), 0)
+  const spare = places - shardsLeft * each
+  const roomy = order.filter(({ held }) => heldMax - held >= shardsLeft)
+  const needed = roomy.slice(0, Math.max(0, roomy.length - spare))
+  return needed.length === 0 ? order : [...new Set([...needed, ...order])]
+}
+
+/**
+ * Prefers distinct racks, distinct hosts and free capacity, giving up racks first and hosts last.
+ * If all are full, takes the least loaded.
+ */
+function choose(order: readonly Owner[], count: number, heldMax: number): readonly Owner[] {
+  const chosen: Owner[] = []
+  const fits: readonly ((owner: Owner) => boolean)[] = [
+    (owner) =>
+      owner.held < heldMax &&
+      apart(chosen, owner, 'rackLabel') &&
+      apart(chosen, owner, 'hostLabel'),
+    (owner) => owner.held < heldMax && apart(chosen, owner, 'hostLabel'),
+    (owner) => apart(chosen, owner, 'hostLabel'),
+    (owner) => owner.held < heldMax,
+    () => true,
+  ]
+  while (chosen.length < count) {
+    let found: Owner | undefined
+    for (const fit of fits) {
+      const fitting = order.filter((owner) => !chosen.includes(owner) && fit(owner))
+      const least = Math.min(...fitting.map(({ held }) => held))
+      found = fitting.find(({ held }) => held < heldMax || held === least)
+      if (found !== undefined) break
+    }
+    if (found === undefined) break
+    chosen.push(found)
+  }
+  return chosen
+}
+
+function apart(chosen: readonly Owner[], owner: Owner, label: 'hostLabel' | 'rackLabel'): boolean {
+  // Brokers without a label are assumed to share a failure domain.
+  return !chosen.some((other) => other[label] === owner[label])
+}
+
+/** Picks the holder leading the fewest shards. Transfers are cheap, so balance comes first. */
+function leaderFirst(holders: readonly Owner[]): readonly NodeId[] {
+  let leader = holders[0]
+  if (leader === undefined) return []
+  for (const holder of holders) if (holder.led < leader.led) leader = holder
+  leader.led++
+  return [leader.node, ...holders.filter((holder) => holder !== leader).map(({ node }) => node)]
+}

@@ -1,0 +1,283 @@
+// Users, revocation, quotas and the audit log, through the SDK.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { inspect } from 'node:util'
+import type { Client } from '../../../src/client/api.ts'
+import { apply, emptyState } from '../../../src/core/metadata/machine.ts'
+import { decodeSnapshot, encodeSnapshot } from '../../../src/core/metadata/snapshot.ts'
+import { whoami } from '../../../src/wire/native/access.ts'
+import { fetch } from '../../../src/wire/native/fetch.ts'
+import { requestFrame } from '../../../src/wire/native/header.ts'
+import { hello } from '../../../src/wire/native/hello.ts'
+import { login, outcomeOf, PASSWORD, REQUIRED, secured, topicGrant } from './support.ts'
+
+const DENIED = { code: 'NOT_AUTHORIZED' }
+const FAILED = { code: 'AUTHENTICATION_FAILED' }
+const SMALL = { policy: { partitions: 2 } }
+
+async function read(client: Client, count: number): Promise<string[]> {
+  const values: string[] = []
+  for await (const { value } of client.consumer({ topic: 't', from: 'earliest' })) {
+    if (values.push(Buffer.from(value ?? []).toString()) === count) break
+  }
+  return values
+}
+
+test('a running cluster is secured by rolling restarts and keeps its data', () =>
+  secured(0, async (c) => {
+    await Promise.all([0, 1, 2].map((index) => c.start(index, undefined)))
+    const anonymous = c.client()
+    await anonymous.admin().createTopic('t', { policy: { partitions: 1 } })
+    await anonymous.producer().send({ topic: 't', value: 'off' })
+    await assert.rejects(anonymous.access().createUser('early'), { code: 'AUTH_DISABLED' })
+    await assert.rejects(c.access.whoami(), { code: 'AUTH_DISABLED' })
+    for (const index of [0, 1, 2]) await c.start(index, { ...REQUIRED, mode: 'optional' })
+    await anonymous.producer().send({ topic: 't', value: 'optional' })
+    await assert.rejects(anonymous.access().createUser('early'), {
+      code: 'AUTHENTICATION_REQUIRED',
+    })
+    const app = await c.user('app', topicGrant('consume', 't'))
+    await assert.rejects(app.admin().deleteTopic('t'), DENIED)
+    for (const index of [0, 1, 2]) await c.start(index, { ...REQUIRED, adminPassword: undefined })
+    await assert.rejects(anonymous.producer().send({ topic: 't', value: 'x' }), {
+      code: 'AUTHENTICATION_REQUIRED',
+    })
+    assert.deepEqual(await read(app, 2), ['off', 'optional'])
+  }))
+
+test('revocation reaches idle streams and connections on every broker', () =>
+  secured(3, async (c) => {
+    await c.admin.admin().createTopic('t', SMALL)
+    const grant = topicGrant('consume', 't')
+    const reading = outcomeOf(read(await c.user('app', grant), 1))
+    await c.pause(2000)
+    await c.access.revoke('app', [grant])
+    assert.ok((await c.timed(() => reading)) < 2000)
+    assert.equal(await reading, 'NOT_AUTHORIZED')
+
+    const { token, id } = await c.access.createToken('app')
+    const brief = await c.access.createToken('app', { ttlMs: 4000 })
+    const endings = [
+      [{ token: brief.token }, () => c.pause(4000)],
+      [{ token }, () => c.access.revokeToken('app', id)],
+      [login('app'), () => c.access.setPassword('app', 'another password')],
+      [{ user: 'app', password: 'another password' }, () => c.access.deleteUser('app')],
+    ] as const
+    for (const [credentials, end] of endings) {
+      const connections = [0, 1, 2].map((broker) => c.connection(credentials, broker))
+      for (const each of connections)
+        assert.equal((await each.request(whoami, {}, 5000)).user, 'app')
+      await end()
+      await c.pause(2000)
+      assert.deepEqual(
+        connections.map(({ ready }) => ready),
+        [false, false, false],
+      )
+      for (const each of connections) await assert.rejects(each.request(whoami, {}, 5000), FAILED)
+    }
+  }))
+
+test('raising the tier stops a prefix grant, and lowering it needs the name', () =>
+  secured(1, async (c) => {
+    await c.admin.admin().createTopic('pay-1', SMALL)
+    const app = await c.user('app', topicGrant('produce', 'pay-*'), topicGrant('reshape', 'pay-*'))
+    const producer = app.producer()
+    const send = (): Promise<unknown> => producer.send({ topic: 'pay-1', partition: 0, value: 'v' })
+    await send()
+    await app.admin().alterTopic('pay-1', { tier: 'critical' })
+    await assert.rejects(send(), DENIED)
+    for (const client of [app, c.admin]) {
+      await assert.rejects(
+        client.admin().alterTopic('pay-1', { tier: 'low' }),
+        /critical topic must be named/,
+      )
+    }
+    await c.access.grant('app', [topicGrant('reshape', 'pay-1')])
+    await app.admin().alterTopic('pay-1', { tier: 'low' })
+    await send()
+    await assert.rejects(app.admin().describeTopic('missing'), DENIED)
+    assert.equal(
+      (await c.access.check(topicGrant('consume', '__eastguard_offsets'))).allowed,
+      false,
+    )
+  }))
+
+test('users manage only their own credentials, and a token cannot extend itself', () =>
+  secured(1, async (c) => {
+    const own = (await c.user('app')).access()
+    const { token } = await own.createToken('app')
+    const byToken = c.client({ token }).access()
+    await assert.rejects(byToken.createToken('app'), DENIED)
+    await assert.rejects(byToken.setPassword('app', PASSWORD), DENIED)
+    await assert.rejects(own.createToken('admin'), DENIED)
+    await assert.rejects(own.setPassword('admin', PASSWORD), DENIED)
+    await assert.rejects(own.grant('app', [topicGrant('produce', 't')]), DENIED)
+    await assert.rejects(own.setQuota('app', { connections: 0 }), DENIED)
+    await assert.rejects(c.access.createUser('app', PASSWORD), { code: 'USER_EXISTS' })
+    await assert.rejects(c.access.deleteUser('admin'), /last administrator/)
+    await assert.rejects(
+      c.access.grant('app', [{ operation: 'delete', resource: 'topic', prefix: true }]),
+      /needs a name/,
+    )
+  }))
+
+test('the password file applies once, unless a reset is configured', () =>
+  secured(0, async (c) => {
+    await assert.rejects(
+      c.start(0, { ...REQUIRED, adminPassword: undefined }),
+      /admin_password_file/,
+    )
+    await c.start(0, REQUIRED)
+    const app = await c.user('app')
+    const changed = { ...REQUIRED, adminPassword: 'a new password' }
+    const access = c
+      .client({ user: 'admin', password: changed.adminPassword, mechanism: 'SCRAM-SHA-512' })
+      .access()
+    await c.start(0, changed)
+    await assert.rejects(access.whoami(), FAILED)
+    await c.start(0, { ...changed, resetAdmin: true })
+    assert.equal((await access.whoami()).method, 'SCRAM-SHA-512')
+    assert.equal((await app.access().whoami()).user, 'app')
+  }))
+
+test('users survive a snapshot, and a late bootstrap changes nothing', () =>
+  secured(1, async (c) => {
+    await c.user('app', topicGrant('produce', 'a*'))
+    await c.access.setQuota('app', { connections: 3, consumeBytesPerSecond: 9 })
+    await c.access.createToken('app', { label: 'deploy' })
+    const { state } = c.broker().shards.copyOf(0)
+    const copy = decodeSnapshot(encodeSnapshot(state))
+    apply(
+      copy,
+      { kind: 'BootstrapAdmin', credentials: [], decoySeed: 'x', reset: false },
+      copy.appliedIndex + 1,
+    )
+    assert.deepEqual(copy.access, state.access)
+    assert.notDeepEqual(copy.access, emptyState().access)
+  }))
+
+test('byte quotas slow a user down without losing or reordering records', () =>
+  secured(1, async (c) => {
+    const { topicId } = await c.admin.admin().createTopic('t', SMALL)
+    const app = await c.user('app', topicGrant('produce', 't'), topicGrant('consume', 't'))
+    await c.access.setQuota('app', { produceBytesPerSecond: 20_000, consumeBytesPerSecond: 20_000 })
+    const values = Array.from({ length: 30 }, (_, i) => String(i).padEnd(10_000))
+    const takesAbout15s = async (work: () => Promise<unknown>): Promise<void> => {
+      const ms = await c.timed(work)
+      assert.ok(ms > 12_000 && ms < 20_000, `${ms} ms`)
+    }
+    const producer = app.producer({ maxBatchBytes: 25_000 })
+    await takesAbout15s(() =>
+      producer.sendBatch(values.map((value) => ({ topic: 't', partition: 0, value }))),
+    )
+    await takesAbout15s(async () => assert.deepEqual(await read(app, 30), values))
+    const connection = c.connection(login('app'))
+    await takesAbout15s(async () => {
+      const partitions = [{ topicId, partition: 0, offset: 0, maxBytes: 1e6 }]
+      for (let bytes = 0; bytes < 300_000; ) {
+        const response = await connection.request(
+          fetch,
+          { maxWaitMs: 9000, minBytes: 1, maxBytes: 1e6, partitions },
+          10_000,
+        )
+        bytes += Buffer.concat(response.partitions[0]?.batches ?? []).length
+      }
+    })
+    assert.ok((await c.timed(() => read(c.admin, 30))) < 1000)
+  }))
+
+test('a connection quota counts open connections', () =>
+  secured(1, async (c) => {
+    await c.user('app')
+    await c.access.setQuota('app', { connections: 1 })
+    const [first, second] = [c.connection(login('app')), c.connection(login('app'))]
+    await first.request(whoami, {}, 5000)
+    await assert.rejects(second.request(whoami, {}, 5000), { code: 'CONNECTION_QUOTA' })
+    first.close()
+    await c.pause(100)
+    await second.request(whoami, {}, 5000)
+  }))
+
+test('before the login, frames are small and there is a deadline', () =>
+  secured(0, async (c) => {
+    await c.start(0, REQUIRED, { helloTimeoutMs: 3000 })
+    const closesAfter = async (extra: Uint8Array[]): Promise<number> => {
+      const stream = await c.ports().streams.connect(c.broker().client, { timeoutMs: 1000 })
+      const closed = new Promise((onClose) => stream.handle({ onData() {}, onClose }))
+      stream.write([
+        requestFrame(hello, 1, 0, { versionMin: 1, versionMax: 1, clientName: '', clusterId: '' }),
+        ...extra,
+      ])
+      return await c.timed(() => closed)
+    }
+    const silentMs = await closesAfter([])
+    assert.ok(silentMs > 2900 && silentMs < 4100, `${silentMs} ms`)
+    assert.ok((await closesAfter([Uint8Array.of(0, 0, 0x10, 1)])) < 100)
+  }))
+
+test('the audit log has logins, denials and changes, and no secrets', () =>
+  secured(1, async (c) => {
+    const app = await c.user('app')
+    const { token } = await c.access.createToken('app')
+    await assert.rejects(app.admin().deleteTopic('t'), DENIED)
+    await assert.rejects(c.client({ user: PASSWORD, password: 'app' }).access().whoami(), FAILED)
+    const records = c.logs.filter(({ fields }) => 'audit' in fields)
+    assert.deepEqual(
+      records.map(({ fields }) =>
+        [fields['audit'], fields['user'], fields['call']].filter(Boolean).join(' '),
+      ),
+      [
+        'change bootstrap',
+        'login admin',
+        ...Array<string>(3).fill('change admin access.alter'),
+        'login app',
+        'denied app topics.delete',
+        'login_failed',
+      ],
+    )
+    const text = JSON.stringify(c.logs) + inspect(app, { depth: 4 })
+    for (const secret of [PASSWORD, token.slice(-64), 'storedKey', 'salt'])
+      assert.ok(!text.includes(secret), secret)
+    assert.throws(
+      () => c.client({ token: PASSWORD }),
+      (error) => !inspect(error).includes(PASSWORD),
+    )
+  }))
+
+test('a group member needs only its topic and group, and fails when its user is deleted', () =>
+  secured(3, async (c) => {
+    await c.admin.admin().createTopic('t', SMALL)
+    const app = await c.user('app', topicGrant('consume', 't'), topicGrant('produce', 't'), {
+      operation: 'consume',
+      resource: 'group',
+      name: 'own',
+    })
+    const producer = app.producer()
+    await producer.send({ topic: 't', value: 'v' })
+    let received = 0
+    const consume = async (group: string): Promise<void> => {
+      for await (const _ of app.consumer({ topic: 't', group, from: 'earliest' })) received++
+    }
+    await assert.rejects(consume('other'), DENIED)
+    const running = Promise.all([consume('own'), read(app, 2)].map(outcomeOf))
+    await c.pause(8000)
+    assert.equal(received, 1)
+    await c.access.deleteUser('app')
+    assert.ok((await c.timed(() => running)) < 5000)
+    assert.deepEqual(await running, [FAILED.code, FAILED.code])
+    await assert.rejects(producer.send({ topic: 't', value: 'v' }), FAILED)
+  }))
+
+test('a new token removes no valid one while the clock of its broker is ahead', () =>
+  secured(3, async (c) => {
+    const dayMs = 86_400_000
+    await c.access.createUser('app', PASSWORD)
+    const { token } = await c.access.createToken('app', { ttlMs: dayMs })
+    for (const admin of [0, 1, 2].map((broker) => c.client(login('admin'), broker))) {
+      c.firstClock.wallShiftMs = 30 * dayMs
+      await admin.access().createToken('app', { ttlMs: 90 * dayMs })
+      c.firstClock.wallShiftMs = 0
+    }
+    assert.equal((await c.client({ token }).access().whoami()).user, 'app')
+  }))

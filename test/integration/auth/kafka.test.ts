@@ -1,0 +1,216 @@
+// The SASL exchange, the limits before a login, and the ACL and SCRAM admin APIs.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { concatBytes, EMPTY, fromUtf8, utf8 } from '../../../src/base/bytes.ts'
+import { showGrant } from '../../../src/model/access/grants.ts'
+import { clientFinal, clientFirst } from '../../../src/model/access/scram.ts'
+import { requestFrame } from '../../../src/sim/combined/kafka-client.ts'
+import { KAFKA_ERROR } from '../../../src/wire/kafka/errors.ts'
+import { ALTER_USER_SCRAM_CREDENTIALS } from '../../../src/wire/kafka/messages/alter-user-scram-credentials.ts'
+import { API_VERSIONS } from '../../../src/wire/kafka/messages/api-versions.ts'
+import { CREATE_ACLS } from '../../../src/wire/kafka/messages/create-acls.ts'
+import { DELETE_ACLS } from '../../../src/wire/kafka/messages/delete-acls.ts'
+import { DESCRIBE_ACLS } from '../../../src/wire/kafka/messages/describe-acls.ts'
+import { DESCRIBE_USER_SCRAM_CREDENTIALS } from '../../../src/wire/kafka/messages/describe-user-scram-credentials.ts'
+import { METADATA } from '../../../src/wire/kafka/messages/metadata.ts'
+import { OFFSET_COMMIT } from '../../../src/wire/kafka/messages/offset-commit.ts'
+import { SASL_AUTHENTICATE } from '../../../src/wire/kafka/messages/sasl-authenticate.ts'
+import { SASL_HANDSHAKE } from '../../../src/wire/kafka/messages/sasl-handshake.ts'
+import { KafkaWriter } from '../../../src/wire/kafka/primitives.ts'
+import {
+  ACL,
+  ANY_ACL,
+  connectKafka,
+  errorIn,
+  loggedIn,
+  MECHANISM,
+  scram,
+  securedKafka,
+} from './kafka-support.ts'
+import { hashes, PASSWORD, topicGrant } from './support.ts'
+
+test('a failed or misordered SASL exchange gets its error code and a disconnect', () =>
+  securedKafka(async (cluster) => {
+    const wrong = await connectKafka(cluster)
+    assert.equal(await scram(wrong, 'admin', 'wrong'), KAFKA_ERROR.SASL_AUTHENTICATION_FAILED)
+    const plain = await connectKafka(cluster)
+    assert.deepEqual(await plain.call(SASL_HANDSHAKE, { mechanism: 'PLAIN' }), {
+      errorCode: KAFKA_ERROR.UNSUPPORTED_SASL_MECHANISM,
+      mechanisms: ['SCRAM-SHA-256', 'SCRAM-SHA-512'],
+    })
+    const early = await connectKafka(cluster)
+    assert.equal(errorIn(await early.call(SASL_AUTHENTICATE, {})), KAFKA_ERROR.ILLEGAL_SASL_STATE)
+    const twice = await loggedIn(cluster, 'admin')
+    assert.equal(
+      errorIn(await twice.call(SASL_HANDSHAKE, { mechanism: MECHANISM })),
+      KAFKA_ERROR.ILLEGAL_SASL_STATE,
+    )
+    const unfinished = await connectKafka(cluster)
+    await unfinished.call(SASL_HANDSHAKE, { mechanism: MECHANISM })
+    for (const client of [wrong, plain, early, twice, unfinished]) {
+      assert.equal(await client.exchange(requestFrame(METADATA, 1, {})), undefined)
+    }
+    const anonymous = await connectKafka(cluster)
+    assert.equal((await anonymous.call(METADATA, {})).brokers.length, 1)
+    assert.equal(
+      errorIn(await anonymous.call(CREATE_ACLS, { creations: [ACL] })),
+      KAFKA_ERROR.CLUSTER_AUTHORIZATION_FAILED,
+    )
+  }, 'optional'))
+
+test('with auth off, ACLs and SASL are refused', () =>
+  securedKafka(async (cluster) => {
+    const client = await connectKafka(cluster)
+    assert.equal(errorIn(await client.call(DESCRIBE_ACLS, ANY_ACL)), KAFKA_ERROR.SECURITY_DISABLED)
+    assert.equal(
+      errorIn(await client.call(SASL_HANDSHAKE, { mechanism: MECHANISM })),
+      KAFKA_ERROR.ILLEGAL_SASL_STATE,
+    )
+  }, 'off'))
+
+test('after SaslHandshake v0, tokens are bare frames', () =>
+  securedKafka(async (cluster) => {
+    const client = await connectKafka(cluster)
+    const send = async (text: string): Promise<string> => {
+      const frame = concatBytes([...new KafkaWriter().u32(text.length).parts(), utf8(text)])
+      return fromUtf8((await client.exchange(frame)) ?? EMPTY)
+    }
+    await client.call(SASL_HANDSHAKE, { mechanism: MECHANISM }, 0)
+    const first = clientFirst('admin', 'nonce')
+    const final = await clientFinal(
+      hashes,
+      MECHANISM,
+      first,
+      PASSWORD,
+      await send(first.header + first.bare),
+    )
+    assert.equal(await send(final.message), final.expected)
+    assert.equal((await client.call(METADATA, {})).brokers.length, 1)
+  }))
+
+test('frame size and time are limited until the login', () =>
+  securedKafka(async (cluster) => {
+    const admin = await loggedIn(cluster, 'admin')
+    const large = requestFrame(API_VERSIONS, 3, { clientSoftwareName: 'x'.repeat(9000) })
+    assert.equal(await (await connectKafka(cluster)).exchange(large), undefined)
+    const busy = await connectKafka(cluster)
+    const ms = await cluster.timed(async () => {
+      while (await busy.exchange(requestFrame(API_VERSIONS, 0, {}))) await cluster.pause(500)
+    })
+    assert.ok(ms > 9000 && ms < 12_000, `closed after ${ms} ms`)
+    assert.ok(await admin.exchange(large))
+  }))
+
+test('a connection counts towards its quota until it closes, and closes with its user', () =>
+  securedKafka(async (cluster) => {
+    await cluster.user('app')
+    await cluster.access.setQuota('app', { connections: 1 })
+    const first = await loggedIn(cluster, 'app')
+    await assert.rejects(loggedIn(cluster, 'app'), /closed the connection/)
+    first.socket.destroy()
+    await cluster.pause(100)
+    const second = await loggedIn(cluster, 'app')
+    await cluster.access.deleteUser('app')
+    assert.ok((await cluster.timed(() => second.closed)) < 2000)
+  }))
+
+test('a denied commit blames the topic or the group, and auto-creation needs create', () =>
+  securedKafka(async (cluster) => {
+    await cluster.admin.admin().createTopic('t')
+    await cluster.user('app', topicGrant('describe', '*'), {
+      operation: 'consume',
+      resource: 'group',
+      name: 'own',
+    })
+    const client = await loggedIn(cluster, 'app')
+    const topics = [{ name: 't', partitions: [{}] }]
+    assert.equal(errorIn(await client.call(OFFSET_COMMIT, { groupId: 'own', topics })), 29)
+    assert.equal(errorIn(await client.call(OFFSET_COMMIT, { groupId: 'other', topics })), 30)
+    assert.equal(errorIn(await client.call(METADATA, { topics: [{ name: 'new' }] })), 29)
+  }))
+
+test('ACLs become grants, and an ACL that grants cannot express is refused', () =>
+  securedKafka(async (cluster) => {
+    await cluster.user('app')
+    const client = await loggedIn(cluster, 'admin')
+    const grants = async () => (await cluster.access.listUsers()).at(-1)?.grants.map(showGrant)
+    const create = async (changes: object): Promise<number> =>
+      errorIn(
+        await client.call(CREATE_ACLS, {
+          creations: [{ ...ACL, principal: 'User:app', ...changes }],
+        }),
+      )
+    const onCluster = { resourceType: 4, resourceName: 'kafka-cluster' }
+    for (const [what, changes] of Object.entries({
+      deny: { permissionType: 2 },
+      'one host': { host: 'client-1' },
+      'all users': { principal: 'User:*' },
+      'an empty prefix': { resourceName: '', resourcePatternType: 4 },
+      'a transactional id': { resourceType: 5 },
+      'Create on the cluster': { ...onCluster, operation: 5 },
+    })) {
+      assert.equal(await create(changes), KAFKA_ERROR.INVALID_REQUEST, what)
+    }
+    assert.equal(await create({ principal: 'User:unknown' }), KAFKA_ERROR.RESOURCE_NOT_FOUND)
+    assert.equal(await create({ ...onCluster, operation: 12 }), 0, 'IdempotentWrite')
+    assert.deepEqual(await grants(), [])
+
+    await create({})
+    await create({ resourceName: 'pay', resourcePatternType: 4, operation: 4 })
+    await create({ resourceName: '*', operation: 10 })
+    await create({ ...onCluster, operation: 7 })
+    await create({ resourceType: 3, resourceName: 'g', operation: 2 })
+    const own = { ...ANY_ACL, principalFilter: 'User:app' }
+    const listed = async (filter: object): Promise<string[]> => {
+      const { resources } = await client.call(DESCRIBE_ACLS, { ...own, ...filter })
+      return resources.map(
+        ({ resourceName, acls }) => `${resourceName} ${acls.map((acl) => acl.operation).join()}`,
+      )
+    }
+    assert.deepEqual(await listed({}), ['t 3', 'pay 4', '* 8', 'kafka-cluster 7', 'g 8,3,6'])
+    assert.deepEqual(await listed({ patternTypeFilter: 2, resourceNameFilter: 'payments' }), [
+      'pay 4',
+      '* 8',
+    ])
+    assert.deepEqual(await listed({ patternTypeFilter: 3, resourceNameFilter: 'pay' }), [])
+    assert.deepEqual(await listed({ permissionType: 2 }), [])
+    const { filterResults } = await client.call(DELETE_ACLS, {
+      filters: [{ ...own, resourceTypeFilter: 3, operation: 2 }],
+    })
+    assert.equal(filterResults[0]?.matchingAcls.length, 3)
+    assert.deepEqual(await grants(), [
+      "consume on topic 't'",
+      "produce on topic 'pay*'",
+      "describe on topic '*'",
+      'admin on the cluster',
+    ])
+  }))
+
+test('SCRAM credentials are created, described and deleted', () =>
+  securedKafka(async (cluster) => {
+    const client = await loggedIn(cluster, 'admin')
+    const salt = utf8('a salt for this test')
+    const saltedPassword = await hashes.deriveKey('sha512', PASSWORD, salt, 4096)
+    const credential = { name: 'app', mechanism: 2, iterations: 4096, salt, saltedPassword }
+    const alter = async (request: object): Promise<number> =>
+      errorIn(await client.call(ALTER_USER_SCRAM_CREDENTIALS, request))
+    const upsert = (changes: object) => alter({ upsertions: [{ ...credential, ...changes }] })
+    assert.equal(await upsert({ iterations: 1 }), KAFKA_ERROR.UNACCEPTABLE_CREDENTIAL)
+    assert.equal(await upsert({ saltedPassword: EMPTY }), KAFKA_ERROR.UNACCEPTABLE_CREDENTIAL)
+    assert.equal(await upsert({ mechanism: 9 }), KAFKA_ERROR.UNSUPPORTED_SASL_MECHANISM)
+    assert.equal(
+      await alter({ upsertions: [credential], deletions: [credential] }),
+      KAFKA_ERROR.DUPLICATE_RESOURCE,
+    )
+    assert.equal(await upsert({}), 0)
+    await loggedIn(cluster, 'app')
+    const { results } = await client.call(DESCRIBE_USER_SCRAM_CREDENTIALS, { users: [credential] })
+    assert.deepEqual(results[0]?.credentialInfos, [{ mechanism: 2, iterations: 4096 }])
+    assert.equal(await alter({ deletions: [credential] }), 0)
+    assert.equal(await alter({ deletions: [credential] }), KAFKA_ERROR.RESOURCE_NOT_FOUND)
+    assert.equal(
+      await scram(await connectKafka(cluster), 'app'),
+      KAFKA_ERROR.SASL_AUTHENTICATION_FAILED,
+    )
+  }))

@@ -1,0 +1,97 @@
+// The login service as a listener uses it.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { type LoginTransport, requestContext } from '../../../src/broker/api.ts'
+import { AuditLog } from '../../../src/broker/auth/audit.ts'
+import { loginApi } from '../../../src/broker/auth/login.ts'
+import { newCredentials, newToken } from '../../../src/model/access/credentials.ts'
+import { simWorld } from '../../../src/sim/world.ts'
+import { MemoryMetadata } from '../../support/broker/harness.ts'
+import { hashes, outcomeOf, PASSWORD, REQUIRED } from './support.ts'
+
+const FAILED = { code: 'AUTHENTICATION_FAILED' }
+
+async function setUp() {
+  const world = simWorld(1)
+  const { ports } = world.process('broker')
+  const metadata = new MemoryMetadata()
+  const timeMs = ports.clock.wall()
+  const credentials = await newCredentials(hashes, ports.random, PASSWORD)
+  const { secret, token } = await newToken(hashes, ports.random, '', timeMs + 1000)
+  await metadata.propose({ kind: 'BootstrapAdmin', credentials, decoySeed: 'seed', reset: false })
+  await metadata.propose({
+    kind: 'AlterAccess',
+    change: { kind: 'createToken', user: 'admin', token },
+    timeMs,
+  })
+  const api = loginApi({ auth: REQUIRED, metadata, ports }, new AuditLog(ports.log, ports.clock))
+  const open = (transport: Partial<LoginTransport> = {}, host = 'client') =>
+    api.open(requestContext({ host, port: 1 }), {
+      listener: 'test',
+      encrypted: true,
+      disconnect() {},
+      ...transport,
+    })
+  return { open, secret, pause: (ms: number) => world.clock.advance(ms, async () => {}) }
+}
+
+test('PLAIN works only over TLS and only as oneself', async () => {
+  const { open } = await setUp()
+  const message = Buffer.from(`\0admin\0${PASSWORD}`)
+  await assert.rejects(open({ encrypted: false }).sasl('PLAIN', message), /need TLS/)
+  await assert.rejects(open({ encrypted: false }).password('admin', PASSWORD), /only over TLS/)
+  const login = open()
+  for (const text of ['', '\0admin\0', '\0admin\0wrong', `other\0admin\0${PASSWORD}`]) {
+    await assert.rejects(login.sasl('PLAIN', Buffer.from(text)), FAILED)
+  }
+  assert.equal(login.isRequired, true)
+  await login.sasl('PLAIN', message)
+  assert.equal(login.isRequired, false)
+})
+
+test('a bearer token needs TLS or loopback, and expires', async () => {
+  const { open, secret, pause } = await setUp()
+  await open().sasl('OAUTHBEARER', Buffer.from(`n,,\u0001auth=Bearer ${secret}\u0001\u0001`))
+  await open({ encrypted: false }, '127.0.0.1').token(secret)
+  await assert.rejects(open({ encrypted: false }).token(secret), /only over TLS/)
+  await assert.rejects(open().token(secret.slice(0, -64) + '0'.repeat(64)), FAILED)
+  await pause(1000)
+  await assert.rejects(open().token(secret), /expired/)
+})
+
+test('a certificate or configured name must be an existing user', async () => {
+  const { open } = await setUp()
+  assert.equal(open({ certificateName: 'admin' }).isRequired, false)
+  const login = open({ certificateName: 'unknown' })
+  assert.equal(login.isRequired, true)
+  assert.match(login.reject().message, /certificate names user 'unknown'/)
+  assert.throws(() => login.assume('unknown'), FAILED)
+  login.assume('admin')
+  assert.equal(login.isRequired, false)
+})
+
+test('an unknown user gets a stable challenge of the usual form', async () => {
+  const { open } = await setUp()
+  const parameters = async (user: string): Promise<string> => {
+    const { response } = await open().sasl('SCRAM-SHA-256', Buffer.from(`n,,n=${user},r=1`))
+    return Buffer.from(response)
+      .toString()
+      .replace(/^r=\w+/, '')
+  }
+  assert.equal(await parameters('a'), await parameters('a'))
+  assert.notEqual(await parameters('a'), await parameters('b'))
+  assert.equal((await parameters('a')).length, (await parameters('admin')).length)
+})
+
+test('failures are throttled per address, also when they are concurrent', async () => {
+  const { open, pause } = await setUp()
+  const outcomes = await Promise.all(
+    Array.from({ length: 30 }, () => outcomeOf(open().password('admin', 'wrong'))),
+  )
+  assert.equal(outcomes.filter((code) => code === 'LOGIN_THROTTLED').length, 20)
+  await assert.rejects(open().password('admin', PASSWORD), { code: 'LOGIN_THROTTLED' })
+  await open({}, 'elsewhere').password('admin', PASSWORD)
+  await pause(5000)
+  await open().password('admin', PASSWORD)
+})

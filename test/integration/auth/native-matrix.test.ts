@@ -1,0 +1,274 @@
+// The access matrix of the native listener. An operation without a case fails.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { EastGuardError, type ErrorCode } from '../../../src/base/errors.ts'
+import type { BrokerConnection } from '../../../src/client/network/connection.ts'
+import { ADMINISTER } from '../../../src/model/access/grants.ts'
+import { alterAccess, checkAccess, listUsers, whoami } from '../../../src/wire/native/access.ts'
+import { addPartitions } from '../../../src/wire/native/add-partitions.ts'
+import { allocateProducerId } from '../../../src/wire/native/allocate-producer-id.ts'
+import { alterTopic } from '../../../src/wire/native/alter-topic.ts'
+import { compactTopic } from '../../../src/wire/native/compact-topic.ts'
+import { consume } from '../../../src/wire/native/consume.ts'
+import { createTopic } from '../../../src/wire/native/create-topic.ts'
+import { deleteRecords } from '../../../src/wire/native/delete-records.ts'
+import { deleteTopic } from '../../../src/wire/native/delete-topic.ts'
+import { describeCluster } from '../../../src/wire/native/describe-cluster.ts'
+import { describeTopics } from '../../../src/wire/native/describe-topics.ts'
+import { describeUsage } from '../../../src/wire/native/describe-usage.ts'
+import { fetch } from '../../../src/wire/native/fetch.ts'
+import { forceEnd } from '../../../src/wire/native/force-end.ts'
+import { groupPublish, groupWatch } from '../../../src/wire/native/group-log.ts'
+import {
+  claimOffsets,
+  commitOffsets,
+  deleteGroup,
+  fetchOffsets,
+  listGroups,
+  resetOffsets,
+} from '../../../src/wire/native/group-offsets.ts'
+import { listAlerts } from '../../../src/wire/native/list-alerts.ts'
+import { AT_LATEST, listOffsets } from '../../../src/wire/native/list-offsets.ts'
+import { listTopics } from '../../../src/wire/native/list-topics.ts'
+import type { Message } from '../../../src/wire/native/message.ts'
+import { OPERATION, type OperationName } from '../../../src/wire/native/operations.ts'
+import { produceFrame, readProduced } from '../../../src/wire/native/produce.ts'
+import { resizeRanges } from '../../../src/wire/native/resize-ranges.ts'
+import { resumeSearch } from '../../../src/wire/native/resume-search.ts'
+import { scrub } from '../../../src/wire/native/scrub.ts'
+import { setBrokerRole } from '../../../src/wire/native/set-broker-role.ts'
+import { gzipBatch } from '../../support/batches.ts'
+import { checkOperation, type MatrixCase, NAME, type Target } from './matrix.ts'
+import { login, outcomeOf, secured } from './support.ts'
+
+interface Case extends MatrixCase<BrokerConnection> {
+  /** Sent by the administrator before each attempt. */
+  readonly after?: OperationName
+}
+
+function raise(code: ErrorCode | undefined): void {
+  if (code !== undefined) throw new EastGuardError(code, 'reported inside the response')
+}
+
+function needing<Request, Response>(
+  needs: Case['needs'],
+  message: Message<Request, Response>,
+  request: (target: Target) => NoInfer<Request>,
+  errorIn?: (response: Response) => ErrorCode | undefined,
+): Case {
+  return {
+    needs,
+    send: (connection, target) =>
+      outcomeOf(
+        connection
+          .request(message, request(target), 20_000)
+          .then((response) => raise(errorIn?.(response))),
+      ),
+  }
+}
+
+const partitionError = ({
+  partitions,
+}: {
+  partitions: readonly { error: ErrorCode | undefined }[]
+}) => partitions[0]?.error
+const deniedUnless = (isListed: boolean) => (isListed ? undefined : 'NOT_AUTHORIZED')
+
+/** Partition 0, with the fields of all requests. */
+const first = ({ topicId }: Target) => [
+  {
+    topicId,
+    partition: 0,
+    offset: 0,
+    maxBytes: 1000,
+    at: AT_LATEST,
+    fromSegment: 0,
+    epoch: 1,
+    metadata: '',
+  },
+]
+const name = NAME
+const group = NAME
+const MEMBER: Case['needs'] = ['consume group', 'consume topic']
+
+function produce(connection: BrokerConnection, { topicId }: Target): Promise<string> {
+  const slot = { topicId, partition: 0, leastKeyHash: 0, greatestKeyHash: 0, batch: gzipBatch() }
+  const response = new Promise<Uint8Array>((onResponse, onFailure) => {
+    connection.call(produceFrame(1, 0, 255, 5000, [slot]), 10_000, { onResponse, onFailure })
+  })
+  return outcomeOf(
+    response.then((frame) =>
+      readProduced(frame).map((each) => raise('error' in each ? each.error : undefined)),
+    ),
+  )
+}
+
+const CASES: Partial<Record<OperationName, Case>> = {
+  CREATE_TOPIC: {
+    ...needing(['create topic'], createTopic, () => ({
+      name,
+      token: '0'.repeat(32),
+      ifNotExists: false,
+      policy: {},
+    })),
+    allowed: 'TOPIC_EXISTS',
+  },
+  DELETE_TOPIC: needing(['delete topic'], deleteTopic, () => ({ name })),
+  DELETE_RECORDS: needing(['delete topic'], deleteRecords, (t) => ({ ...t, partitions: first(t) })),
+  ALTER_TOPIC: needing(['reshape topic'], alterTopic, () => ({
+    name,
+    changes: { tier: 'low' as const },
+  })),
+  ADD_PARTITIONS: needing(['reshape topic'], addPartitions, () => ({ name, partitions: 3 })),
+  COMPACT_TOPIC: {
+    ...needing(['reshape topic'], compactTopic, (t) => ({ ...t, endOffsets: [] })),
+    allowed: 'INVALID_POLICY',
+  },
+  RESIZE_RANGES: needing(['reshape topic'], resizeRanges, () => ({
+    topic: name,
+    change: { kind: 'split' as const, range: 0 },
+  })),
+  DESCRIBE_TOPICS: needing(
+    ['describe topic'],
+    describeTopics,
+    () => ({ names: [name], brief: false }),
+    ({ topics }) => topics.find((each) => 'error' in each)?.error,
+  ),
+  LIST_TOPICS: needing(
+    ['describe topic'],
+    listTopics,
+    () => ({ after: '', limit: 9 }),
+    ({ topics }) => deniedUnless(topics.length > 0),
+  ),
+  PRODUCE: { needs: ['produce topic'], send: produce },
+  ALLOCATE_PRODUCER_ID: needing([], allocateProducerId, () => ({})),
+  FETCH: needing(
+    ['consume topic'],
+    fetch,
+    (t) => ({ maxWaitMs: 0, minBytes: 0, maxBytes: 1000, partitions: first(t) }),
+    partitionError,
+  ),
+  CONSUME: needing(
+    ['consume topic'],
+    consume,
+    (t) => ({ creditBytes: 1000, keySpan: undefined, partitions: first(t) }),
+    partitionError,
+  ),
+  LIST_OFFSETS: needing(
+    ['describe topic'],
+    listOffsets,
+    (t) => ({ partitions: first(t) }),
+    partitionError,
+  ),
+  RESUME_SEARCH: needing(
+    ['describe topic'],
+    resumeSearch,
+    (t) => ({ partitions: first(t).map((each) => ({ ...each, at: 1 })) }),
+    partitionError,
+  ),
+
+  DESCRIBE_CLUSTER: needing([], describeCluster, () => ({})),
+  LIST_ALERTS: needing([], listAlerts, () => ({})),
+  DESCRIBE_USAGE: needing([], describeUsage, () => ({})),
+  SET_BROKER_ROLE: needing(['admin cluster'], setBrokerRole, ({ nodeId }) => ({
+    nodeId,
+    role: 'member' as const,
+  })),
+  SCRUB: needing(['admin cluster'], scrub, () => ({ scrubId: '1'.repeat(32), topic: '' })),
+  FORCE_END: {
+    ...needing(['admin cluster', 'delete topic'], forceEnd, () => ({
+      topic: name,
+      range: 0,
+      segment: 1,
+      end: 0,
+    })),
+    allowed: 'END_NOT_FORCED',
+  },
+
+  GROUP_PUBLISH: {
+    ...needing(['consume group'], groupPublish, () => ({
+      group,
+      version: -1,
+      previousHeartbeat: -1,
+      message: { kind: 'heartbeat' as const, memberId: 1 },
+    })),
+    allowed: 'UNKNOWN_MEMBER',
+  },
+  GROUP_WATCH: needing(['describe group'], groupWatch, () => ({ group, version: -1 })),
+  CLAIM_OFFSETS: needing(MEMBER, claimOffsets, (t) => ({ group, partitions: first(t) })),
+  COMMIT_OFFSETS: {
+    ...needing(MEMBER, commitOffsets, (t) => ({
+      group,
+      incarnation: 99,
+      rewind: false,
+      offsets: first(t),
+    })),
+    allowed: 'STALE_EPOCH',
+    after: 'CLAIM_OFFSETS',
+  },
+  RESET_OFFSETS: needing(MEMBER, resetOffsets, (t) => ({
+    group,
+    kind: 'native' as const,
+    offsets: first(t),
+  })),
+  FETCH_OFFSETS: {
+    ...needing(['describe group'], fetchOffsets, () => ({ group, liveMembers: true })),
+    after: 'RESET_OFFSETS',
+  },
+  DELETE_GROUP: {
+    ...needing(['delete group'], deleteGroup, () => ({ group })),
+    after: 'RESET_OFFSETS',
+  },
+  LIST_GROUPS: {
+    ...needing(
+      ['describe group'],
+      listGroups,
+      () => ({}),
+      ({ groups }) => deniedUnless(groups.length > 0),
+    ),
+    after: 'RESET_OFFSETS',
+  },
+
+  ALTER_ACCESS: needing(['admin cluster'], alterAccess, () => ({
+    kind: 'createUser' as const,
+    user: 'new',
+    credentials: [],
+  })),
+  LIST_USERS: needing(
+    ['admin cluster'],
+    listUsers,
+    () => ({ after: '' }),
+    ({ users }) => deniedUnless(users.length > 1),
+  ),
+  CHECK_ACCESS: needing(['admin cluster'], checkAccess, () => ({
+    action: ADMINISTER,
+    user: 'admin',
+  })),
+  WHOAMI: needing([], whoami, () => ({})),
+}
+
+/** The handshake, and frames of a stream that CONSUME has opened on the same connection. */
+const WITHOUT_RESOURCE: readonly OperationName[] = [
+  'HELLO',
+  'AUTHENTICATE',
+  'CONSUME_CREDIT',
+  'CONSUME_CLOSE',
+  'CONSUME_DATA',
+]
+
+for (const operation of Object.keys(OPERATION) as OperationName[]) {
+  if (WITHOUT_RESOURCE.includes(operation)) continue
+  test(`${operation} is allowed only with its grants`, () =>
+    secured(1, (cluster) => {
+      const found = CASES[operation] ?? assert.fail(`${operation} has no case in the matrix`)
+      const admin = cluster.connection(login('admin'))
+      const before = found.after && CASES[found.after]
+      return checkOperation(
+        cluster,
+        (credentials) => cluster.connection(credentials),
+        found,
+        before && ((target) => before.send(admin, target)),
+      )
+    }))
+}

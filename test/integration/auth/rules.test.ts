@@ -1,0 +1,53 @@
+// Covers every call of BrokerApi, and so every listener, including calls that would be forwarded.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { ACKS_ALL, append, type RequestContext, requestContext } from '../../../src/broker/api.ts'
+import type { BrokerParts } from '../../../src/broker/parts.ts'
+import { TopicRuntimes } from '../../../src/broker/range/topic-runtimes.ts'
+import { type Services, secureApi } from '../../../src/broker/secure-api.ts'
+import type { TopicId } from '../../../src/model/ids.ts'
+import { simWorld } from '../../../src/sim/world.ts'
+import { MemoryMetadata } from '../../support/broker/harness.ts'
+import { outcomeOf, REQUIRED } from './support.ts'
+
+type Call = (context: RequestContext, ...args: unknown[]) => unknown
+
+test('only calls without a resource work without a login', async () => {
+  const service = new Proxy({}, { get: () => () => [] })
+  const parts = {
+    auth: REQUIRED,
+    metadata: new MemoryMetadata(),
+    ports: simWorld(1).process('broker').ports,
+  }
+  const secure = (services: object) =>
+    secureApi(
+      services as Services,
+      parts as unknown as BrokerParts,
+      new TopicRuntimes(() => assert.fail()),
+    )
+  // The areas are not listed here, so that new ones are covered.
+  const {
+    identity: _identity,
+    login: _login,
+    ...api
+  } = secure(new Proxy({}, { get: () => service }))
+  const context: RequestContext = { ...requestContext(), routing: 'forward' }
+  const batches = [{ topicId: '1'.repeat(32) as TopicId, partition: 0, batch: new Uint8Array() }]
+  const produce: Call = () =>
+    append(api.records, context, { acks: ACKS_ALL, timeoutMs: 1, batches })
+  const attempt = async (call: Call): Promise<void> => {
+    const [result] = [await call(context, batches, '')].flat()
+    if (result instanceof Error) throw result
+  }
+  const open: string[] = []
+  for (const [area, calls] of Object.entries(api)) {
+    for (const [name, call] of Object.entries(calls) as [string, Call][]) {
+      const outcome = await outcomeOf(
+        attempt(`${area}.${name}` === 'records.produce' ? produce : call),
+      )
+      if (outcome !== 'AUTHENTICATION_REQUIRED') open.push(`${area}.${name}`)
+    }
+  }
+  assert.deepEqual(open, ['records.commit', 'records.setReadsPaused', 'records.observeFetch'])
+})

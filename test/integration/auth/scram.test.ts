@@ -1,0 +1,92 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { loginOf } from '../../../src/client/network/login.ts'
+import { nodeHashes } from '../../../src/io/secrets/node-hashes.ts'
+import { deriveCredential } from '../../../src/model/access/credentials.ts'
+import {
+  clientFinal,
+  clientFirst,
+  parseClientFirst,
+  serverChallenge,
+} from '../../../src/model/access/scram.ts'
+import { authenticate } from '../../../src/wire/native/access.ts'
+import { readRequest, responseFrame } from '../../../src/wire/native/header.ts'
+import { login, SecuredCluster } from './support.ts'
+
+// RFC 7677, section 3.
+const SERVER_NONCE = '%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0'
+const NONCES = `rOprNGfwEbeRWgbNEkqO${SERVER_NONCE}`
+const SALT = 'W22ZaJ0SNY7soEsUEjb6gQ=='
+const SERVER_FIRST = `r=${NONCES},s=${SALT},i=4096`
+const CLIENT_FINAL = `c=biws,r=${NONCES},p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=`
+const SERVER_FINAL = 'v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4='
+
+const mechanism = 'SCRAM-SHA-256'
+const first = clientFirst('user', 'rOprNGfwEbeRWgbNEkqO')
+const credential = await deriveCredential(
+  nodeHashes,
+  { mechanism, salt: Buffer.from(SALT, 'base64'), iterations: 4096 },
+  'pencil',
+)
+
+test('client and server match the RFC 7677 vector', async () => {
+  assert.deepEqual(parseClientFirst('n,,n=user,r=rOprNGfwEbeRWgbNEkqO'), first)
+  const challenge = serverChallenge(nodeHashes, first, credential, SERVER_NONCE)
+  assert.equal(challenge.message, SERVER_FIRST)
+  assert.equal(challenge.verify(CLIENT_FINAL), SERVER_FINAL)
+  assert.deepEqual(await clientFinal(nodeHashes, mechanism, first, 'pencil', SERVER_FIRST), {
+    message: CLIENT_FINAL,
+    expected: SERVER_FINAL,
+  })
+})
+
+test('the server rejects a replayed, altered or incomplete proof', () => {
+  assert.equal(
+    serverChallenge(nodeHashes, first, credential, 'fresh').verify(CLIENT_FINAL),
+    undefined,
+  )
+  const challenge = serverChallenge(nodeHashes, first, credential, SERVER_NONCE)
+  for (const message of [
+    '',
+    CLIENT_FINAL.slice(0, -8),
+    CLIENT_FINAL.replace('p=d', 'p=e'),
+    CLIENT_FINAL.replace('biws', 'eSws'),
+  ]) {
+    assert.equal(challenge.verify(message), undefined, message)
+  }
+})
+
+test('channel binding, mandatory extensions and acting as another user are rejected', () => {
+  for (const message of [
+    'p=tls-unique,,n=u,r=1',
+    'n,,m=x,n=u,r=1',
+    'n,a=admin,n=u,r=1',
+    'n,,n=u',
+  ]) {
+    assert.equal(parseClientFirst(message), undefined, message)
+  }
+})
+
+test('the client rejects a weak, costly or unrelated challenge', async () => {
+  for (const challenge of [
+    SERVER_FIRST.replace('4096', '1'),
+    `${SERVER_FIRST}0000`,
+    `r=x,s=${SALT},i=4096`,
+  ]) {
+    await assert.rejects(clientFinal(nodeHashes, mechanism, first, 'pencil', challenge), {
+      code: 'AUTHENTICATION_FAILED',
+    })
+  }
+})
+
+test('the client rejects a broker that does not know the verifier', async () => {
+  const logIn = loginOf(new SecuredCluster().ports(), login('user')) ?? assert.fail()
+  const attempt = logIn((frame, respond) => {
+    const sent = parseClientFirst(
+      Buffer.from(readRequest(authenticate, frame.subarray(4)).message).toString(),
+    )
+    const response = Buffer.from(sent ? `r=${sent.nonce}x,s=${SALT},i=4096` : SERVER_FINAL)
+    respond(responseFrame(authenticate, 0, { response, done: !sent }).subarray(4))
+  })
+  await assert.rejects(attempt, /signature is wrong/)
+})

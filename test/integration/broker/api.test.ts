@@ -1,0 +1,33 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { EastGuardError } from '../../../src/base/errors.ts'
+import { ACKS_ALL, append, requestContext, startFetch } from '../../../src/broker/api.ts'
+import { runBroker } from '../../support/broker/harness.ts'
+import { batchOf } from '../../support/broker/raw-client.ts'
+
+test('append reports each batch in order and wakes a long poll', async () => {
+  await using running = await runBroker()
+  const { records, topics } = running.broker.api
+  const context = requestContext()
+  const request = { name: 't', policy: { partitions: 1 }, creationToken: '', ifNotExists: false }
+  const { topicId } = (await topics.create(context, request)).topic
+  const fetch = startFetch(records, context, running.broker.parts.ports.clock, {
+    partitions: [{ topicId, partition: 0, offset: 0, maxBytes: 1 }],
+    minBytes: 1,
+    maxBytes: 1000,
+    maxWaitMs: 60_000,
+  })
+  const options = { acks: ACKS_ALL, timeoutMs: 10_000 }
+  const batches = [0, 7, 0].map((partition) => ({ topicId, partition, batch: batchOf(['a', 'b']) }))
+  const results = await append(records, context, { ...options, batches })
+  assert.deepEqual(
+    results.map((result) => (result instanceof EastGuardError ? result.code : result.baseOffset)),
+    [0, 'UNKNOWN_PARTITION', 2],
+  )
+  const [fetched] = await fetch.result
+  assert.deepEqual(
+    fetched?.entries.map((entry) => entry.baseOffset),
+    [0],
+  )
+  assert.deepEqual(await append(records, context, { ...options, batches: [] }), [])
+})

@@ -1,0 +1,122 @@
+// Missing, truncated and stale files on a single broker are reported as damage until
+// `repair --accept-loss` has run.
+
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { gunzipSync } from 'node:zlib'
+import { repairDataDir } from '../../../src/server/offline-repair.ts'
+import { type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
+import { FILE_LOSSES, loseFiles } from '../../../src/sim/replication/lost-files.ts'
+import { directoryOf } from '../../../src/storage/checked-file.ts'
+import {
+  fill,
+  makeTopic,
+  openStored,
+  plainBatch,
+  produce,
+  readAll,
+  SMALL,
+} from '../../support/broker/stored-broker.ts'
+import { keptLog, manualClock, seededRandom } from '../../unit/storage/support/ports.ts'
+
+/** A stopped broker with 12 records, and a backup from the same run when it had 6. */
+async function written() {
+  const disk = simDisk()
+  const running = await openStored(disk.mount(), 1)
+  const topicId = await makeTopic(running, 'orders', { partitions: 1 })
+  await fill(running, topicId, 1, 3)
+  await running.store.flush()
+  const backup = simDisk({ image: disk.snapshot() })
+  await fill(running, topicId, 1, 3)
+  await running.close()
+  return { disk, backup, topicId }
+}
+
+/** Returns the number of losses reported. */
+async function acceptLoss(disk: SimDisk): Promise<number> {
+  let reported = 0
+  await repairDataDir({
+    ports: { disk: disk.mount(), clock: manualClock(), random: seededRandom(7), log: keptLog() },
+    settings: { ...SMALL, displayName: 'test', journalFileBytes: 16 * 1024 },
+    accept: async ({ losses }) => {
+      reported = losses.length
+      return true
+    },
+  })
+  return reported
+}
+
+type Fault = (disk: SimDisk, backup: SimDisk) => unknown
+
+function restore(pattern: RegExp): Fault {
+  return (disk, backup) => {
+    for (const path of backup.paths())
+      if (pattern.test(path)) disk.replace(path, backup.bytesOf(path))
+  }
+}
+
+const FAULTS = new Map<string, Fault>([
+  ['topics/ deleted', (disk) => disk.replace('topics', undefined)],
+  ['topics/ stale', restore(/^topics/)],
+  ['topics/ and inventory stale', restore(/^(topics|inventory)/)],
+  ['wal/ stale', restore(/^wal/)],
+  ['inventory zeroed', (disk) => disk.replace('inventory', new Uint8Array(200))],
+])
+for (const loss of FILE_LOSSES) FAULTS.set(`segment file: ${loss}`, (disk) => loseFiles(disk, loss))
+
+for (const [name, fault] of FAULTS) {
+  test(`damage is reported until the loss is accepted (${name})`, async () => {
+    const { disk, backup, topicId } = await written()
+    fault(disk, backup)
+    assert.ok((await acceptLoss(simDisk({ image: disk.snapshot() }))) > 0, 'before any start')
+    for (const seed of [2, 3]) {
+      const running = await openStored(disk.mount(), seed)
+      await assert.rejects(produce(running, topicId, 0, plainBatch(100, 1, 0, 1)), {
+        code: 'DAMAGED',
+      })
+      assert.equal((await readAll(running, topicId, 0)).error?.code, 'DAMAGED')
+      await running.close()
+      // Deleting the list of damaged segments does not hide the loss.
+      disk.replace('damaged', undefined)
+    }
+    assert.ok((await acceptLoss(disk)) > 0)
+    assert.equal(await acceptLoss(disk), 0)
+    const running = await openStored(disk.mount(), 4)
+    const offset = await produce(running, topicId, 0, plainBatch(100, 1, 0, 1))
+    assert.equal((await readAll(running, topicId, 0, offset)).batches.length, 1)
+    await running.close()
+  })
+}
+
+test('offsets of a deleted segment file are not reused if its index is left', async () => {
+  const { disk, topicId } = await written()
+  loseFiles(disk, 'deleted')
+  await acceptLoss(disk)
+  const running = await openStored(disk.mount(), 2)
+  assert.equal((await readAll(running, topicId, 0)).error?.code, 'RECORDS_LOST')
+  assert.equal(await produce(running, topicId, 0, plainBatch(100, 1, 0, 1)), 12)
+  await running.close()
+})
+
+test('a directory with node.json format 4 opens whole and is protected from then on', async () => {
+  // Path -> base64 content, written by the last version without an inventory: 12 records.
+  const packed = gunzipSync(readFileSync('test/integration/broker/before-inventory.json.gz'))
+  const disk = simDisk()
+  for (const [path, content] of Object.entries(
+    JSON.parse(packed.toString()) as Record<string, string>,
+  )) {
+    await disk.mount().makeDir(directoryOf(path))
+    disk.replace(path, Buffer.from(content, 'base64'))
+  }
+  const upgraded = await openStored(disk.mount(), 2)
+  const topicId = upgraded.store.keys()[0]?.topicId
+  assert.ok(topicId !== undefined)
+  const { batches, end, error } = await readAll(upgraded, topicId, 0)
+  assert.deepEqual([batches.length, end, error], [6, 12, undefined])
+  await upgraded.close()
+  loseFiles(disk, 'with-inventory')
+  const damaged = await openStored(disk.mount(), 3)
+  assert.equal((await readAll(damaged, topicId, 0)).error?.code, 'DAMAGED')
+  await damaged.close()
+})

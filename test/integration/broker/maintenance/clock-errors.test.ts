@@ -1,0 +1,142 @@
+// Deadlines that delete something, against wrong clocks and long outages.
+
+import assert from 'node:assert/strict'
+import { OFFSETS_TOPIC } from '../../../../src/model/topic/system-topics.ts'
+import { type Cluster, onCluster, TOPIC, YEAR_MS } from './cluster.ts'
+
+async function withClockOff(cluster: Cluster, offMs: number, run: () => Promise<unknown>) {
+  cluster.first.setWall(offMs)
+  await run()
+  await cluster.pause(2000)
+  cluster.first.setWall(-offMs)
+}
+
+onCluster(
+  'retention resumes after a roll under a clock that was a year ahead',
+  { policy: { retentionMs: 10_000, segmentEntries: 1 } },
+  async (cluster) => {
+    await withClockOff(cluster, YEAR_MS, () => cluster.put('a=1'))
+    await cluster.restart()
+    await cluster.pause(5000)
+    assert.equal(await cluster.contents(), 'a=1')
+    await cluster.pause(10_000)
+    assert.equal(await cluster.contents(), '')
+  },
+)
+
+onCluster(
+  'retention resumes in an idle range after a split under a clock that was a year ahead',
+  { policy: { partitions: 2, retentionMs: 10_000 } },
+  async (cluster) => {
+    await cluster.put('a=1')
+    await withClockOff(cluster, YEAR_MS, () => cluster.admin.splitRange(TOPIC, 0))
+    await cluster.pause(7000)
+    assert.equal(await cluster.contents(), 'a=1')
+    await cluster.pause(7000)
+    assert.equal(await cluster.contents(), '')
+  },
+)
+
+onCluster(
+  'records written after a start with the clock a year behind are kept once it is right',
+  { policy: { retentionMs: 20_000, segmentEntries: 1 } },
+  async (cluster) => {
+    await withClockOff(cluster, -YEAR_MS, async () => {
+      await cluster.restart()
+      await cluster.put('a=1')
+    })
+    await cluster.restart()
+    await cluster.pause(10_000)
+    assert.equal(await cluster.contents(), 'a=1')
+    await cluster.pause(15_000)
+    assert.equal(await cluster.contents(), '')
+  },
+)
+
+onCluster(
+  'compaction resumes after a roll under a clock that was a year ahead',
+  { policy: { cleanupPolicy: 'compact', minCompactionLagMs: 3000, segmentEntries: 1 } },
+  async (cluster) => {
+    await withClockOff(cluster, YEAR_MS, () => cluster.put('a=1 a=2'))
+    await cluster.pause(7000)
+    assert.equal(await cluster.contents(), 'a=2')
+  },
+)
+
+const TOMBSTONES = { policy: { cleanupPolicy: 'compact', deleteRetentionMs: 10_000 } } as const
+
+async function compactTombstone(cluster: Cluster): Promise<void> {
+  await cluster.put('a=1 a b=2')
+  await cluster.admin.compactTopic(TOPIC)
+}
+
+async function assertTombstoneGoesLater(cluster: Cluster): Promise<void> {
+  await cluster.pause(7000)
+  assert.equal(await cluster.contents(), 'a b=2')
+  await cluster.pause(8000)
+  assert.equal(await cluster.contents(), 'b=2')
+}
+
+onCluster(
+  'a tombstone expires after a job under a clock that was a year ahead',
+  TOMBSTONES,
+  async (cluster) => {
+    await withClockOff(cluster, YEAR_MS, () => compactTombstone(cluster))
+    await assertTombstoneGoesLater(cluster)
+  },
+)
+
+onCluster(
+  'a tombstone that expired during an outage stays readable after it',
+  TOMBSTONES,
+  async (cluster) => {
+    await compactTombstone(cluster)
+    await cluster.restart(60_000)
+    await assertTombstoneGoesLater(cluster)
+  },
+)
+
+const OFFSETS = { settings: { offsetsRetentionMs: 20_000 } }
+
+async function assertGroupExpiresLater(cluster: Cluster): Promise<void> {
+  await cluster.pause(18_000)
+  assert.equal((await cluster.admin.listGroups()).length, 1)
+  await cluster.pause(10_000)
+  assert.deepEqual(await cluster.admin.listGroups(), [])
+}
+
+onCluster(
+  'offsets get a whole period after an outage longer than their retention',
+  OFFSETS,
+  async (cluster) => {
+    await cluster.admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC })
+    await cluster.restart(60_000)
+    await assertGroupExpiresLater(cluster)
+  },
+)
+
+onCluster(
+  'offsets expire after a commit under a clock that was a year ahead',
+  OFFSETS,
+  async (cluster) => {
+    await withClockOff(cluster, YEAR_MS, () =>
+      cluster.admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC }),
+    )
+    await assertGroupExpiresLater(cluster)
+  },
+)
+
+onCluster(
+  'offsets get a whole period after an outage that their leader has stayed up for',
+  { ...OFFSETS, brokers: 3 },
+  async (cluster) => {
+    await cluster.admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC })
+    const { ranges } = await cluster.admin.describeTopic(OFFSETS_TOPIC)
+    const leader = ranges[0]?.segments.at(-1)?.replicas[0]
+    for (const machine of cluster.machines)
+      if (machine.nodeId !== leader) machine.kill({ keepUnsynced: false }, 50_000, 'crashes')
+    await cluster.pause(65_000)
+    assert.equal((await cluster.admin.listGroups()).length, 1)
+    await cluster.waitFor('expiry', async () => (await cluster.admin.listGroups()).length === 0)
+  },
+)

@@ -1,0 +1,82 @@
+// Groups on brokers whose free space is below the reserve.
+
+import assert from 'node:assert/strict'
+import { MIB } from '../../../../src/model/topic/policy.ts'
+import { type Cluster, onCluster, TOPIC } from './cluster.ts'
+
+const settings = { reserveBytes: 256 * MIB }
+
+async function fillDisks(cluster: Cluster, count: number): Promise<void> {
+  for (const machine of cluster.machines.slice(0, count)) machine.fill(100 * MIB)
+  await cluster.pause(2000)
+}
+
+/** Joins the group, reads one record, commits and leaves. */
+async function readOne(cluster: Cluster): Promise<string | undefined> {
+  await using consumer = cluster.client.consumer({ topic: TOPIC, group: 'g' })
+  for await (const { key } of consumer) {
+    await consumer.commit()
+    return key?.toString()
+  }
+  return undefined
+}
+
+async function assertSendFails(cluster: Cluster): Promise<void> {
+  const producer = cluster.client.producer({ deliveryTimeoutMs: 8000 })
+  const send = (): Promise<unknown> => producer.send({ topic: TOPIC, key: 'v', value: 'v' })
+  // A leader with space takes one more record, which the following roll commits.
+  await assert.rejects(send().then(send), { code: 'STORAGE_FULL' })
+}
+
+for (const [brokers, full] of [
+  [1, 1],
+  [3, 2],
+  [3, 3],
+] as const) {
+  onCluster(
+    `groups start, deliver and commit with ${full} of ${brokers} disks full, also after restarts`,
+    { brokers, settings },
+    async (cluster) => {
+      await cluster.put('a=1 b=2 c=3')
+      await fillDisks(cluster, full)
+      assert.equal(await readOne(cluster), 'a')
+      await assertSendFails(cluster)
+      await cluster.restart()
+      assert.equal(await readOne(cluster), 'b')
+      // The second of these restarts finds empty open segments.
+      await cluster.restart()
+      await cluster.pause(15_000)
+      await cluster.restart()
+      assert.equal(await readOne(cluster), 'c')
+      await assertSendFails(cluster)
+      for (const machine of cluster.machines) machine.clearFaults()
+      await cluster.put('d=4')
+      assert.match((await readOne(cluster)) ?? '', /^[vd]$/)
+    },
+  )
+}
+
+onCluster(
+  'a group fails over while all disks are full',
+  { brokers: 3, settings },
+  async (cluster) => {
+    await cluster.put('a=1 b=2 c=3 d=4')
+    await fillDisks(cluster, 3)
+    const keys = [await readOne(cluster)]
+    for (const machine of cluster.machines) {
+      machine.kill({ keepUnsynced: false }, 30_000, 'crashes')
+      keys.push(await readOne(cluster))
+      assert.equal(machine.ready, false, 'the group did not wait for the broker')
+      await cluster.pause(45_000)
+    }
+    assert.deepEqual(keys, ['a', 'b', 'c', 'd'])
+  },
+)
+
+onCluster('a purge frees a full disk', { brokers: 3, settings }, async (cluster) => {
+  await cluster.put('a=1')
+  await fillDisks(cluster, 3)
+  await cluster.admin.alterTopic(TOPIC, { retentionMs: 1000 })
+  await cluster.pause(5000)
+  assert.equal(await cluster.contents(), '')
+})

@@ -1,0 +1,245 @@
+// Retention and the compaction lag on whole brokers.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { EarlyRollBudget } from '../../../../src/broker/range/segment-limits.ts'
+import { MIB } from '../../../../src/model/topic/policy.ts'
+import { type Cluster, holdNext, onCluster, TOPIC } from './cluster.ts'
+
+/** Writes records of 1 KiB in batches of ten, to each partition in turn. Keys count the records. */
+async function fill(cluster: Cluster, from: number, to: number, partitions = 1): Promise<void> {
+  await using producer = cluster.client.producer({ codec: 'none' })
+  for (let n = from; n < to; n += 10) {
+    const partition = Math.floor(n / 10) % partitions
+    await producer.sendBatch(
+      Array.from({ length: Math.min(10, to - n) }, (_, i) => {
+        return { topic: TOPIC, partition, key: String(n + i), value: new Uint8Array(1024) }
+      }),
+    )
+  }
+}
+
+/** With its key, framing and share of the batch header, a record has less than 1,050 bytes. */
+async function assertKept(cluster: Cluster, written: number, limit: number, factorMax: number) {
+  const keys = new Set((await cluster.records()).map(({ key }) => Number(key?.toString())))
+  for (let n = written - Math.floor(limit / 1050); n < written; n++)
+    assert.ok(keys.has(n), `record ${n} of ${written} is gone; ${keys.size} are left`)
+  assert.ok(keys.size * 1024 <= factorMax * limit, `${keys.size} records are left`)
+}
+
+onCluster(
+  'a size limit is kept across a restart, and approached from above',
+  { policy: { retentionBytes: 4 * MIB } },
+  async (cluster) => {
+    await fill(cluster, 0, 4210)
+    await cluster.restart()
+    await fill(cluster, 4210, 4211)
+    await cluster.pause(3000)
+    await assertKept(cluster, 4211, 4 * MIB, 1.3)
+    await fill(cluster, 4211, 12_000)
+    await cluster.pause(3000)
+    await assertKept(cluster, 12_000, 4 * MIB, 1.3)
+  },
+)
+
+onCluster(
+  'the newest records of all ranges are kept across a split and a fail-over',
+  { brokers: 4, policy: { partitions: 4, retentionBytes: 2 * MIB } },
+  async (cluster) => {
+    await fill(cluster, 0, 1500, 4)
+    await cluster.admin.splitRange(TOPIC, 0)
+    await fill(cluster, 1500, 2500, 4)
+    await cluster.pause(3000)
+    await assertKept(cluster, 2500, 2 * MIB, 1.6)
+    const leader = (await cluster.segments()).at(-1)?.replicas[0]
+    cluster.machines
+      .find(({ nodeId }) => nodeId === leader)
+      ?.kill({ keepUnsynced: false }, 1000, 'crashes')
+    await fill(cluster, 2500, 5000, 4)
+    await cluster.pause(10_000)
+    await assertKept(cluster, 5000, 2 * MIB, 1.6)
+  },
+)
+
+test('early rolls come in a burst, and then once a second', () => {
+  const budget = new EarlyRollBudget()
+  const taken = (fromMs: number, toMs: number): number =>
+    Array.from({ length: toMs - fromMs }, (_, i) => budget.take(fromMs + i)).filter(Boolean).length
+  assert.deepEqual([taken(0, 100), taken(100, 10_100), taken(60_000, 60_100)], [32, 10, 32])
+})
+
+onCluster(
+  'sustained writes under a small size limit roll at most once a second after the burst',
+  { policy: { retentionBytes: MIB } },
+  async (cluster) => {
+    const producer = cluster.client.producer({ codec: 'none' })
+    const startMs = cluster.world.clock.monotonic()
+    for (let n = 0; n < 48; n++)
+      await producer.send({ topic: TOPIC, value: new Uint8Array(MIB / 4) })
+    const seconds = (cluster.world.clock.monotonic() - startMs) / 1000
+    const rolls = ((await cluster.segments()).at(-1)?.segment ?? 0) - 1
+    assert.ok(
+      seconds < 10 && rolls >= 32 && rolls <= 33 + seconds,
+      `${rolls} rolls in ${seconds} s`,
+    )
+  },
+)
+
+for (const brokers of [1, 3]) {
+  onCluster(
+    `lowering retention_ms purges the open segment (${brokers} brokers)`,
+    { brokers },
+    async (cluster) => {
+      await cluster.put('a=1')
+      await cluster.pause(3000)
+      await cluster.admin.alterTopic(TOPIC, { retentionMs: 1000 })
+      await cluster.pause(3500)
+      assert.equal(await cluster.contents(), '')
+      const segments = await cluster.segments()
+      await cluster.pause(5000)
+      assert.deepEqual(await cluster.segments(), segments, 'an empty segment does not roll')
+    },
+  )
+
+  onCluster(
+    `records expire after a restart without a write (${brokers} brokers)`,
+    { brokers, policy: { retentionMs: 10_000 } },
+    async (cluster) => {
+      await cluster.put('a=1')
+      await cluster.restart()
+      await cluster.pause(6000)
+      assert.equal(await cluster.contents(), 'a=1')
+      await cluster.pause(20_000)
+      assert.equal(await cluster.contents(), '')
+    },
+  )
+}
+
+const LAG_SETUP = { brokers: 3, settings: { retentionCheckMs: 30_000 } }
+const COMPACTED = { cleanupPolicy: 'compact', minCleanableRatio: 1 } as const
+
+onCluster(
+  'max_compaction_lag_ms erases a value in time, whatever the check interval and dirty ratio',
+  { ...LAG_SETUP, policy: { ...COMPACTED, partitions: 2, maxCompactionLagMs: 2000 } },
+  async (cluster) => {
+    await cluster.put('kept=1 a=secret')
+    for (const step of ['plain', 'split']) {
+      await cluster.put('a=secret a')
+      if (step === 'split') await cluster.admin.splitRange(TOPIC, 0)
+      await cluster.pause(2000)
+      assert.equal(await cluster.contents(), 'kept=1 a', step)
+    }
+    const segments = await cluster.segments()
+    await cluster.pause(10_000)
+    assert.deepEqual(await cluster.segments(), segments, 'a clean topic is left alone')
+  },
+)
+
+onCluster(
+  'max_compaction_lag_ms applies to earlier records, and respects min_compaction_lag_ms',
+  { ...LAG_SETUP, policy: { ...COMPACTED, minCompactionLagMs: 4000 } },
+  async (cluster) => {
+    await cluster.put('a=1 a=2')
+    await assert.rejects(cluster.admin.alterTopic(TOPIC, { maxCompactionLagMs: 3999 }), {
+      code: 'INVALID_POLICY',
+      message: /at least min_compaction_lag_ms, 4000/,
+    })
+    await cluster.admin.alterTopic(TOPIC, { maxCompactionLagMs: 6000 })
+    await cluster.pause(4000)
+    assert.equal(await cluster.contents(), 'a=1 a=2')
+    await cluster.pause(2000)
+    assert.equal(await cluster.contents(), 'a=2')
+  },
+)
+
+onCluster(
+  'a missed max_compaction_lag_ms shows in a metric and an alert, and compaction catches up',
+  { ...LAG_SETUP, policy: { ...COMPACTED, maxCompactionLagMs: 2000 } },
+  async (cluster) => {
+    const delaySeconds = () => Math.max(...cluster.gauges('eastguard_compaction_delay_seconds'))
+    await cluster.put('a=secret a')
+    cluster.machines[2]?.kill({ keepUnsynced: false }, 60_000, 'crashes')
+    await cluster.pause(55_000)
+    const alerts = await cluster.admin.listAlerts()
+    assert.ok(alerts.some(({ name, state }) => name === 'CompactionOverdue' && state === 'firing'))
+    assert.equal(await cluster.contents(), 'a=secret a')
+    assert.ok(delaySeconds() > 40 && delaySeconds() < 60, `${delaySeconds()} s`)
+    await cluster.waitFor('compaction', async () => (await cluster.contents()) === 'a', 20_000)
+    await cluster.pause(100)
+    assert.equal(delaySeconds(), 0)
+  },
+)
+
+onCluster(
+  'the metric also shows a deadline that is missed behind the job of another topic',
+  { policy: { ...COMPACTED, maxCompactionLagMs: 2000 } },
+  async (cluster) => {
+    const commit = holdNext('CommitCompaction')
+    await cluster.admin.createTopic('slow', {
+      policy: { partitions: 1, cleanupPolicy: 'compact', segmentEntries: 1 },
+    })
+    await cluster.client.producer().send({ topic: 'slow', key: 'k', value: 'v' })
+    await cluster.waitFor('the job', () => commit.isHeld)
+    await cluster.put('a=secret a')
+    await cluster.pause(10_000)
+    const [delaySeconds = 0] = cluster.gauges('eastguard_compaction_delay_seconds')
+    assert.ok(delaySeconds > 6, `${delaySeconds} s`)
+    commit.release()
+    await cluster.pause(500)
+    assert.equal(await cluster.contents(), 'a')
+  },
+)
+
+onCluster(
+  'max_compaction_lag_ms holds in the right half of a compacted range that was split',
+  { ...LAG_SETUP, policy: { ...COMPACTED, partitions: 2, maxCompactionLagMs: 2000 } },
+  async (cluster) => {
+    await cluster.put('kept=1')
+    await cluster.pause(3000)
+    await cluster.admin.splitRange(TOPIC, 0)
+    const [left, right] = (await cluster.segments()).slice(-2)
+    assert.notEqual(left?.replicas[0], right?.replicas[0])
+    const values = ['secret', null]
+    await cluster.client
+      .producer()
+      .sendBatch(values.map((value) => ({ topic: TOPIC, partition: 1, key: 'a', value })))
+    await cluster.pause(2000)
+    assert.doesNotMatch(await cluster.contents(), /secret/)
+  },
+)
+
+onCluster(
+  'a job that a full disk has stopped is retried within max_compaction_lag_ms',
+  { policy: { ...COMPACTED, maxCompactionLagMs: 6000 } },
+  async (cluster) => {
+    await cluster.put('a=secret a')
+    cluster.first.fill(200_000)
+    await cluster.pause(7000)
+    assert.equal(await cluster.contents(), 'a=secret a')
+    cluster.first.clearFaults()
+    await cluster.pause(6000)
+    assert.equal(await cluster.contents(), 'a')
+  },
+)
+
+onCluster(
+  'equal compaction lags roll twenty times per lag',
+  { policy: { ...COMPACTED, minCompactionLagMs: 100_000, maxCompactionLagMs: 100_000 } },
+  async (cluster) => {
+    for (let n = 0; n < 60; n++) await cluster.put('a=1').then(() => cluster.pause(200))
+    assert.equal((await cluster.segments()).length, 3)
+  },
+)
+
+onCluster(
+  'at feature level 1, max_compaction_lag_ms is refused unless it is the default',
+  { featureLevel: 1 },
+  async ({ admin }) => {
+    const refusal = { code: 'UNSUPPORTED_VERSION', message: /max_compaction_lag_ms needs/ }
+    await assert.rejects(admin.alterTopic(TOPIC, { maxCompactionLagMs: 5 }), refusal)
+    await assert.rejects(admin.createTopic('u', { policy: { maxCompactionLagMs: 5 } }), refusal)
+    await admin.createTopic('u', { policy: { maxCompactionLagMs: -1 } })
+    const { policy } = await admin.alterTopic('u', { maxCompactionLagMs: -1, retentionMs: 5000 })
+    assert.deepEqual([policy.maxCompactionLagMs, policy.retentionMs], [undefined, 5000])
+  },
+)

@@ -1,0 +1,122 @@
+// Metadata commands that are applied after the state that their proposer saw has changed.
+
+import assert from 'node:assert/strict'
+import { mock } from 'node:test'
+import { OutputWriter } from '../../../../src/broker/compaction/output.ts'
+import { type Cluster, holdNext, onCluster, TOPIC } from './cluster.ts'
+
+const KEYS = 'a=1 b=2 c=3 d=4 e=5'
+
+/** Five sealed segments, of which delete-records has emptied the first. */
+async function fiveSegments(cluster: Cluster): Promise<void> {
+  for (const pair of KEYS.split(' ')) await cluster.put(pair)
+  await cluster.waitFor('settling', async () => {
+    return (await cluster.segments()).filter(({ digest }) => digest).length === 5
+  })
+}
+
+for (const featureLevel of [1, 2]) {
+  onCluster(
+    `a drop does not delete the output of a job that was running (level ${featureLevel})`,
+    { featureLevel, policy: { segmentEntries: 1 } },
+    async (cluster) => {
+      await fiveSegments(cluster)
+      const commit = holdNext('CommitCompaction')
+      await cluster.admin.alterTopic(TOPIC, { cleanupPolicy: 'compact' })
+      await cluster.waitFor('the job', () => commit.isHeld)
+      const drop = holdNext('DropSegments')
+      await cluster.admin.deleteRecords(TOPIC, 1)
+      await cluster.waitFor('the drop', () => drop.isHeld)
+      commit.release()
+      await cluster.waitFor('the commit', () => commit.isAnswered)
+      drop.release()
+      await cluster.pause(5000)
+      assert.equal(await cluster.contents(), 'b=2 c=3 d=4 e=5')
+    },
+  )
+}
+
+onCluster(
+  'a drop does not delete the output of a job that began after it was proposed',
+  { policy: { segmentEntries: 1, cleanupPolicy: 'compact', minCompactionLagMs: 60_000 } },
+  async (cluster) => {
+    await fiveSegments(cluster)
+    const drop = holdNext('DropSegments')
+    await cluster.admin.deleteRecords(TOPIC, 1)
+    await cluster.waitFor('the drop', () => drop.isHeld)
+    await cluster.admin.alterTopic(TOPIC, { minCompactionLagMs: 0 })
+    await cluster.admin.compactTopic(TOPIC)
+    drop.release()
+    await cluster.pause(3000)
+    assert.equal(await cluster.contents(), 'b=2 c=3 d=4 e=5')
+  },
+)
+
+for (const changes of [{ retentionMs: -1 }, { cleanupPolicy: 'compact' }] as const) {
+  onCluster(
+    `a drop that was proposed earlier deletes nothing after ${JSON.stringify(changes)}`,
+    { policy: { retentionMs: 1000 } },
+    async (cluster) => {
+      const drop = holdNext('DropSegments')
+      await cluster.put('a=1')
+      await cluster.waitFor('the drop', () => drop.isHeld)
+      await cluster.admin.alterTopic(TOPIC, changes)
+      drop.release()
+      await cluster.pause(3000)
+      assert.equal(await cluster.contents(), 'a=1')
+    },
+  )
+}
+
+/** Drains a follower of the open segment while `hold` keeps a job from committing. */
+async function drainDuringJob(cluster: Cluster, isHeld: () => boolean, release: () => void) {
+  await cluster.put('a=1 a=2')
+  await cluster.waitFor('the job', isHeld)
+  const drained = (await cluster.segments()).at(-1)?.replicas.at(-1) ?? assert.fail('no replica')
+  const holdsNothing = async (): Promise<boolean> =>
+    (await cluster.segments()).every(({ replicas }) => !replicas.includes(drained))
+  await cluster.admin.setBrokerRole(drained, 'removed')
+  await cluster.waitFor('the drain', holdsNothing, 60_000)
+  cluster.machines
+    .find(({ nodeId }) => nodeId === drained)
+    ?.kill({ keepUnsynced: true }, 1e9, 'is retired')
+  release()
+  await cluster.waitFor('a new job', async () => {
+    assert.ok(await holdsNothing(), 'the removed broker holds a segment again')
+    return (await cluster.contents()) === 'a=2'
+  })
+  assert.ok(await holdsNothing(), 'the removed broker holds the output')
+}
+
+const DRAIN = { brokers: 4, policy: { cleanupPolicy: 'compact', segmentEntries: 1 } } as const
+
+onCluster('a commit is refused after a replica of its output was removed', DRAIN, (cluster) => {
+  const commit = holdNext('CommitCompaction')
+  return drainDuringJob(
+    cluster,
+    () => commit.isHeld,
+    () => commit.release(),
+  )
+})
+
+onCluster(
+  'a job aborts if a replica of its output is removed before the commit (level 1)',
+  { ...DRAIN, featureLevel: 1 },
+  (cluster) => {
+    let release: (() => void) | undefined
+    const finish: OutputWriter['finish'] = Reflect.get(OutputWriter.prototype, 'finish')
+    mock.method(OutputWriter.prototype, 'finish', async function (this: OutputWriter) {
+      const output = await finish.call(this)
+      if (release === undefined)
+        await new Promise<void>((resolve) => {
+          release = resolve
+        })
+      return output
+    })
+    return drainDuringJob(
+      cluster,
+      () => release !== undefined,
+      () => release?.(),
+    )
+  },
+)

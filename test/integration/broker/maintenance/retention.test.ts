@@ -1,0 +1,145 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { applyRetention, dropsOf } from '../../../../src/broker/maintenance/retention.ts'
+import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
+import type { MetadataState, Segment, Topic } from '../../../../src/core/metadata/types.ts'
+import { nodeId, topicId } from '../../../../src/model/ids.ts'
+import { MIB, POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
+import { randomRun } from '../../../unit/core/metadata/support.ts'
+import { A, B, C, Rig } from '../replication/rig.ts'
+
+const ID = topicId('11'.repeat(16))
+const placement = { replicas: [nodeId('22'.repeat(16))], token: '', stateDigest: '' }
+
+/** One range whose segments opened at the given times; the last is open. */
+function topicWith(openedAt: readonly number[], policy: Partial<TopicPolicy>): Topic {
+  const state: MetadataState = emptyState()
+  apply(
+    state,
+    {
+      kind: 'CreateTopic',
+      name: 't',
+      topicId: ID,
+      policy: {
+        ...POLICY_DEFAULTS,
+        partitions: 1,
+        replicationFactor: 1,
+        minInsyncReplicas: 1,
+        ...policy,
+      },
+      placement: [placement],
+      creationToken: '',
+      ifNotExists: false,
+      system: false,
+      timeMs: openedAt[0] as number,
+    },
+    1,
+  )
+  for (const [i, timeMs] of openedAt.slice(1).entries()) {
+    const result = apply(
+      state,
+      {
+        kind: 'RollSegment',
+        topicId: ID,
+        range: 0,
+        segment: i + 1,
+        attempt: 0,
+        endEntry: i + 1,
+        nextOffsets: [10 * (i + 1)],
+        tailFrom: i + 1,
+        placement: { ...placement, token: `${i}` },
+        timeMs,
+      },
+      i + 2,
+    )
+    assert.ok(result.result.ok)
+  }
+  return state.topics.get(ID) as Topic
+}
+
+const at = (nowMs: number) => ({ earliestMs: nowMs, latestMs: nowMs, uptimeMs: 0 })
+const none = (): number => 0
+
+test('a segment is as old as the moment at which it was sealed', () => {
+  const topic = topicWith([0, 100_000, 200_000, 300_000], { retentionMs: 50_000 })
+  assert.deepEqual(dropsOf(topic, at(149_999), none), [])
+  assert.deepEqual(dropsOf(topic, at(150_000), none), [{ range: 0, belowSegment: 2 }])
+  assert.deepEqual(dropsOf(topic, at(250_000), none), [{ range: 0, belowSegment: 3 }])
+  assert.deepEqual(dropsOf(topic, at(9_000_000), none), [{ range: 0, belowSegment: 4 }])
+})
+
+test('a sealing time in the future or the past gives way to the next plausible one', () => {
+  for (const wrongMs of [0, 9e12]) {
+    const topic = topicWith([1e9, wrongMs, 1e9 + 200_000], { retentionMs: 50_000 })
+    assert.deepEqual(dropsOf(topic, at(1e9 + 249_999), none), [])
+    assert.deepEqual(dropsOf(topic, at(1e9 + 250_000), none), [{ range: 0, belowSegment: 3 }])
+  }
+})
+
+test('a segment is dropped only if the newer ones reach the size limit', () => {
+  const topic = topicWith([0, 1, 2, 3], { retentionMs: -1, retentionBytes: 2 * MIB })
+  const each = (bytes: number) => (): number => bytes
+  assert.deepEqual(dropsOf(topic, at(9), each(MIB / 2)), [])
+  assert.deepEqual(dropsOf(topic, at(9), each(MIB - 1)), [{ range: 0, belowSegment: 2 }])
+  assert.deepEqual(dropsOf(topic, at(9), each(MIB)), [{ range: 0, belowSegment: 3 }])
+  assert.deepEqual(dropsOf(topic, at(9), each(100 * MIB)), [{ range: 0, belowSegment: 4 }])
+})
+
+test('size retention keeps the limit through any lineage, whatever the timestamps', () => {
+  const bytesOf = (range: number, { segment }: Segment): number =>
+    ((range * 7 + segment * 13) % 10) * 100_000
+  let dropped = 0
+  const holds = fc.property(fc.nat(), fc.nat(2e9), (seed, nowMs) => {
+    const state = emptyState()
+    randomRun(state, seed, 150, () => {})
+    for (const found of state.topics.values()) {
+      const policy = {
+        ...found.policy,
+        cleanupPolicy: 'delete',
+        retentionMs: -1,
+        retentionBytes: MIB,
+      } as const
+      const ranges = found.ranges.map((range) => ({
+        ...range,
+        segments: range.segments.map(({ bytes: _recorded, ...segment }) => segment),
+      }))
+      const topic = {
+        ...found,
+        policy,
+        ranges,
+        logStartOffsets: found.logStartOffsets.map(() => 0),
+      }
+      const drops = dropsOf(topic, at(nowMs), bytesOf)
+      let kept = 0
+      for (const { range, segments } of ranges) {
+        const below = drops.find((drop) => drop.range === range)?.belowSegment ?? 0
+        for (const one of segments) if (one.segment >= below) kept += bytesOf(range, one)
+      }
+      assert.ok(drops.length === 0 || kept >= MIB, `${kept} bytes are kept`)
+      dropped += drops.length
+    }
+  })
+  fc.assert(holds, { numRuns: 100, seed: 1 })
+  assert.ok(dropped > 100)
+})
+
+test('settled segments count though the broker that leads has no copy of them', async () => {
+  await using rig = await Rig.make({ segmentEntries: 1, retentionMs: -1, retentionBytes: MIB })
+  rig.placement = [A, B]
+  for (let segment = 1; segment <= 3; segment++) {
+    if (segment === 3) rig.placement = [C, A]
+    await rig.produce(A, 'x'.repeat(600_000))
+    await rig.until('the next is open', () => rig.key.segment > segment)
+    const key = { ...rig.key, segment }
+    const answer = await rig.node(A).replicas.inspect(key)
+    assert.ok(answer.kind === 'whole')
+    await rig.metadata.propose({ ...key, ...answer, kind: 'SettleSegment' })
+  }
+  const runtime = { topic: rig.topic, copyOfRange: () => undefined }
+  await applyRetention({ ...rig.node(C).broker.parts, nodeId: C }, runtime, at(0))
+  assert.deepEqual(
+    rig.segments().map(({ segment }) => segment),
+    [2, 3, 4],
+  )
+})

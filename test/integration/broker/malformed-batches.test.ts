@@ -1,0 +1,63 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { EastGuard } from '../../../src/index.ts'
+import { BATCH_HEADER_BYTES } from '../../../src/model/batch/header.ts'
+import { expandingBatch, gzipBatch, withByte, withMaxTimestamp } from '../../support/batches.ts'
+import { runBroker } from '../../support/broker/harness.ts'
+import { batchOf, RawClient, slotOf } from '../../support/broker/raw-client.ts'
+
+test('a wrong record length or offset delta is refused and takes no offset', async () => {
+  await using running = await runBroker()
+  const client = await RawClient.ready(running.port)
+  const topic = await client.createTopic('t')
+  for (const [at, message] of [
+    [0, /record length is 10/],
+    [3, /offset delta is 10/],
+  ] as const) {
+    const batch = withByte(batchOf(['a', 'b']), BATCH_HEADER_BYTES + at, 20)
+    const [result] = await client.produce([slotOf(topic, 0, batch)])
+    assert.equal(result?.error, 'CORRUPT_BATCH')
+    assert.match(result.message, message)
+  }
+  assert.equal(await client.send(topic, 0, 'c'), 0)
+})
+
+test('a seek by time passes neither a max timestamp of -1 nor an undecodable batch', async () => {
+  await using running = await runBroker()
+  const client = await RawClient.ready(running.port)
+  const topic = await client.createTopic('t')
+  await client.produce([slotOf(topic, 0, withMaxTimestamp(batchOf(['a', 'b']), -1))])
+  await client.produce([
+    slotOf(
+      topic,
+      0,
+      gzipBatch((records) => records),
+    ),
+  ])
+  assert.deepEqual(await running.broker.partitions.findOffset(topic, 0, 1001), {
+    offset: 1,
+    timestamp: 1001,
+  })
+  assert.deepEqual(await running.broker.partitions.findOffset(topic, 0, 2001), {
+    offset: 2,
+    timestamp: -1,
+  })
+})
+
+test('a seek over 32 batches of 200 MiB stops at the decompression limit', async () => {
+  await using running = await runBroker()
+  const client = await RawClient.ready(running.port)
+  const topic = await client.createTopic('t', { partitions: 32 })
+  const batch = expandingBatch(200)
+  for (let i = 0; i < 32; i++) await client.produce([slotOf(topic, i, batch)])
+  await using sdk = new EastGuard({ seeds: [`127.0.0.1:${running.port}`] })
+  const consumer = sdk.consumer({ topic: 't', from: { timestampMs: 2001 } })
+  await assert.rejects(consumer[Symbol.asyncIterator]().next(), {
+    code: 'DECODE_FAILED',
+    message: /seek by time .* decompression limit of 256 MiB/,
+  })
+  assert.deepEqual(await running.broker.partitions.findOffset(topic, 0, 2001), {
+    offset: 1,
+    timestamp: 2001,
+  })
+})

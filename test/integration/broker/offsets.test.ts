@@ -1,0 +1,95 @@
+// BrokerApi.offsets on three in-memory brokers.
+
+import assert from 'node:assert/strict'
+import { afterEach, beforeEach, test } from 'node:test'
+import { type OffsetsApi, requestContext } from '../../../src/broker/api.ts'
+import type { TopicPartition } from '../../../src/model/group/offsets.ts'
+import { Rig } from './replication/rig.ts'
+
+const context = requestContext()
+const group = 'g'
+let rig: Rig
+let coordinator: OffsetsApi
+let other: OffsetsApi
+let at: TopicPartition
+
+beforeEach(async () => {
+  rig = await Rig.make()
+  at = { topicId: rig.topic.topicId, partition: 0 }
+  const apis = [...rig.nodes.values()].map(({ broker }) => broker.api.offsets)
+  await Promise.all(apis.map((api) => api.findCoordinator(context, group)))
+  coordinator = apis.find((api) => api.isCoordinator(context, group)) ?? assert.fail()
+  other = apis.find((api) => api !== coordinator) ?? assert.fail()
+})
+afterEach(() => rig[Symbol.asyncDispose]())
+
+function commit(incarnation: number, epoch: number, offset: number): Promise<void> {
+  const offsets = [{ ...at, epoch, offset, metadata: 'note' }]
+  return coordinator.commit(context, { group, incarnation, rewind: false, offsets })
+}
+
+test('a claim returns a commit that was still being replicated', async () => {
+  const { incarnation } = await other.claim(context, { group, partitions: [{ ...at, epoch: 1 }] })
+  const pending = commit(incarnation, 1, 7)
+  await new Promise(setImmediate)
+  const claimed = await coordinator.claim(context, { group, partitions: [{ ...at, epoch: 2 }] })
+  await pending
+  assert.deepEqual(claimed.offsets, [{ ...at, offset: 7, metadata: 'note' }])
+})
+
+test('a Kafka group is fenced by generation and changes kind only when empty', async () => {
+  const members = [{ memberId: 'm', clientId: 'c', assignment: [{ topic: 't', partitions: [0] }] }]
+  const request = { group, version: 0, generation: 4, members, record: Uint8Array.of(1, 2) }
+  await assert.rejects(other.saveGroup(context, request), { code: 'NOT_LEADER' })
+  const saved = await coordinator.saveGroup(context, request)
+  await assert.rejects(coordinator.saveGroup(context, request), { code: 'STALE_EPOCH' })
+  assert.deepEqual(await other.describe(context, group), {
+    ...saved,
+    ...request,
+    version: saved.version,
+    offsets: [],
+  })
+  await assert.rejects(commit(saved.incarnation, 3, 9), { code: 'STALE_EPOCH' })
+  await commit(saved.incarnation, 4, 7)
+  const claim = { group, partitions: [{ ...at, epoch: 0 }] }
+  const active = { code: 'GROUP_ACTIVE' }
+  await assert.rejects(other.claim(context, claim), active)
+  await assert.rejects(other.reset(context, { group, kind: 'kafka', offsets: [] }), active)
+  await assert.rejects(other.delete(context, group), active)
+  await assert.rejects(other.deleteOffsets(context, group, [at]), active)
+  await coordinator.saveGroup(context, { ...saved, members: [] })
+  assert.equal((await other.claim(context, claim)).offsets[0]?.offset, 7)
+  await assert.rejects(commit(saved.incarnation, 4, 9), { code: 'STALE_EPOCH' })
+  await other.deleteOffsets(context, group, [at])
+  assert.deepEqual((await other.fetch(context, group))?.offsets, [])
+})
+
+test('exactly one of several concurrent cursor advances succeeds', async () => {
+  const won = await Promise.all(
+    [other, coordinator, other].map((api, offset) =>
+      api.advance(context, { group, ...at, expected: -1, offset, metadata: '' }),
+    ),
+  )
+  assert.equal(won.filter(Boolean).length, 1)
+  assert.equal((await other.fetch(context, group))?.offsets[0]?.offset, won.indexOf(true))
+})
+
+test('a coordinator without a lease serves no reads', async () => {
+  for (const node of rig.nodes.keys()) rig.unleased.add(node)
+  await assert.rejects(other.fetch(context, group), { code: 'NOT_READY' })
+})
+
+test('invalid requests get typed errors and create no group', async () => {
+  for (const name of ['', 'a\n', '\ud800', 'x'.repeat(513)]) {
+    await assert.rejects(other.fetch(context, name), { code: 'INVALID_GROUP_NAME' })
+  }
+  for (const [code, fields] of [
+    ['UNKNOWN_PARTITION', { partition: 2 }],
+    ['INVALID_ARGUMENT', { offset: -2 }],
+    ['OFFSETS_TOO_LARGE', { metadata: 'é'.repeat(2049) }],
+  ] as const) {
+    const offsets = [{ ...at, offset: 0, metadata: '', ...fields }]
+    await assert.rejects(other.reset(context, { group, kind: 'kafka', offsets }), { code })
+  }
+  assert.deepEqual(await other.list(context), [])
+})

@@ -1,0 +1,61 @@
+// Byte-exact transcripts of declarative assignment between the metadata log and three brokers.
+// REWRITE_TRANSCRIPTS=1 regenerates them.
+
+import assert from 'node:assert/strict'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { test } from 'node:test'
+import { RangeLeader } from '../../../../src/broker/range/leader.ts'
+import type { NodeId } from '../../../../src/model/ids.ts'
+import { A, B, C, Rig } from './rig.ts'
+
+const PATH = 'test/integration/broker/replication/assignment.txt'
+const RECONCILED_MS = 50
+
+const nameOf = (node: NodeId): string => node.charAt(0).toUpperCase()
+
+function partOf(rig: Rig, node: NodeId): string {
+  const copy = rig.node(node).broker.runtimes.get(rig.key.topicId)?.copyOfRange(0)
+  const verb = copy?.role instanceof RangeLeader ? 'leads' : 'follows'
+  const role = copy === undefined ? 'has no open segment' : `${verb} segment ${copy.key.segment}`
+  const entries = rig.segments().map(({ segment }) => rig.entriesAt(node, segment))
+  return `    ${nameOf(node)} ${role}; entries by segment: ${entries.join(', ')}`
+}
+
+test('brokers take their roles from the log, as a dialogue', async () => {
+  await using rig = await Rig.make({ segmentEntries: 2 })
+  const lines: string[] = []
+  const tell = async (note: string): Promise<void> => {
+    const untilMs = rig.clock.monotonic() + RECONCILED_MS
+    await rig.until('time passes', () => rig.clock.monotonic() >= untilMs)
+    const log = rig
+      .segments()
+      .map(
+        ({ segment, state, replicas }) =>
+          `segment ${segment} ${state} on ${replicas.map(nameOf).join('')}`,
+      )
+    lines.push(
+      `# ${note}`,
+      `the log: ${log.join(', ')}`,
+      ...[A, B, C].map((node) => partOf(rig, node)),
+    )
+  }
+  await tell('Nobody is told what to be: the first replica in the log leads, the others follow.')
+  rig.placement = [B, A]
+  for (const value of 'ab') await rig.produce(A, value)
+  await tell('A roll exchanges two roles and ends the third.')
+  const second = rig.key
+  rig.placement = [B, C]
+  for (const value of 'cd') await rig.produce(B, value)
+  await tell('Who is named again takes part again, without the segment in between.')
+  await rig.metadata.propose({
+    kind: 'ReassignSegment',
+    ...second,
+    change: 'add',
+    replica: C,
+    seen: [B, A],
+  })
+  await tell('Who finds itself named for a sealed segment copies it, without an order.')
+  const told = `${lines.join('\n')}\n`
+  if (process.env['REWRITE_TRANSCRIPTS'] === '1') writeFileSync(PATH, told)
+  assert.equal(told, readFileSync(PATH, 'utf8'), `${PATH}: REWRITE_TRANSCRIPTS=1 rewrites it`)
+})

@@ -1,0 +1,307 @@
+// Three in-process brokers with in-memory stores, links that can be cut and a shared metadata log.
+// A fake coordinator rolls a segment when the leader reports its end, or when the test asks. The
+// clock advances with event loop turns, so message latency does not depend on machine speed.
+
+import { fromHex } from '../../../../src/base/bytes.ts'
+import { EastGuardError } from '../../../../src/base/errors.ts'
+import { Broker } from '../../../../src/broker/broker.ts'
+import { type PeerInfo, REPLICATION_DEFAULTS } from '../../../../src/broker/common/options.ts'
+import { ACKS_ALL, type ProduceSink } from '../../../../src/broker/common/sinks.ts'
+import { WallClocks } from '../../../../src/broker/common/wall-clocks.ts'
+import { RangeFollower } from '../../../../src/broker/range/follower.ts'
+import type { CoordinatorClient, Replicas } from '../../../../src/broker/range/types.ts'
+import { rangeByNumber } from '../../../../src/core/metadata/lookup.ts'
+import { emptyState } from '../../../../src/core/metadata/machine.ts'
+import type { Segment, Topic } from '../../../../src/core/metadata/types.ts'
+import { type NodeId, nodeId, topicId } from '../../../../src/model/ids.ts'
+import type { LeadersEnd, StageOutcome, StageReport } from '../../../../src/model/segment/ends.ts'
+import type { SegmentKey } from '../../../../src/model/segment/key.ts'
+import { POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
+import type { Redirect } from '../../../../src/model/topic/redirect.ts'
+import type { Address } from '../../../../src/ports/streams.ts'
+import { simCompute } from '../../../../src/sim/ports/compute.ts'
+import { simLog } from '../../../../src/sim/ports/log.ts'
+import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
+import { simCompactionWorker } from '../../../../src/sim/ports/worker.ts'
+import { CONTROL_DEFAULTS } from '../../../support/broker/control-defaults.ts'
+import { MemoryMetadata } from '../../../support/broker/harness.ts'
+import { MemoryStore } from '../../../support/broker/memory-store.ts'
+import { batchOf } from '../../../support/broker/raw-client.ts'
+import { type ManualClock, manualClock, seededRandom } from '../../../unit/storage/support/ports.ts'
+import { MemoryNet } from './net.ts'
+
+export const A: NodeId = nodeId('aa'.repeat(16))
+export const B: NodeId = nodeId('bb'.repeat(16))
+export const C: NodeId = nodeId('cc'.repeat(16))
+const TOPIC = topicId('00'.repeat(16))
+const WITHIN_MS = 5000
+/** A message and its answer take two. */
+const TURNS_PER_MS = 4
+
+export interface Node {
+  readonly id: NodeId
+  readonly store: MemoryStore
+  readonly broker: Broker
+  readonly replicas: Replicas
+}
+
+interface Answer {
+  readonly offset: number
+  readonly code: string | undefined
+}
+
+export class Rig {
+  readonly clock: ManualClock = manualClock()
+  readonly net: MemoryNet = new MemoryNet()
+  readonly metadata: MemoryMetadata = new MemoryMetadata(emptyState())
+  readonly nodes: Map<NodeId, Node> = new Map()
+  /** The replicas of the next segment, leader first. Nothing rolls while this is empty. */
+  placement: readonly NodeId[] = [A, B, C]
+  /** Brokers without a lease. */
+  readonly unleased: Set<NodeId> = new Set()
+  readonly given: LeadersEnd[] = []
+  /** Of each batch that was refused. */
+  readonly redirects: (Redirect | undefined)[] = []
+  private readonly rolling = new Map<string, { key: SegmentKey; end: number; tailFrom: number }>()
+  private tokens = 0
+  private over = false
+
+  static async make(policy: Partial<TopicPolicy> = {}): Promise<Rig> {
+    const rig = new Rig()
+    void rig.passTime()
+    for (const id of [A, B, C]) rig.start(id)
+    await rig.metadata.propose({
+      kind: 'CreateTopic',
+      name: 't',
+      topicId: TOPIC,
+      policy: {
+        ...POLICY_DEFAULTS,
+        partitions: 2,
+        replicationFactor: 3,
+        minInsyncReplicas: 2,
+        ...policy,
+      },
+      placement: [{ replicas: [A, B, C], token: '', stateDigest: '' }],
+      creationToken: '',
+      ifNotExists: false,
+      system: false,
+      timeMs: 1,
+    })
+    return rig
+  }
+
+  private async passTime(): Promise<void> {
+    while (!this.over) {
+      for (let i = 0; i < TURNS_PER_MS; i++) await turn()
+      this.clock.advance(1)
+    }
+  }
+
+  /** Again: on what its store holds, as another start. */
+  start(id: NodeId, store: MemoryStore = new MemoryStore(this.clock), boot: number = 1): Node {
+    let broker: Broker | undefined
+    const metadata = new MemoryMetadata(this.metadata.state)
+    // One log, of which each broker has its own view of changes.
+    metadata.propose = (command) => this.metadata.propose(command)
+    metadata.onChange = (listener) => this.metadata.onChange(listener)
+    const data = this.net.join(id, boot, (from, of, message) =>
+      broker?.onDataMessage(from, of, message),
+    )
+    const ports = {
+      clock: this.clock,
+      random: seededRandom(1000 * boot + this.nodes.size),
+      compute: simCompute,
+      compactionWorker: simCompactionWorker(this.clock),
+      log: simLog(),
+      metrics: simMetrics(),
+    }
+    broker = new Broker(
+      {
+        nodeId: id,
+        clusterId: 'cd'.repeat(16),
+        displayName: id.slice(0, 2),
+        version: '0',
+        advertised: addressOf(id),
+        others: () => [A, B, C].filter((other) => other !== id).map(neighbour),
+        hostLabel: id,
+        rackLabel: '',
+        shards: () => [],
+        defaultPolicy: (replicationFactor) => ({
+          ...POLICY_DEFAULTS,
+          replicationFactor,
+          minInsyncReplicas: 1,
+        }),
+        defaultReplicationFactor: 3,
+        retentionCheckMs: 1000,
+        producerIdExpiryMs: 3_600_000,
+        heldBytesMax: 1024 * 1024,
+        boot,
+        ...REPLICATION_DEFAULTS,
+        segmentTiming: { ...REPLICATION_DEFAULTS.segmentTiming, replicaAckTimeoutMs: 300 },
+      },
+      {
+        ports,
+        wallClocks: new WallClocks(ports),
+        metadata,
+        store,
+        space: async () => ({ totalBytes: 1, freeBytes: 1 }),
+        data,
+        control: () => this.controlOf(id),
+      },
+    )
+    const node = { id, store, broker, replicas: broker.replicas }
+    this.nodes.set(id, node)
+    return node
+  }
+
+  private controlOf(id: NodeId): CoordinatorClient {
+    return {
+      ...CONTROL_DEFAULTS,
+      leased: () => !this.unleased.has(id),
+      hooks: {
+        waits: () => {},
+        gave: (key, given) => {
+          this.given.push(given)
+          if (this.placement.length > 0) this.roll(id, key, given.end, given.highWatermark)
+        },
+        staged: (key, token, outcome) => this.staged(key, token, outcome),
+      },
+      stop: () => {},
+    }
+  }
+
+  get topic(): Topic {
+    return this.metadata.state.topics.get(TOPIC) as Topic
+  }
+
+  segments(): readonly Segment[] {
+    return rangeByNumber(this.topic, 0)?.segments ?? []
+  }
+
+  get key(): SegmentKey {
+    return { topicId: TOPIC, range: 0, segment: this.segments().at(-1)?.segment ?? 0 }
+  }
+
+  node(id: NodeId): Node {
+    const node = this.nodes.get(id)
+    if (node === undefined) throw new Error(`${id} does not run`)
+    return node
+  }
+
+  /** Has `holder` stage the successor, and proposes it. */
+  roll(holder: NodeId, key: SegmentKey, end: number, tailFrom: number): void {
+    if ([...this.rolling.values()].some((roll) => roll.key.segment === key.segment)) return
+    const token = `${++this.tokens}`.padStart(32, '0')
+    this.rolling.set(token, { key, end, tailFrom })
+    const replicas = this.placement
+    this.node(holder).replicas.stage({ key, token, end, tailFrom, replicas })
+  }
+
+  readonly failedStages: StageOutcome[] = []
+
+  private staged(key: SegmentKey, token: string, outcome: StageReport): void {
+    const roll = this.rolling.get(token)
+    if (roll === undefined || 'moved' in outcome) return
+    this.rolling.delete(token)
+    if ('failed' in outcome) {
+      this.failedStages.push(outcome)
+      return
+    }
+    void this.metadata.propose({
+      kind: 'RollSegment',
+      ...key,
+      attempt: this.segments().find(({ segment }) => segment === key.segment)?.attempt ?? 0,
+      endEntry: roll.end,
+      tailFrom: roll.tailFrom,
+      nextOffsets: outcome.nextOffsets,
+      placement: { replicas: this.placement, token, stateDigest: outcome.stateDigest },
+      timeMs: 2,
+    })
+  }
+
+  produce(at: NodeId, value: string, acks: number = ACKS_ALL): Promise<Answer> {
+    return this.produceBatch(at, batchOf([value]), acks)
+  }
+
+  produceBatch(at: NodeId, batch: Uint8Array, acks: number = ACKS_ALL): Promise<Answer> {
+    return new Promise((resolve) => {
+      const sink: ProduceSink = {
+        produced: (_slot, offset) => resolve({ offset, code: undefined }),
+        refused: (_slot, code, _message, redirect) => {
+          this.redirects.push(redirect)
+          resolve({ offset: -1, code })
+        },
+      }
+      const { broker } = this.node(at)
+      broker.partitions.produce(fromHex(TOPIC), 0, 0, 0, 2 ** 32 - 1, batch, acks, 2000, sink, 0)
+      broker.api.records.commit()
+    })
+  }
+
+  /** Values, or the code of what went wrong. */
+  async read(at: NodeId, offset: number = 0): Promise<readonly number[] | string> {
+    const cursor = this.node(at).broker.partitions.cursor(TOPIC, 0, offset)
+    if (cursor instanceof EastGuardError) return cursor.code
+    const offsets: number[] = []
+    try {
+      for (;;) {
+        await cursor.highWatermark()
+        const entries = await cursor.next(1024)
+        if (entries.length === 0) return offsets
+        for (const entry of entries) offsets.push(entry.baseOffset)
+        cursor.advance(entries)
+      }
+    } catch (error) {
+      if (offsets.length > 0 && error instanceof EastGuardError) return offsets
+      if (error instanceof EastGuardError) return error.code
+      throw error
+    }
+  }
+
+  /** Rejects when it has not come true in a while. */
+  async until(what: string, holds: () => boolean | Promise<boolean>): Promise<void> {
+    const deadline = this.clock.monotonic() + WITHIN_MS
+    while (!(await holds())) {
+      if (this.clock.monotonic() > deadline) throw new Error(`${what}: not within ${WITHIN_MS} ms`)
+      await turn()
+    }
+  }
+
+  /** How many entries of the segment a broker holds. */
+  entriesAt(id: NodeId, segment: number): number {
+    return this.node(id).store.find({ topicId: TOPIC, range: 0, segment })?.end ?? 0
+  }
+
+  /** Of the open segment. */
+  followerAt(id: NodeId): RangeFollower {
+    const role = this.node(id).broker.runtimes.get(TOPIC)?.copyOfRange(0)?.role
+    if (!(role instanceof RangeFollower)) throw new Error(`${id} follows nobody`)
+    return role
+  }
+
+  async stop(id: NodeId): Promise<void> {
+    const { broker } = this.node(id)
+    await broker.parts.data?.stop()
+    await broker.stop()
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const id of this.nodes.keys()) await this.stop(id)
+    this.over = true
+  }
+}
+
+export function addressOf(id: NodeId): Address {
+  return { host: id.slice(0, 2), port: 2921 }
+}
+
+function neighbour(id: NodeId): PeerInfo {
+  const labels = { displayName: id.slice(0, 2), hostLabel: id, rackLabel: '' }
+  const client = addressOf(id)
+  const ports = { client, cluster: { ...client, port: 2922 }, data: { ...client, port: 2923 } }
+  return { nodeId: id, ...labels, ...ports, state: 'alive', boot: 1 }
+}
+
+function turn(): Promise<void> {
+  return new Promise((resolve) => setImmediate(resolve))
+}

@@ -1,0 +1,100 @@
+// Verification and repair of sealed segment replicas.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { InspectAnswer } from '../../../../src/model/segment/ends.ts'
+import { MemoryLog } from '../../../support/broker/memory-store.ts'
+import { A, B, Rig } from './rig.ts'
+
+test('a damaged replica of a sealed segment is discarded and copied again', async () => {
+  await using rig = await Rig.make({ segmentEntries: 2 })
+  for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
+  const key = { ...rig.key, segment: 1 }
+  const log = rig.node(B).store.find(key)
+  assert.ok(log !== undefined)
+  log.damage = 'a bit has flipped'
+  assert.equal((await rig.node(B).replicas.inspect(key)).kind, 'damaged')
+  await rig.until('B is whole', async () => {
+    const answer = await rig.node(B).replicas.inspect(key)
+    return answer.kind === 'whole'
+  })
+  assert.deepEqual(await rig.node(B).replicas.inspect(key), await rig.node(A).replicas.inspect(key))
+})
+
+test('a copy does not count until it is durable, because another replica may then be deleted', async () => {
+  await using rig = await Rig.make({ segmentEntries: 2 })
+  for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
+  const { replicas, store } = rig.node(B)
+  const key = { ...rig.key, segment: 1 }
+  const log = store.find(key)
+  assert.ok(log instanceof MemoryLog)
+  await rig.until('B is whole', async () => (await replicas.inspect(key)).kind === 'whole')
+  log.durableEnd = 1
+  assert.deepEqual(await replicas.inspect(key), { kind: 'part', end: 1 })
+})
+
+test('a read that finds a damaged sealed segment is redirected, and the replica is repaired', async () => {
+  await using rig = await Rig.make({ segmentEntries: 2 })
+  for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
+  await rig.until('B is up to date', async () => (await rig.read(B)).length === 3)
+  const log = rig.node(B).store.find({ ...rig.key, segment: 1 })
+  assert.ok(log !== undefined)
+  log.damage = 'a bit has flipped'
+  assert.equal(await rig.read(B), 'NOT_REPLICA')
+  await rig.until('B is whole', async () => (await rig.read(B)).length === 3)
+})
+
+test('a broker digests two segments at a time, however many it is asked for', async () => {
+  await using rig = await Rig.make({ segmentEntries: 1 })
+  for (let i = 0; i < 6; i++) await rig.produce(A, `${i}`)
+  const { replicas, store } = rig.node(A)
+  let [running, most] = [0, 0]
+  const answers = [1, 2, 3, 4].map((segment) => {
+    const key = { ...rig.key, segment }
+    const log = store.find(key) ?? assert.fail()
+    log.digest = async () => {
+      most = Math.max(most, ++running)
+      await new Promise((resolve) => setImmediate(resolve))
+      running--
+      return 'd'
+    }
+    return replicas.inspect(key)
+  })
+  await Promise.all(answers)
+  assert.equal(most, 2)
+})
+
+test('a digest reports progress, so a slow one is not mistaken for a stalled one', async () => {
+  await using rig = await Rig.make({ segmentEntries: 2 })
+  for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
+  const { replicas, store } = rig.node(A)
+  const key = { ...rig.key, segment: 1 }
+  const log = store.find(key) ?? assert.fail()
+  const told: number[] = []
+  log.digest = async (moved?: () => void) => {
+    for (let block = 0; block < 2; block++) {
+      moved?.()
+      told.push(replicas.digested())
+    }
+    return 'd'
+  }
+  await replicas.inspect(key)
+  assert.deepEqual(told, [1, 2])
+})
+
+test('a queued copy reports the progress of the copies ahead of it', async () => {
+  await using rig = await Rig.make({ segmentEntries: 1 })
+  for (let i = 0; i < 6; i++) await rig.produce(A, `${i}`)
+  const { replicas, store } = rig.node(B)
+  const keys = [1, 2, 3].map((segment) => ({ ...rig.key, segment }))
+  const inspect = (): Promise<InspectAnswer[]> =>
+    Promise.all(keys.map((key) => replicas.inspect(key)))
+  const none = { kind: 'part', end: 0 }
+  for (const ahead of [0, 3]) {
+    for (const key of keys) await store.replaceSegment(key)
+    assert.deepEqual(await inspect(), [none, none, { ...none, ahead }])
+    await rig.until('B is whole', async () =>
+      (await inspect()).every(({ kind }) => kind === 'whole'),
+    )
+  }
+})

@@ -1,0 +1,200 @@
+// Replica count and placement for topics, including clusters with too few brokers.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { BrokerOptions, PeerInfo } from '../../../src/broker/common/options.ts'
+import { SegmentLoad } from '../../../src/broker/metadata/segment-load.ts'
+import { TopicService, type TopicServiceDeps } from '../../../src/broker/service/topic-service.ts'
+import { type NodeId, nodeId } from '../../../src/model/ids.ts'
+import type { NodeRole } from '../../../src/model/topic/metadata.ts'
+import {
+  minInsyncDefault,
+  POLICY_DEFAULTS,
+  type TopicPolicy,
+} from '../../../src/model/topic/policy.ts'
+import { MemoryMetadata } from '../../support/broker/harness.ts'
+
+const NODES = [1, 2, 3, 4].map((number) => nodeId(String(number).padStart(32, '0')))
+const [OWN, SECOND, THIRD, FOURTH] = NODES as [NodeId, NodeId, NodeId, NodeId]
+
+interface Cluster {
+  readonly others: readonly (readonly [NodeId, PeerInfo['state'], NodeRole])[]
+  readonly minInsync?: number
+  /** About to stop, or without room. */
+  readonly unfit?: readonly NodeId[]
+}
+
+function cluster({ others, minInsync, unfit = [] }: Cluster) {
+  const metadata = new MemoryMetadata()
+  for (const [node, , role] of others) {
+    metadata.state.nodes.set(node, { number: NODES.indexOf(node) + 1, role })
+  }
+  const address = { host: '10.0.0.1', port: 2921 }
+  const options = {
+    nodeId: OWN,
+    hostLabel: OWN,
+    rackLabel: '',
+    others: () =>
+      others.map(([node, state]) => ({
+        nodeId: node,
+        displayName: node,
+        hostLabel: node,
+        rackLabel: '',
+        state,
+        boot: 1,
+        cluster: address,
+        client: address,
+        data: address,
+      })),
+    defaultPolicy: (replicationFactor: number) => ({
+      ...POLICY_DEFAULTS,
+      replicationFactor,
+      minInsyncReplicas: Math.min(
+        minInsync ?? minInsyncDefault(replicationFactor),
+        replicationFactor,
+      ),
+    }),
+    defaultReplicationFactor: 3,
+  } as Partial<BrokerOptions> as BrokerOptions
+  let drawn = 0
+  const ports = {
+    random: { bytes: (count: number) => new Uint8Array(count).fill(++drawn) },
+    clock: { wall: () => 1 },
+  }
+  const wallClocks = { latest: () => ports.clock.wall() }
+  const parts = {
+    metadata,
+    ports,
+    wallClocks,
+    store: { room: () => 'free' },
+  } as unknown as TopicServiceDeps
+  const load = new SegmentLoad(metadata)
+  const brokers = {
+    loadOf: (node: NodeId) => load.of(node),
+    isStopping: (node: NodeId) => unfit.includes(node),
+    diskFull: () => false,
+  }
+  const service = () => new TopicService(options, parts, brokers)
+  return { metadata, load, service, topics: service() }
+}
+
+let names = 0
+async function create(topics: TopicService, policy: Partial<TopicPolicy> = {}) {
+  const name = `topic-${++names}`
+  const { topic } = await topics.create({ name, policy, creationToken: '', ifNotExists: false })
+  return topic
+}
+
+const THREE: Cluster['others'] = [
+  [SECOND, 'alive', 'member'],
+  [THIRD, 'alive', 'member'],
+]
+
+test('a topic whose creator names no number gets the default, or as many as there are brokers', async () => {
+  const cases: readonly (readonly [Cluster['others'], number, number])[] = [
+    [[], 1, 1],
+    [[[SECOND, 'alive', 'member']], 2, 1],
+    [THREE, 3, 2],
+    [[...THREE, [FOURTH, 'alive', 'member']], 3, 2],
+  ]
+  for (const [others, replicas, minInsync] of cases) {
+    const { policy, active } = await create(cluster({ others }).topics)
+    assert.deepEqual([policy.replicationFactor, policy.minInsyncReplicas], [replicas, minInsync])
+    assert.equal(active[0]?.segments[0]?.replicas.length, replicas)
+  }
+})
+
+test('the configured minimum replica count applies, except to a topic with fewer replicas', async () => {
+  const full = await create(cluster({ others: THREE, minInsync: 3 }).topics)
+  assert.equal(full.policy.minInsyncReplicas, 3)
+  const two = cluster({ others: [[SECOND, 'alive', 'member']], minInsync: 3 })
+  assert.equal((await create(two.topics)).policy.minInsyncReplicas, 1)
+})
+
+test('an absent broker counts towards the replication factor but gets its replica later', async () => {
+  const { topics } = cluster({
+    others: [
+      [SECOND, 'dead', 'member'],
+      [THIRD, 'alive', 'draining'],
+      [FOURTH, 'alive', 'member'],
+    ],
+  })
+  const { active, policy } = await create(topics)
+  assert.deepEqual([policy.replicationFactor, policy.minInsyncReplicas], [3, 2])
+  assert.deepEqual(new Set(active[0]?.segments[0]?.replicas), new Set([OWN, FOURTH]))
+  const tooMany = { code: 'NOT_ENOUGH_BROKERS', message: /^4 replicas .* 3 brokers to hold them$/ }
+  await assert.rejects(create(topics, { replicationFactor: 4 }), tooMany)
+  const { topicId } = await create(topics)
+  await assert.rejects(topics.alter({ topicId }, { replicationFactor: 4 }), tooMany)
+})
+
+test('topic creation fails with too few brokers for writes, but an existing topic is found', async () => {
+  const others: [NodeId, PeerInfo['state'], NodeRole][] = [
+    [SECOND, 'alive', 'member'],
+    [THIRD, 'suspect', 'member'],
+  ]
+  const { topics } = cluster({ others })
+  const request = { name: 'made', policy: {}, creationToken: 'a1', ifNotExists: false }
+  const { topic } = await topics.create(request)
+  others[0] = [SECOND, 'dead', 'member']
+  await assert.rejects(create(topics), {
+    code: 'NOT_ENOUGH_REPLICAS',
+    message: 'a new segment needs at least 2 replicas, but has 1',
+  })
+  // The answer to the first attempt was lost.
+  assert.equal((await topics.create(request)).topic.topicId, topic.topicId)
+})
+
+test('stopping or full brokers get no new replicas unless too few others remain', async () => {
+  const few = cluster({ others: THREE, unfit: [OWN] })
+  const { policy, active } = await create(few.topics)
+  assert.deepEqual([policy.replicationFactor, policy.minInsyncReplicas], [3, 2])
+  assert.deepEqual(new Set(active[0]?.segments[0]?.replicas), new Set([SECOND, THIRD]))
+  const tooFew = cluster({ others: THREE, unfit: [OWN, SECOND] })
+  assert.equal((await create(tooFew.topics)).active[0]?.segments[0]?.replicas.length, 3)
+})
+
+test('topics spread over the brokers, and count as load until they are deleted', async () => {
+  const { topics } = cluster({ others: THREE })
+  const led = new Map<NodeId, number>()
+  let last = await create(topics, { replicationFactor: 1 })
+  for (let i = 0; i < 8; i++) {
+    const [leader = OWN] = last.active[0]?.segments[0]?.replicas ?? []
+    led.set(leader, (led.get(leader) ?? 0) + 1)
+    last = await create(topics, { replicationFactor: 1 })
+  }
+  assert.deepEqual(
+    [...led.values()].map((count) => count >= 2 && count <= 3),
+    [true, true, true],
+  )
+  const [leader] = last.active[0]?.segments[0]?.replicas ?? []
+  await topics.delete({ topicId: last.topicId })
+  const again = await create(topics, { replicationFactor: 1 })
+  assert.equal(again.active[0]?.segments[0]?.replicas[0], leader)
+})
+
+test('added partitions have replicas of their own', async () => {
+  const { topics } = cluster({ others: THREE })
+  const { topicId, policy } = await create(topics)
+  const { active } = await topics.addPartitions({ topicId }, policy.partitions + 1)
+  assert.equal(active[1]?.segments[0]?.replicas.length, 3)
+})
+
+test('concurrent creations through several brokers do not overload the least loaded one', async (t) => {
+  const unfit = [THIRD]
+  const { metadata, load, service, topics } = cluster({ others: THREE, unfit })
+  const policy = { replicationFactor: 1 }
+  for (let i = 0; i < 12; i++) await create(topics, policy)
+  unfit.pop()
+  const propose = metadata.propose.bind(metadata)
+  const later: typeof propose = (command) => Promise.resolve().then(() => propose(command))
+  t.mock.method(metadata, 'propose', later)
+  const proposers = Array.from({ length: 3 }, service)
+  await Promise.all(
+    proposers.flatMap((one) => Array.from({ length: 5 }, () => create(one, policy))),
+  )
+  assert.deepEqual(
+    [OWN, SECOND, THIRD].map((node) => load.of(node).led),
+    [9, 9, 9],
+  )
+})

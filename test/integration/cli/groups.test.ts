@@ -1,0 +1,90 @@
+// The group commands against an embedded broker.
+
+import assert from 'node:assert/strict'
+import { PassThrough } from 'node:stream'
+import { test } from 'node:test'
+import { Output } from '../../../src/cli/output.ts'
+import { buildProgram } from '../../../src/cli/shell/program.ts'
+import { EastGuard } from '../../../src/index.ts'
+import { startBroker } from '../../../src/testing.ts'
+
+/** Returns standard output. Interrupts the command after `maxWrites` writes. */
+async function cli(client: EastGuard, line: string, maxWrites: number = Infinity): Promise<string> {
+  const interrupt = new AbortController()
+  const { signal } = interrupt
+  const writes: string[] = []
+  const stdout = new PassThrough().on('data', (chunk: Buffer) => {
+    if (writes.push(chunk.toString()) >= maxWrites) interrupt.abort()
+  })
+  const streams = {
+    stdout,
+    stderr: new PassThrough(),
+    stdoutIsTerminal: false,
+    stderrIsTerminal: false,
+  }
+  const out = new Output({ ...streams, json: line.includes('--json') })
+  const context = {
+    out,
+    client,
+    call: { signal },
+    signal,
+    stdin: undefined,
+    atPrompt: false,
+    confirm: undefined,
+  }
+  await buildProgram('0', () => context, assert.fail).parseAsync(line.split(' '), { from: 'user' })
+  return writes.join('')
+}
+
+test('groups are listed, described, reset and deleted', async () => {
+  await using broker = await startBroker()
+  await using client = new EastGuard({ seeds: [broker.address] })
+  const json = async (line: string): Promise<unknown> =>
+    JSON.parse(await cli(client, `${line} --json`))
+  await client.admin().createTopic('t', { policy: { partitions: 1 } })
+  const producer = client.producer()
+  for (const timestamp of [1000, 2000, 3000])
+    await producer.send({ topic: 't', value: 'v', timestamp })
+  const at = { topic: 't', partition: 0 }
+
+  await assert.rejects(json('reset-offsets g earliest'), { code: 'UNKNOWN_GROUP' })
+  await json('reset-offsets g 1 --topic t --partition 0')
+  for (const [position, offset] of [
+    ['earliest', 0],
+    ['latest', 3],
+    ['@2500', 2],
+  ]) {
+    assert.deepEqual(await json(`reset-offsets g ${position} --dry-run`), {
+      group: 'g',
+      dry_run: true,
+      offsets: [{ ...at, previous: 1, offset }],
+    })
+  }
+  await assert.rejects(json('reset-offsets g 4'), { code: 'OFFSET_OUT_OF_RANGE' })
+  await assert.rejects(json('reset-offsets g soon'), /not a position/)
+  assert.deepEqual(await json('list-groups'), { groups: [{ group: 'g', kind: 'native' }] })
+  assert.deepEqual(await json('describe-group g'), {
+    group: 'g',
+    kind: 'native',
+    state: 'empty',
+    lag: 2,
+    members: [],
+    partitions: [{ ...at, committed: 1, metadata: '', end: 3, lag: 2, member_id: null }],
+  })
+  assert.match(await cli(client, 'describe-group g --watch --json', 2), /^(\{.*\}\n)\1$/)
+
+  const consumer = client.consumer({ group: 'g', topic: 't', sessionTimeoutMs: 60_000 })
+  const first = await consumer[Symbol.asyncIterator]().next()
+  assert.equal(first.done !== true && first.value.offset, 1)
+  assert.match(await cli(client, 'describe-group g'), /^g: native group, active, 1 member, lag 2/)
+  await assert.rejects(json('reset-offsets g latest'), { code: 'GROUP_ACTIVE' })
+  await assert.rejects(json('delete-group g --yes'), { code: 'GROUP_ACTIVE' })
+  await consumer.close()
+
+  await assert.rejects(json('delete-group g'), /add --yes/)
+  assert.deepEqual(await json('delete-group g --yes'), { deleted: 'g' })
+  await assert.rejects(json('describe-group g'), { code: 'UNKNOWN_GROUP' })
+  assert.deepEqual(await json('list-topics --internal'), {
+    topics: ['__eastguard_assignments', '__eastguard_offsets', 't'],
+  })
+})

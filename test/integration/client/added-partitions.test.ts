@@ -1,0 +1,74 @@
+// Using a partition that the client does not know yet, while brokers are unreachable.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { CompactionCluster, TOPIC } from '../../../src/sim/compaction/cluster.ts'
+import type { Machine } from '../../../src/sim/machine.ts'
+import { connect } from '../../../src/sim/replication/client.ts'
+import { watched } from '../../sim/run.ts'
+import { FakePartition } from '../../unit/client/support/fake-log.ts'
+import { type World, world } from '../../unit/client/support/world.ts'
+
+async function sendDuringOutage(outageMs: number): Promise<{ w: World; sent: Promise<unknown> }> {
+  const w = await world(1, { requestTimeoutMs: 1000 })
+  const topic = w.broker.create('t', 1)
+  const producer = w.client.producer({ deliveryTimeoutMs: 10_000 })
+  await w.until(producer.send({ topic: 't', value: '', partition: 0 }))
+  topic.policy = { ...topic.policy, partitions: 2 }
+  topic.partitions.push(new FakePartition())
+  w.broker.setDeaf(true)
+  w.clock.after(outageMs, () => w.broker.setDeaf(false))
+  const sends = [0, 1, 2].map(async (i) => {
+    await w.sleep(700 * i)
+    return (await producer.send({ topic: 't', value: '', partition: 1 })).offset
+  })
+  return { w, sent: Promise.all(sends) }
+}
+
+test('sends to an added partition wait for the brokers, and keep their order', async () => {
+  const { w, sent } = await sendDuringOutage(5000)
+  assert.deepEqual(await w.until(sent), [0, 1, 2])
+  await w.until(w.client.close())
+})
+
+test('they time out instead of reporting that the partition does not exist', async () => {
+  const { w, sent } = await sendDuringOutage(60_000)
+  await assert.rejects(w.until(sent), {
+    retriable: true,
+    message: /looking up topic 't' timed out/,
+  })
+  assert.ok(w.clock.monotonic() >= 10_000 && w.clock.monotonic() < 12_000)
+  await w.until(w.client.close())
+})
+
+test('a broker that is cut off cannot make the producer refuse an added partition', async () => {
+  const { violations } = await watched((loop) => {
+    const cluster = new CompactionCluster(1, loop, 65_536)
+    return cluster.run({ partitions: 1, cleanupPolicy: 'delete' }, async () => {
+      const { ports } = cluster.world.process('writer')
+      const producer = connect('writer', { ports, brokers: 1 }).producer()
+      await producer.send({ topic: TOPIC, value: '', partition: 0 })
+      cluster.isolate(cluster.machines[0] as Machine)
+      await cluster.client.admin().addPartitions(TOPIC, 2, { timeoutMs: 30_000 })
+      const sent = producer.send({ topic: TOPIC, value: '', partition: 1 })
+      cluster.world.clock.after(5000, () => cluster.world.network.calm())
+      assert.equal((await sent).partition, 1)
+    })
+  })
+  assert.deepEqual(violations, [])
+})
+
+test('a broker that is cut off cannot make a consumer refuse an added partition', async () => {
+  const { violations } = await watched((loop) => {
+    const cluster = new CompactionCluster(1, loop, 65_536)
+    return cluster.run({ partitions: 1, cleanupPolicy: 'delete' }, async () => {
+      const reader = connect('reader', { ports: cluster.world.process('reader').ports, brokers: 1 })
+      await cluster.scan({}, reader)
+      cluster.isolate(cluster.machines[0] as Machine)
+      await cluster.client.admin().addPartitions(TOPIC, 2, { timeoutMs: 30_000 })
+      cluster.world.clock.after(2000, () => cluster.world.network.calm())
+      assert.deepEqual(await cluster.scan({ partitions: [1] }, reader), [])
+    })
+  })
+  assert.deepEqual(violations, [])
+})

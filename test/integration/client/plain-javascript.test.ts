@@ -1,0 +1,154 @@
+// Calls that a type checker would refuse, against a real broker.
+
+import assert from 'node:assert/strict'
+import { after, test } from 'node:test'
+import { inspect } from 'node:util'
+import { runInNewContext } from 'node:vm'
+import { EastGuard, xxh32 } from '../../../src/index.ts'
+import { startBroker } from '../../../src/testing.ts'
+import { warningLog } from '../../unit/client/support/warnings.ts'
+
+const broker = await startBroker()
+const { log, warnings } = warningLog()
+const client = new EastGuard({ seeds: [broker.address], log })
+const admin = client.admin()
+const producer = client.producer()
+const view = await admin.createTopic('o', { policy: { partitions: 1 } })
+const RECORD = { topic: 'o', value: 'v' }
+const INVALID = { name: 'EastGuardError', code: 'INVALID_ARGUMENT' }
+const WRONG = [true, Symbol('s'), () => {}, Promise.resolve(), [['orders']]]
+
+after(async () => {
+  await client.close()
+  await broker.stop()
+})
+
+function call(target: object, method: string, ...args: unknown[]): Promise<unknown> {
+  return Reflect.apply(Reflect.get(target, method) as () => Promise<unknown>, target, args)
+}
+
+test('every asynchronous call rejects a wrong or missing argument and changes nothing', async () => {
+  const calls: [object, string, ...unknown[]][] = [
+    [admin, 'createTopic', 'new'],
+    [admin, 'deleteTopic', 'o'],
+    [admin, 'alterTopic', 'o', { retentionMs: 1 }],
+    [admin, 'addPartitions', 'o', 2],
+    [admin, 'describeTopic', 'o'],
+    [admin, 'describeTopics', ['o']],
+    [admin, 'describeReplicas', view],
+    [admin, 'listTopics'],
+    [admin, 'describeCluster'],
+    [admin, 'setBrokerRole', 'a'.repeat(32), 'member'],
+    [admin, 'describeForcedEnd', 'o', 0],
+    [admin, 'splitRange', 'o', 0],
+    [admin, 'mergeRanges', 'o', 1, 2],
+    [admin, 'forceEnd', 'o', 0, { segment: 0, end: 0 }],
+    [admin, 'listOffsets', 'o', 'latest'],
+    [producer, 'send', RECORD],
+    [producer, 'sendBatch', [RECORD]],
+  ]
+  for (const [target, method, ...valid] of calls) {
+    const missing = method === 'describeTopics' ? [] : [undefined, null]
+    const variants = [
+      ...valid.flatMap((_, i) => [...WRONG, ...missing, -1, 0.5].map((bad) => valid.with(i, bad))),
+      ...[...WRONG, 'text', { signal: new AbortController() }].map((bad) => [...valid, bad]),
+    ]
+    for (const args of variants) {
+      await assert.rejects(call(target, method, ...args), INVALID, `${method} ${inspect(args)}`)
+    }
+  }
+  await assert.rejects(call(admin, 'deleteTopic', ['orders']), INVALID)
+  await assert.rejects(call(admin, 'forceEnd', 'o', 0, { end: 0 }), INVALID)
+  for (const options of [
+    3,
+    { policy: 3 },
+    { ifNotExists: 'no' },
+    { timeoutMs: '5s' },
+    { timeoutMs: NaN },
+  ]) {
+    await assert.rejects(call(admin, 'createTopic', 'new', options), INVALID)
+  }
+  for (const headers of [...WRONG, 'a=b', [null], [{ key: 1, value: '' }], { a: 1 }]) {
+    await assert.rejects(call(producer, 'send', { ...RECORD, headers }), INVALID)
+  }
+  await assert.rejects(admin.deleteTopic('o'.repeat(70_000)), { code: 'INVALID_TOPIC_NAME' })
+  assert.deepEqual(
+    (await admin.describeTopics()).map(({ policy }) => policy),
+    [view.policy],
+  )
+  assert.equal((await admin.listOffsets('o', 'latest'))[0]?.offset, 0)
+})
+
+test('every synchronous call throws for a wrong argument', () => {
+  const consumer = client.consumer({ topic: 'o' })
+  for (const bad of WRONG) {
+    assert.throws(() => new EastGuard(bad as never), INVALID)
+    assert.throws(() => xxh32(bad as never), INVALID)
+    for (const method of ['producer', 'consumer'])
+      assert.throws(() => call(client, method, bad), INVALID)
+    for (const method of ['pause', 'resume', 'seek', 'position'])
+      assert.throws(() => call(consumer, method, bad, 0), INVALID)
+  }
+  assert.throws(() => call(client, 'consumer'), INVALID)
+  assert.throws(
+    () => call(client, 'consumer', { topic: 'o', from: { offsets: { o: 5 } } }),
+    INVALID,
+  )
+})
+
+test('values with one clear meaning are accepted', async () => {
+  await call(admin, 'createTopic', 'clear', { policy: new Map([['partitions', 1]]) })
+  await call(admin, 'addPartitions', 'clear', '2', null)
+  const [topic] = await admin.describeTopics('clear' as never, { timeoutMs: Infinity })
+  assert.equal(topic?.policy.partitions, 2)
+  const base = { topic: 'clear', partition: 0, timestamp: new Date(5) }
+  await call(
+    producer,
+    'sendBatch',
+    new Set([
+      { ...base, headers: new Map([['a', 'b']]), value: Uint8Array.of(7).buffer },
+      { ...base, headers: [['a', 'b']], value: new DataView(Uint8Array.of(1, 7).buffer, 1) },
+      {
+        ...base,
+        headers: new Headers({ a: 'b' }),
+        value: runInNewContext('Uint8Array.of(7)') as unknown,
+      },
+    ]),
+  )
+  const read: string[] = []
+  for await (const {
+    headers: [header],
+    value,
+    timestamp,
+  } of client.consumer({ topic: 'clear', stopAtEnd: true })) {
+    read.push([header?.key, header?.value?.join(), value?.join(), timestamp].join(' '))
+  }
+  assert.deepEqual(read, ['a 98 7 5', 'a 98 7 5', 'a 98 7 5'])
+  assert.deepEqual(await call(admin, 'listOffsets', 'clear', new Date(5), { partitions: 0 }), [
+    { partition: 0, offset: 0, timestamp: 5 },
+  ])
+  await assert.rejects(call(producer, 'send', RECORD, AbortSignal.abort()), { code: 'ABORTED' })
+})
+
+test('an unknown option of a call is ignored with one warning', async () => {
+  for (let i = 0; i < 3; i++) {
+    await call(producer, 'send', RECORD, { acks: 0 })
+    await call(admin, 'listTopics', { timeout: 5 })
+  }
+  assert.equal(warnings.length, 2)
+  assert.match(warnings[0] ?? '', /send has no 'acks'.*options of producer\(\)/)
+  assert.match(warnings[1] ?? '', /did you mean timeoutMs/)
+})
+
+test('startBroker refuses wrong types and warns once about an unknown option', async (t) => {
+  const warn = t.mock.method(process, 'emitWarning', () => {})
+  for (const options of [
+    ...WRONG,
+    { config: 'a=b', data_dir: 'd' },
+    { onFatal: 1, data_dir: 'd' },
+  ]) {
+    await assert.rejects(startBroker(options as never), INVALID)
+  }
+  assert.equal(warn.mock.callCount(), 1)
+  assert.match(String(warn.mock.calls[0]?.arguments[0]), /did you mean dataDir/)
+})

@@ -1,0 +1,49 @@
+// `consume --group` against a broker in virtual time.
+
+import assert from 'node:assert/strict'
+import { Writable } from 'node:stream'
+import { test } from 'node:test'
+import { Output } from '../../../src/cli/output.ts'
+import { Clients, runCommand } from '../../../src/cli/shell/run.ts'
+import { type GroupRig, withGroups } from './support.ts'
+
+async function consume(rig: GroupRig, ...words: string[]): Promise<string> {
+  let text = ''
+  const sink = new Writable({
+    write: (chunk: Buffer, _encoding, done) => {
+      text += chunk.toString()
+      done()
+    },
+  })
+  const out = new Output({
+    stdout: sink,
+    stderr: sink,
+    stdoutIsTerminal: false,
+    stderrIsTerminal: false,
+    json: false,
+  })
+  const session = {
+    version: '0',
+    out,
+    env: {},
+    seeds: undefined,
+    connect: () => rig.client,
+    confirm: undefined,
+  }
+  const code = await runCommand(
+    session,
+    new Clients(session.connect),
+    ['consume', 't', ...words, '--group', 'g', '--raw'],
+    { signal: new AbortController().signal, stdin: undefined },
+  )
+  return `${code}: ${text}`
+}
+
+test('consume --group commits exactly what it printed', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1, 4)
+    assert.equal(await consume(rig, 'earliest', '1'), '0: v0\n')
+    assert.equal(await consume(rig), '0: v1\nv2\nv3\n')
+    assert.equal(await consume(rig), '0: ')
+    assert.match(await consume(rig, '--partition', '0'), /^2: .*cannot be combined/)
+  }))

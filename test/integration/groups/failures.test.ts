@@ -1,0 +1,277 @@
+// Records that cannot be deserialized, processed, stored or dead-lettered.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { ConsumerRecord } from '../../../src/client/api.ts'
+import type { PipelineOptions } from '../../../src/client/pipeline/api.ts'
+import { jsonSerde } from '../../../src/client/serialization.ts'
+import { numbers, readText } from './records.ts'
+import { type GroupRig, withGroups } from './support.ts'
+
+const GROUP = { group: 'g', topic: 't', stopAtEnd: true }
+const JSON_GROUP = { ...GROUP, valueDeserializer: jsonSerde<number>() }
+const AT_OOPS = { code: 'DECODE_FAILED', detail: { topic: 't', partition: 0, offset: 3 } }
+const FAIL = { deadLetterTopic: 'dead', eachRecord: () => assert.fail('é'.repeat(900)) }
+
+/** Writes one batch. */
+async function setUp(rig: GroupRig, values = ['1', '2', '3', 'oops', '5']): Promise<void> {
+  for (const topic of ['t', 'out', 'dead']) await rig.create(topic, 1)
+  await rig.client.producer().sendBatch(values.map((value) => ({ topic: 't', key: value, value })))
+}
+
+function runPipeline(
+  rig: GroupRig,
+  options: Partial<PipelineOptions<Uint8Array, number>> = {},
+): Promise<void> {
+  return rig.client
+    .pipeline({
+      input: JSON_GROUP,
+      output: { topic: 'out' },
+      transform: ({ value }) => ({ value: String(value) }),
+      ...options,
+    })
+    .run()
+}
+
+async function values(rig: GroupRig, topic: string): Promise<string> {
+  return (await readText(rig.client, topic)).map(({ value }) => value).join()
+}
+
+function added({ headers }: ConsumerRecord<unknown, unknown>): Record<string, string> {
+  return Object.fromEntries(
+    headers.map(({ key, value }) => [
+      key.replace('eastguard.dead-letter.', ''),
+      Buffer.from(value ?? []).toString(),
+    ]),
+  )
+}
+
+test('a pipeline stores and commits the records before one that cannot be deserialized', () =>
+  withGroups(async (rig) => {
+    await setUp(rig)
+    await assert.rejects(runPipeline(rig), { ...AT_OOPS, hint: /onFailure: 'skip'/ })
+    assert.equal(await values(rig, 'out'), '1,2,3')
+    assert.deepEqual(await rig.uncommitted(), ['t:0:3', 't:0:4'])
+    await runPipeline(rig, { onFailure: 'skip' })
+    assert.equal(await values(rig, 'out'), '1,2,3,5')
+    assert.deepEqual(await rig.uncommitted(), [])
+  }))
+
+test('a pipeline commits up to a failed transform, and onFailure can refuse to skip it', () =>
+  withGroups(async (rig) => {
+    await setUp(rig, ['1', '2', '3'])
+    const error = new Error('declined')
+    await assert.rejects(
+      runPipeline(rig, {
+        transform: ({ value }) => (value === 2 ? assert.fail() : { value: String(value) }),
+        onFailure: ({ offset }) => (offset === 1 ? Promise.reject(error) : undefined),
+      }),
+      error,
+    )
+    assert.equal(await values(rig, 'out'), '1')
+    assert.deepEqual(await rig.uncommitted(), ['t:0:1', 't:0:2'])
+  }))
+
+test('a pipeline dead-letters every kind of failed record and outputs the others once', () =>
+  withGroups(async (rig) => {
+    await setUp(rig, ['1', 'oops', '3', '4', '5', '6', '7', '8', '9'])
+    const policy = { partitions: 3, maxMessageBytes: 1024, cleanupPolicy: 'compact' } as const
+    await rig.client.admin().createTopic('keyed', { policy })
+    const options: Partial<PipelineOptions<Uint8Array, number>> = {
+      output: { topic: 'keyed' },
+      transform: ({ key, value }) => {
+        if (value === 3) throw new Error('declined')
+        if (value === 5) return { key, value: 'x'.repeat(2000) }
+        if (value === 7) return { value: 'no key' }
+        if (value === 8)
+          return [
+            { key, value: 'first' },
+            { key, value: 'v', partition: 3 },
+          ]
+        return { key, value: String(value) }
+      },
+    }
+    await runPipeline(rig, { ...options, deadLetterTopic: 'dead' })
+    assert.deepEqual((await values(rig, 'keyed')).split(',').sort(), ['1', '4', '6', '9'])
+    assert.deepEqual((await values(rig, 'dead')).split(',').sort(), ['3', '5', '7', '8', 'oops'])
+    assert.deepEqual(await rig.uncommitted(), [])
+  }))
+
+test('a pipeline commits up to a refused output, and notices a raised limit', () =>
+  withGroups(async (rig) => {
+    const admin = rig.client.admin()
+    await setUp(rig, numbers(20).map(String))
+    await admin.createTopic('small', { policy: { partitions: 4, maxMessageBytes: 1024 } })
+    const run = (onRecord?: () => unknown): Promise<void> =>
+      runPipeline(rig, {
+        output: { topic: 'small' },
+        transform: async ({ key, value }) => {
+          await onRecord?.()
+          return { key, value: 'x'.repeat(value === 17 ? 2000 : 500) }
+        },
+      })
+    await assert.rejects(run(), { code: 'RECORD_TOO_LARGE', message: /offset 17 of t\/0/ })
+    assert.deepEqual(await rig.uncommitted(), ['t:0:17', 't:0:18', 't:0:19'])
+    await run(() => admin.alterTopic('small', { maxMessageBytes: 4096 }))
+    assert.equal((await readText(rig.client, 'small')).length, 20)
+  }))
+
+test('a pipeline stores and commits the records before an unreadable batch', () =>
+  withGroups(async (rig) => {
+    await setUp(rig, ['1', '2'])
+    await rig.writeUndecodable('t')
+    await assert.rejects(
+      runPipeline(rig, { transform: ({ key }) => rig.pause(100).then(() => ({ value: key })) }),
+      { code: 'DECODE_FAILED', hint: /onUnreadable option to skip them$/ },
+    )
+    assert.equal(await values(rig, 'out'), '1,2')
+    assert.equal((await rig.client.admin().describeGroup('g')).partitions[0]?.committed, 2)
+  }))
+
+test('a pipeline refuses bad failure options before it joins', () =>
+  withGroups(async (rig) => {
+    await setUp(rig)
+    for (const options of [
+      { deadLetterTopic: 't' },
+      { deadLetterTopic: 'out' },
+      { deadLetterTopic: 'dead', onFailure: 'skip' as const },
+    ])
+      assert.throws(() => runPipeline(rig, options), { code: 'INVALID_ARGUMENT' })
+    await assert.rejects(runPipeline(rig, { deadLetterTopic: 'no' }), { code: 'UNKNOWN_TOPIC' })
+  }))
+
+for (const handler of ['eachRecord', 'eachBatch']) {
+  test(`${handler} finishes the records before one that cannot be deserialized`, () =>
+    withGroups(async (rig) => {
+      await setUp(rig)
+      const handled = new Set<number | null>()
+      const handle = async (...records: readonly { value: number | null }[]): Promise<void> => {
+        await rig.pause(100)
+        for (const { value } of records) handled.add(value)
+      }
+      const run = (onFailure: 'error' | 'skip'): Promise<void> =>
+        rig.client.consumer(JSON_GROUP).run({
+          concurrency: 8,
+          onFailure,
+          ...(handler === 'eachRecord'
+            ? {
+                eachRecord: (record, { signal }) =>
+                  handle(record).then(() => signal.throwIfAborted()),
+              }
+            : { eachBatch: ({ records }) => handle(...records) }),
+        })
+      await assert.rejects(run('error'), AT_OOPS)
+      assert.deepEqual(await rig.uncommitted(), ['t:0:3', 't:0:4'])
+      await run('skip')
+      assert.deepEqual(handled, new Set([1, 2, 3, 5]))
+      assert.deepEqual(await rig.uncommitted(), [])
+    }))
+}
+
+test('batches deliver the records before one that cannot be deserialized', () =>
+  withGroups(async (rig) => {
+    await setUp(rig)
+    const { group: _, ...alone } = JSON_GROUP
+    const [plain, member] = [rig.client.consumer(alone), rig.client.consumer(JSON_GROUP)]
+    for (const consumer of [plain, member]) {
+      const seen: unknown[] = []
+      await assert.rejects(async () => {
+        for await (const { records, nextOffset } of consumer.batches()) {
+          seen.push(...records.map(({ value }) => value), nextOffset)
+          if (consumer === member) await member.commit()
+        }
+      }, AT_OOPS)
+      assert.deepEqual(seen, [1, 2, 3, 3])
+    }
+    assert.equal(plain.position(0), 3)
+    assert.deepEqual(await rig.uncommitted(), ['t:0:3', 't:0:4'])
+    const byRecord = rig.client.consumer(alone)
+    await assert.rejects(async () => {
+      for await (const { offset } of byRecord) assert.ok(offset < 3)
+    }, AT_OOPS)
+    assert.equal(byRecord.position(0), 3)
+  }))
+
+test('a record near the size limit is dead-lettered whole, with the headers that fit', () =>
+  withGroups(async (rig) => {
+    for (const topic of ['t', 'dead']) await rig.create(topic, 1)
+    const sizes = [1000, 200, 90].map((below) => 1024 * 1024 - below)
+    for (const size of sizes)
+      await rig.client.producer().send({ topic: 't', value: 'x'.repeat(size) })
+    await rig.client.consumer(GROUP).run(FAIL)
+    const dead = await readText(rig.client, 'dead')
+    assert.deepEqual(
+      dead.map(({ value }) => value?.length),
+      sizes,
+    )
+    const [shortened, located, bare] = dead.map(added)
+    assert.match(shortened?.['error'] ?? '', /: é{200,400}$/)
+    assert.deepEqual([located, bare], [{ topic: 't', partition: '0', offset: '1' }, {}])
+    assert.deepEqual(await rig.uncommitted(), [])
+  }))
+
+test('a record above the limit of the dead-letter topic is kept in parts', () =>
+  withGroups(async (rig) => {
+    const admin = rig.client.admin()
+    const [topic, group] = ['t'.repeat(249), 'é'.repeat(512)]
+    await rig.create(topic, 1)
+    await admin.createTopic('dead', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
+    const large = {
+      key: 'k'.repeat(3000),
+      value: 'v'.repeat(5000),
+      headers: { h: 'é'.repeat(900) },
+    }
+    await rig.client.producer().sendBatch([
+      { topic, value: 'keyless' },
+      { topic, ...large },
+    ])
+    await rig.client.consumer({ topic, group, stopAtEnd: true }).run({
+      deadLetterTopic: 'dead',
+      eachRecord: async ({ offset }) => {
+        if (offset === 1) await admin.alterTopic('dead', { maxMessageBytes: 1024 })
+        throw new Error('declined')
+      },
+    })
+    await admin.compactTopic('dead')
+    const [keyless, ...parts] = await readText(rig.client, 'dead')
+    assert.equal(keyless?.value, 'keyless')
+    assert.deepEqual(
+      parts.map((part) => [added(part)['offset'], added(part)['part']]),
+      parts.map((_, i) => ['1', `${i + 1}/${parts.length}`]),
+    )
+    const base64 = (text: string): string => Buffer.from(text).toString('base64')
+    assert.deepEqual(JSON.parse(parts.map(({ value }) => value).join('')), {
+      key: base64(large.key),
+      value: base64(large.value),
+      headers: [{ key: 'h', value: base64(large.headers.h) }],
+    })
+    assert.equal((await admin.describeGroup(group)).lag, 0)
+  }))
+
+test('concurrent handlers write keyless records to a compacted dead-letter topic', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 4, 25)
+    await rig.client
+      .admin()
+      .createTopic('dead', { policy: { partitions: 1, cleanupPolicy: 'compact' } })
+    let calls = 0
+    await rig.client.consumer(GROUP).run({
+      concurrency: 16,
+      deadLetterTopic: 'dead',
+      eachRecord: () => rig.pause(calls++ % 7).then(() => assert.fail('failed')),
+    })
+    assert.equal((await readText(rig.client, 'dead')).length, 100)
+  }))
+
+test('a handler that retries without limit does not hide an unreadable record', () =>
+  withGroups(async (rig) => {
+    await rig.create('t', 1, 1)
+    await rig.writeUndecodable('t')
+    const running = rig.client.consumer({ ...GROUP, releaseTimeoutMs: 5000 }).run({
+      concurrency: 2,
+      retry: { attempts: Infinity },
+      eachRecord: () => assert.fail('unavailable'),
+    })
+    await assert.rejects(Promise.race([running, rig.pause(7000)]), { code: 'DECODE_FAILED' })
+    assert.equal((await rig.client.admin().describeGroup('g')).partitions[0]?.committed, 0)
+  }))

@@ -1,0 +1,16 @@
+import type { Client, ConsumerRecord } from '../../../src/client/api.ts'
+import { stringSerde } from '../../../src/client/serialization.ts'
+
+export function numbers(count: number): number[] {
+  return Array.from({ length: count }, (_, i) => i)
+}
+
+export async function readText(
+  client: Client,
+  topic: string,
+): Promise<ConsumerRecord<Uint8Array, string>[]> {
+  const all = []
+  const consumer = client.consumer({ topic, stopAtEnd: true, valueDeserializer: stringSerde() })
+  for await (const { records } of consumer.batches()) all.push(...records)
+  return all
+}

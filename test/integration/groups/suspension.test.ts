@@ -1,0 +1,66 @@
+// A member whose process is suspended (SIGSTOP, a frozen VM) in each phase of its life.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { GroupConsumerOptions } from '../../../src/client/group/api.ts'
+import { numbers } from './records.ts'
+import { type GroupRig, withGroups } from './support.ts'
+
+const PARTITIONS = 4
+const DEADLINE_MS = 900_000
+
+/** Suspends one member per millisecond of connecting, joining, claiming, reading and committing. */
+async function suspendInEveryPhase(
+  rig: GroupRig,
+  suspendedMs: number,
+  options: Partial<GroupConsumerOptions>,
+): Promise<void> {
+  await rig.create('t', PARTITIONS, 1)
+  // Creates the system topics, which would otherwise delay every join.
+  await rig.uncommitted()
+  const failures: string[] = []
+  const apps = await Promise.all(
+    numbers(45).map(async (afterMs) => {
+      const group = `g${afterMs}`
+      const app = rig.start({ group, autoCommitIntervalMs: 10, ...options })
+      void app.ended.then((error) => failures.push(`after ${afterMs} ms: ${String(error)}`))
+      await rig.pause(afterMs)
+      app.process.pause()
+      const seenBefore = app.seen.length
+      const evictor = rig.start({ group })
+      await rig.until(() => evictor.consumer.assignment().length === PARTITIONS, 5000)
+      await evictor.consumer.close()
+      return { ...app, seenBefore }
+    }),
+  )
+  assert.deepEqual([apps[0]?.seenBefore, apps.at(-1)?.seenBefore], [0, PARTITIONS])
+  await rig.pause(suspendedMs)
+  await rig.write('t', PARTITIONS, 1)
+  for (const [i, { process }] of apps.entries()) process.resume({ timersFirst: i % 4 !== 0 })
+  await rig.pause(2000)
+  assert.deepEqual(failures, [])
+  for (const { seen } of apps)
+    assert.equal(seen.filter((id) => id.endsWith(':1')).length, PARTITIONS)
+}
+
+for (const [seconds, options] of [
+  [20, {}],
+  [600, {}],
+  [60, { unavailableTimeoutMs: 5000, instanceId: 'a' }],
+] as const)
+  test(`a member with ${JSON.stringify(options)} rejoins after a suspension of ${seconds} s`, () =>
+    withGroups((rig) => suspendInEveryPhase(rig, seconds * 1000, options), DEADLINE_MS))
+
+test('the join of a suspended member still times out if no broker answers', () =>
+  withGroups(async (rig) => {
+    rig.world.network.kill('broker')
+    const app = rig.start()
+    await rig.pause(10_000)
+    app.process.pause()
+    await rig.pause(100_000)
+    app.process.resume()
+    const resumedMs = rig.world.clock.monotonic()
+    assert.match(String(await app.ended), /joining group 'g'/)
+    const waitedMs = rig.world.clock.monotonic() - resumedMs
+    assert.ok(waitedMs > 18_000 && waitedMs < 21_000, `failed ${waitedMs} ms after resuming`)
+  }))

@@ -1,0 +1,90 @@
+// An HTTP client for brokers in virtual time. It checks every result against its OpenAPI schema.
+
+import assert from 'node:assert/strict'
+import { EMPTY, utf8 } from '../../../../src/base/bytes.ts'
+import type { AuthOptions } from '../../../../src/broker/auth/options.ts'
+import { ROUTES } from '../../../../src/listeners/http/routes.ts'
+import type { ApiError } from '../../../../src/model/http-api.ts'
+import type { HttpRequest, HttpResponse } from '../../../../src/ports/http.ts'
+import { type SecuredCluster, secured } from '../../auth/support.ts'
+
+export function withHttp(
+  brokers: number,
+  auth: AuthOptions | undefined,
+  run: (cluster: SecuredCluster) => Promise<void>,
+): Promise<void> {
+  const httpApi = { allowedHosts: ['console.test'], readConsoleFile: async () => EMPTY }
+  return secured(0, async (cluster) => {
+    await Promise.all(
+      Array.from({ length: brokers }, (_, i) => cluster.start(i, auth, { httpApi })),
+    )
+    await run(cluster)
+  })
+}
+
+interface Reply<T> {
+  readonly status: number
+  /** 'ok' or the error code. */
+  readonly outcome: string
+  readonly body: T & { readonly error?: ApiError }
+}
+
+export class HttpClient {
+  private readonly cluster: SecuredCluster
+  private readonly given: Partial<HttpRequest>
+  private readonly broker: number
+
+  constructor(cluster: SecuredCluster, given: Partial<HttpRequest> = {}, broker: number = 0) {
+    this.cluster = cluster
+    this.given = given
+    this.broker = broker
+  }
+
+  /** `line` is a method and a URL. A string body is sent as it is. */
+  async open(line: string, body?: unknown): Promise<HttpResponse & { close(): void }> {
+    const [method = '', target = ''] = line.split(' ')
+    const { pathname, searchParams } = new URL(target, 'http://localhost')
+    let close = (): void => {}
+    const address = this.cluster.broker(this.broker).http ?? assert.fail('no HTTP port')
+    const response = await this.cluster.world.network.request(address, {
+      method,
+      path: decodeURIComponent(pathname),
+      rawPath: pathname,
+      query: Object.fromEntries(searchParams),
+      remote: { host: 'browser', port: 1 },
+      closed: new Promise((resolve) => {
+        close = resolve
+      }),
+      readBody: async () => utf8(typeof body === 'string' ? body : JSON.stringify(body)),
+      ...this.given,
+      headers: { host: 'localhost', 'content-type': 'application/json', ...this.given.headers },
+    })
+    return { ...response, close }
+  }
+
+  async send<T>(line: string, sent?: unknown): Promise<Reply<T>> {
+    const response = await this.open(line, sent)
+    const { status, body: text } = response
+    const body = JSON.parse(
+      typeof text === 'string' ? text : await nextEvent(response),
+    ) as Reply<T>['body']
+    response.close()
+    const route = ROUTES.find(({ method, path }) =>
+      new RegExp(`^${method} ${path.replace(':name', '[^/]+')}(\\?|$)`).test(line),
+    )
+    if (status < 300 && route) assert.deepEqual(route.response.parse(body), body)
+    return { status, body, outcome: body.error?.code ?? 'ok' }
+  }
+
+  async ok<T>(line: string, sent?: unknown): Promise<T> {
+    const { status, body } = await this.send<T>(line, sent)
+    assert.equal(status, 200, JSON.stringify(body))
+    return body
+  }
+}
+
+/** The data of the next server-sent event. */
+export async function nextEvent({ body }: HttpResponse): Promise<string> {
+  const next = await (body as AsyncIterable<string>)[Symbol.asyncIterator]().next()
+  return /^data: (.*)$/m.exec(String(next.value))?.[1] ?? assert.fail('the stream has ended')
+}

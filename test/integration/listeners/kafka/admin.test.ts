@@ -1,0 +1,189 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { CAPABILITIES } from '../../../../src/broker/capabilities.ts'
+import { KAFKA_ERROR } from '../../../../src/wire/kafka/errors.ts'
+import { ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/alter-configs.ts'
+import { CREATE_PARTITIONS } from '../../../../src/wire/kafka/messages/create-partitions.ts'
+import { CREATE_TOPICS } from '../../../../src/wire/kafka/messages/create-topics.ts'
+import { DELETE_TOPICS } from '../../../../src/wire/kafka/messages/delete-topics.ts'
+import { DESCRIBE_CONFIGS } from '../../../../src/wire/kafka/messages/describe-configs.ts'
+import { INCREMENTAL_ALTER_CONFIGS } from '../../../../src/wire/kafka/messages/incremental-alter-configs.ts'
+import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
+import { withKafkaCluster } from './client.ts'
+import { first } from './partition.ts'
+
+test('CreateTopics names what it refuses, and validation creates nothing', () =>
+  withKafkaCluster(async ({ connect, native }) => {
+    const client = await connect()
+    for (const [topic, code, message] of [
+      [{ name: 'a b' }, KAFKA_ERROR.INVALID_TOPIC_EXCEPTION, /'a b'/],
+      [{ numPartitions: 0 }, KAFKA_ERROR.INVALID_PARTITIONS, /partition count/],
+      [{ replicationFactor: 4 }, KAFKA_ERROR.INVALID_REPLICATION_FACTOR, /3 brokers/],
+      [
+        { assignments: [{ brokerIds: [1] }] },
+        KAFKA_ERROR.INVALID_REPLICA_ASSIGNMENT,
+        /places replicas/,
+      ],
+      [
+        { configs: [{ name: 'compression.type', value: 'gzip' }] },
+        KAFKA_ERROR.INVALID_CONFIG,
+        /only 'producer'/,
+      ],
+      [
+        { configs: [{ name: 'retention.ms', value: '5' }] },
+        KAFKA_ERROR.INVALID_CONFIG,
+        /^retention\.ms is 5/,
+      ],
+      [
+        { configs: [{ name: 'x'.repeat(32_767), value: '1' }] },
+        KAFKA_ERROR.INVALID_CONFIG,
+        /config 'xx/,
+      ],
+      [{ configs: [{ name: 'flush.ms', value: '1' }] }, KAFKA_ERROR.NONE, /^$/],
+    ] as const) {
+      const { topics } = await client.call(CREATE_TOPICS, {
+        validateOnly: true,
+        topics: [{ name: 't', numPartitions: -1, replicationFactor: -1, ...topic }],
+      })
+      assert.equal(first(topics).errorCode, code)
+      assert.match(first(topics).errorMessage ?? '', message)
+    }
+    assert.deepEqual(await native.admin().listTopics(), [])
+  }))
+
+test('retention.bytes is per partition, and only AlterConfigs resets other keys', () =>
+  withKafkaCluster(async ({ connect, native }) => {
+    const client = await connect()
+    const retention = async (): Promise<number[]> => {
+      const { policy } = await native.admin().describeTopic('t')
+      return [policy.retentionBytes, policy.retentionMs]
+    }
+    const configs = [
+      { name: 'retention.bytes', value: '2000000' },
+      { name: 'retention.ms', value: '9223372036854775807' },
+    ]
+    await client.call(CREATE_TOPICS, {
+      topics: [{ name: 't', numPartitions: 2, replicationFactor: 3, configs }],
+    })
+    assert.deepEqual(await retention(), [4_000_000, Number.MAX_SAFE_INTEGER])
+    await client.call(CREATE_PARTITIONS, { topics: [{ name: 't', count: 5 }] })
+    const resources = [
+      { resourceType: 2, resourceName: 't', configs: [{ name: 'retention.ms', value: '5000' }] },
+    ]
+    await client.call(INCREMENTAL_ALTER_CONFIGS, { resources })
+    assert.deepEqual(await retention(), [10_000_000, 5000])
+    await client.call(ALTER_CONFIGS, { resources })
+    assert.deepEqual(await retention(), [-1, 5000])
+  }))
+
+for (const featureLevel of [1, 2]) {
+  const settings = { capabilities: { ...CAPABILITIES, featureLevel } }
+
+  test(`a failed CreatePartitions leaves retention.bytes as it was (level ${featureLevel})`, () =>
+    withKafkaCluster(
+      async ({ connect, native, brokers, sleep }) => {
+        const client = await connect()
+        const admin = native.admin()
+        await admin.createTopic('t', {
+          policy: {
+            partitions: 2,
+            replicationFactor: 3,
+            minInsyncReplicas: 3,
+            retentionBytes: 4_000_000,
+          },
+        })
+        const grow = async (): Promise<number[]> => {
+          const { results } = await client.call(CREATE_PARTITIONS, {
+            topics: [{ name: 't', count: 5 }],
+          })
+          const { policy } = await admin.describeTopic('t')
+          return [first(results).errorCode, policy.partitions, policy.retentionBytes]
+        }
+        await brokers[2]?.stop()
+        await sleep(5000)
+        for (let attempt = 0; attempt < 2; attempt++)
+          assert.deepEqual(await grow(), [KAFKA_ERROR.NOT_ENOUGH_REPLICAS, 2, 4_000_000])
+        await admin.alterTopic('t', { minInsyncReplicas: 2 })
+        assert.deepEqual(await grow(), [KAFKA_ERROR.NONE, 5, 10_000_000])
+        assert.deepEqual(await grow(), [KAFKA_ERROR.INVALID_PARTITIONS, 5, 10_000_000])
+      },
+      1,
+      settings,
+    ))
+
+  test(`max.compaction.lag.ms is stored or refused, and can be reset (level ${featureLevel})`, () =>
+    withKafkaCluster(
+      async ({ connect, native }) => {
+        const client = await connect()
+        await native.admin().createTopic('t')
+        const name = 'max.compaction.lag.ms'
+        const resource = { resourceType: 2, resourceName: 't' }
+        const set = async (value: string | null): Promise<unknown[]> => {
+          const { responses } = await client.call(ALTER_CONFIGS, {
+            resources: [{ ...resource, configs: [{ name, value }] }],
+          })
+          const { results } = await client.call(DESCRIBE_CONFIGS, {
+            resources: [{ ...resource, configurationKeys: [name] }],
+          })
+          return [first(responses).errorCode, first(first(results).configs).value]
+        }
+        const unlimited = '9223372036854775807'
+        const refused = [KAFKA_ERROR.INVALID_CONFIG, unlimited]
+        assert.deepEqual(await set('0'), refused)
+        for (const reset of [unlimited, null]) {
+          assert.deepEqual(
+            await set('2000'),
+            featureLevel === 1 ? refused : [KAFKA_ERROR.NONE, '2000'],
+          )
+          assert.deepEqual(await set(reset), [KAFKA_ERROR.NONE, unlimited])
+        }
+      },
+      1,
+      settings,
+    ))
+}
+
+test('Metadata creates a topic only on request, and forgets a deleted id', () =>
+  withKafkaCluster(async ({ connect }) => {
+    const client = await connect()
+    const topics = [{ name: 't' }]
+    const absent = await client.call(METADATA, { topics, allowAutoTopicCreation: false })
+    assert.equal(first(absent.topics).errorCode, KAFKA_ERROR.UNKNOWN_TOPIC_OR_PARTITION)
+    const byId = {
+      topics: [{ topicId: first((await client.call(METADATA, { topics })).topics).topicId }],
+    }
+    assert.equal(first((await client.call(METADATA, byId)).topics).name, 't')
+    assert.equal((await client.call(METADATA, { topics: [] }, 0)).topics.length, 1)
+    assert.equal((await client.call(METADATA, { topics: [] }, 1)).topics.length, 0)
+    await client.call(DELETE_TOPICS, byId)
+    assert.equal(
+      first((await client.call(METADATA, byId)).topics).errorCode,
+      KAFKA_ERROR.UNKNOWN_TOPIC_ID,
+    )
+  }))
+
+test('IncrementalAlterConfigs appends to and subtracts from cleanup.policy', () =>
+  withKafkaCluster(async ({ connect, native }) => {
+    const client = await connect()
+    await native.admin().createTopic('t')
+    const [append, subtract] = [2, 3]
+    for (const [configOperation, name, value, expected, refusal] of [
+      [append, 'cleanup.policy', 'compact', 'compact,delete'],
+      [append, 'cleanup.policy', 'delete, compact', 'compact,delete'],
+      [subtract, 'cleanup.policy', ' Delete', 'compact'],
+      [subtract, 'cleanup.policy', 'delete', 'compact'],
+      [subtract, 'cleanup.policy', 'compact', 'compact', /empty/],
+      [append, 'cleanup.policy', 'shred', 'compact', /shred/],
+      [append, 'cleanup.policy', null, 'compact', /needs a value/],
+      [append, 'retention.ms', '5000', 'compact', /not a list/],
+      [4, 'cleanup.policy', 'delete', 'compact', /unknown operation/],
+    ] as const) {
+      const configs = [{ name, value, configOperation }]
+      const resources = [{ resourceType: 2, resourceName: 't', configs }]
+      const { responses } = await client.call(INCREMENTAL_ALTER_CONFIGS, { resources })
+      const { errorCode, errorMessage } = first(responses)
+      assert.match(errorMessage ?? '', refusal ?? /^$/)
+      assert.equal(errorCode, refusal ? KAFKA_ERROR.INVALID_CONFIG : KAFKA_ERROR.NONE)
+      assert.equal((await native.admin().describeTopic('t')).policy.cleanupPolicy, expected)
+    }
+  }))

@@ -1,0 +1,115 @@
+// A minimal Kafka client, and three brokers with Kafka listeners, in virtual time.
+
+import assert from 'node:assert/strict'
+import { EastGuardClient } from '../../../../src/client/client.ts'
+import { FrameReader } from '../../../../src/model/frame-reader.ts'
+import type { Address, Connection } from '../../../../src/ports/streams.ts'
+import { startServer } from '../../../../src/server/server.ts'
+import type { RunningBroker, ServerSettings } from '../../../../src/server/types.ts'
+import { brokerHost } from '../../../../src/sim/cluster/step.ts'
+import { decodeResponse, requestFrame } from '../../../../src/sim/combined/kafka-client.ts'
+import { membershipOf } from '../../../../src/sim/membership/brokers.ts'
+import { brokerSettings } from '../../../../src/sim/storage/machine.ts'
+import { simWorld, type World } from '../../../../src/sim/world.ts'
+import type { ApiSchema, Decoded, Encodable } from '../../../../src/wire/kafka/schema.ts'
+import { driven } from '../../../unit/ports/support.ts'
+import { SIZES } from '../../server/brokers.ts'
+
+const DEADLINE_MS = 300_000
+const KAFKA = { port: 9092, advertisePort: 0, requestBytesMax: 2 ** 22, autoCreateTopics: true }
+
+export class RawClient {
+  readonly socket: Connection
+  readonly closed: Promise<undefined>
+  private readonly waiting: ((frame: Uint8Array) => void)[] = []
+  private nextId = 1
+
+  constructor(socket: Connection) {
+    this.socket = socket
+    const reader = new FrameReader(2 ** 26)
+    this.closed = new Promise((resolve) => {
+      socket.handle({
+        onData: (chunk) => reader.push(chunk, (frame) => this.waiting.shift()?.(frame)),
+        onClose: () => resolve(undefined),
+      })
+    })
+  }
+
+  /** Resolves with the response frame, or undefined if the broker closes the connection. */
+  exchange(frame: Uint8Array): Promise<Uint8Array | undefined> {
+    this.socket.write([frame])
+    return Promise.race([
+      new Promise<Uint8Array>((resolve) => this.waiting.push(resolve)),
+      this.closed,
+    ])
+  }
+
+  async call<A extends ApiSchema>(
+    api: A,
+    body: Encodable<A['request']>,
+    version: number = api.versions[1],
+  ): Promise<Decoded<A['response']>> {
+    const id = this.nextId++
+    const frame = await this.exchange(requestFrame(api, version, body, id))
+    assert.ok(frame, `the broker closed the connection on ${api.name}`)
+    const { correlationId, response } = decodeResponse(api, version, frame)
+    assert.equal(correlationId, id, 'responses are in request order')
+    return response
+  }
+}
+
+export interface KafkaCluster {
+  readonly world: World
+  readonly brokers: readonly RunningBroker[]
+  readonly native: EastGuardClient
+  /** Connects to the first broker by default. */
+  readonly connect: (address?: Address) => Promise<RawClient>
+  readonly sleep: (ms: number) => Promise<void>
+}
+
+/** Each broker's rack is its host name. Fails if a Kafka request causes an internal error. */
+export function withKafkaCluster(
+  body: (cluster: KafkaCluster) => Promise<void>,
+  seed: number = 1,
+  settings: Partial<ServerSettings> = {},
+): Promise<void> {
+  const world = simWorld(seed)
+  const sleep = (ms: number): Promise<void> =>
+    new Promise((resolve) => world.clock.after(ms, resolve))
+  const problems: string[] = []
+  const start = (host: string): Promise<RunningBroker> => {
+    const { ports, disk } = world.process(host, world.disk(), ({ message }) => {
+      if (message.startsWith('a Kafka request failed')) problems.push(message)
+    })
+    return startServer({
+      ports: { ...ports, disk },
+      settings: {
+        ...brokerSettings(host, SIZES),
+        metadataShards: 2,
+        membership: { ...membershipOf([0], 60_000), rackLabel: host },
+        kafka: { ...KAFKA, advertiseHost: host },
+        ...settings,
+      },
+      version: '0.0.0',
+      hooks: { onFatal: (error) => problems.push(error.message) },
+    })
+  }
+  const run = async (): Promise<void> => {
+    const brokers = await Promise.all([0, 1, 2].map((index) => start(brokerHost(index))))
+    await sleep(8000)
+    const { ports } = world.process('client')
+    const seeds = brokers.map(({ client }) => `${client.host}:${client.port}`)
+    const connect = async (
+      { host, port }: Address = { host: brokerHost(0), port: KAFKA.port },
+    ): Promise<RawClient> =>
+      new RawClient(await ports.streams.connect({ host, port }, { timeoutMs: 1000 }))
+    await body({ world, brokers, native: new EastGuardClient({ seeds }, ports), connect, sleep })
+    assert.deepEqual(problems, [])
+  }
+  return driven(world.clock, () =>
+    Promise.race([
+      run(),
+      sleep(DEADLINE_MS).then(() => assert.fail('the virtual deadline passed')),
+    ]),
+  )
+}

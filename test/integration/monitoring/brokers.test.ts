@@ -1,0 +1,230 @@
+// Metrics and alerts of whole brokers, in virtual time.
+
+import assert from 'node:assert/strict'
+import { readFileSync } from 'node:fs'
+import { test } from 'node:test'
+import type { EastGuardClient } from '../../../src/client/client.ts'
+import type { Metrics } from '../../../src/ports/metrics.ts'
+import { brokerHost } from '../../../src/sim/cluster/step.ts'
+import type { SimDisk } from '../../../src/sim/ports/disk.ts'
+import { fetch } from '../../../src/wire/native/fetch.ts'
+import { projectFile } from '../../system/monitoring/prometheus.ts'
+import { driven } from '../../unit/ports/support.ts'
+import { REQUIRED, SecuredCluster, topicGrant } from '../auth/support.ts'
+
+interface Machine {
+  readonly metrics: Metrics
+  readonly disk: SimDisk
+}
+
+function clusterTest(
+  name: string,
+  run: (cluster: SecuredCluster, machine: (index: number) => Machine) => Promise<void>,
+): void {
+  test(name, async (t) => {
+    const cluster = new SecuredCluster()
+    const { mock } = t.mock.method(cluster.world, 'process')
+    const machine = (index: number): Machine => {
+      const call = mock.calls.findLast(({ arguments: [host] }) => host === brokerHost(index))
+      const disk = call?.arguments[1] ?? assert.fail()
+      return { metrics: call?.result?.ports.metrics ?? assert.fail(), disk }
+    }
+    cluster.world.clock.after(900_000, () => assert.fail('the test ran out of virtual time'))
+    await driven(cluster.world.clock, () => run(cluster, machine))
+  })
+}
+
+async function alerts(client: EastGuardClient): Promise<readonly string[]> {
+  return (await client.admin().listAlerts()).map(({ name, state }) => `${name} ${state}`)
+}
+
+async function produce(client: EastGuardClient, count: number): Promise<void> {
+  const producer = client.producer()
+  const record = { topic: 'orders', partition: 0, value: 'some value' }
+  await Promise.all(Array.from({ length: count }, () => producer.send(record)))
+  await producer.close()
+}
+
+clusterTest(
+  'metrics follow traffic, and a deleted topic loses its series',
+  async (cluster, machine) => {
+    await cluster.start(0, undefined)
+    const client = cluster.client()
+    await client.admin().createTopic('orders')
+    await produce(client, 5)
+    for await (const { partition } of client.consumer({ topic: 'orders', stopAtEnd: true })) {
+      assert.equal(partition, 0)
+    }
+    await client
+      .admin()
+      .resetOffsets('billing', { offset: 2 }, { topic: 'orders', partitions: [0] })
+    await cluster.pause(30_000)
+    const text = await machine(0).metrics.render()
+    assert.match(text, /topic_produced_records_total\{topic="orders"\} 5\n/)
+    assert.match(text, /topic_consumed_records_total\{topic="orders"\} 5\n/)
+    assert.match(text, /topic_size_bytes\{topic="orders"\} [1-9]/)
+    assert.match(text, /group_lag_records\{group="billing"\} 3\n/)
+    assert.match(text, /request_duration_seconds_bucket\{request="produce",le="10"\} [1-5]\n/)
+    assert.match(text, /request_duration_seconds_count\{request="create_topic"\} 1\n/)
+    assert.match(text, /wal_sync_seconds_count [1-9]/)
+    for (const path of ['deploy/prometheus/alerts.yml', 'src/broker/monitoring/monitor.ts']) {
+      for (const [name] of readFileSync(projectFile(path), 'utf8').matchAll(/eastguard_\w+/g)) {
+        assert.ok(text.includes(`# TYPE ${name} `), `${path} uses the unknown metric ${name}`)
+      }
+    }
+    await client.admin().deleteGroup('billing')
+    await client.admin().deleteTopic('orders')
+    await cluster.pause(20_000)
+    assert.doesNotMatch(await machine(0).metrics.render(), /"(orders|billing)"/)
+  },
+)
+
+clusterTest('growing lag fires and clears, and names need permission', async (cluster, machine) => {
+  await cluster.start(0, REQUIRED)
+  const group = { operation: 'consume', resource: 'group', name: 'billing', prefix: false } as const
+  const onTopic = (['create', 'produce', 'consume'] as const).map((op) => topicGrant(op, 'orders'))
+  const owner = await cluster.user('owner', group, ...onTopic)
+  await owner.admin().createTopic('orders')
+  await owner.admin().resetOffsets('billing', 'earliest', { topic: 'orders' })
+  for (let minute = 0; minute < 7; minute++) {
+    if (minute === 4) assert.deepEqual(await alerts(owner), [])
+    await produce(owner, 300)
+    await cluster.pause(60_000)
+  }
+  assert.deepEqual(await alerts(owner), ['LagGrowing firing'])
+  assert.deepEqual(await alerts(await cluster.user('other')), [])
+  const text = await machine(0).metrics.render()
+  assert.doesNotMatch(text, /"(orders|billing)"/)
+  assert.match(text, /group_lag_records\{group=""\} 2100\n/)
+  await owner.admin().resetOffsets('billing', 'latest')
+  await cluster.pause(20_000)
+  assert.deepEqual(await alerts(owner), [])
+})
+
+clusterTest('damage without another replica fires', async (cluster, machine) => {
+  await cluster.start(0, undefined)
+  const client = cluster.client()
+  await client.admin().createTopic('orders', { policy: { segmentEntries: 1 } })
+  await produce(client, 1)
+  await cluster.pause(5000)
+  const { disk } = machine(0)
+  for (const path of disk.paths().filter((one) => one.includes('topics'))) {
+    const at = Buffer.from(disk.bytesOf(path)).indexOf('some value')
+    if (at >= 0) disk.flipBit(path, at, 0)
+  }
+  await client.admin().scrub()
+  assert.ok((await alerts(client)).includes('DamageFound firing'))
+})
+
+clusterTest(
+  'any broker reports a filling disk, a lost broker and a blocked drain',
+  async (cluster, machine) => {
+    await Promise.all([0, 1, 2].map((index) => cluster.start(index, undefined)))
+    await cluster.pause(5000)
+    const client = cluster.client()
+    const admin = client.admin()
+    await admin.createTopic('orders', { policy: { replicationFactor: 3 } })
+    await produce(client, 1)
+    assert.deepEqual(await alerts(client), [])
+
+    const { disk } = machine(1)
+    disk.capacityBytes = Math.ceil(disk.usedBytes() / 0.87)
+    await cluster.pause(20_000)
+    assert.ok((await alerts(client)).includes('DiskFilling firing'))
+    disk.capacityBytes = Number.POSITIVE_INFINITY
+
+    await cluster.broker(2).stop()
+    await cluster.pause(110_000)
+    assert.deepEqual(await alerts(client), ['BrokerDown firing', 'UnderReplicated pending'])
+    await cluster.pause(30_000)
+    assert.deepEqual(await alerts(client), ['BrokerDown firing', 'UnderReplicated firing'])
+
+    await admin.setBrokerRole(cluster.broker(1).nodeId, 'draining')
+    const drain = (await admin.listAlerts()).find(({ name }) => name === 'DrainStalled')
+    assert.match(drain?.message ?? '', /left on broker \d: \d+; broker \d was stopped/)
+    await admin.setBrokerRole(cluster.broker(1).nodeId, 'member')
+    await cluster.start(2, undefined)
+    await cluster.pause(30_000)
+    assert.deepEqual(await alerts(client), [])
+
+    await Promise.all([cluster.broker(1).stop(), cluster.broker(2).stop()])
+    await cluster.pause(40_000)
+    const critical = ['RangesUnavailable firing', 'ShardsUnavailable firing']
+    assert.deepEqual((await alerts(client)).slice(0, 2), critical)
+    await assert.rejects(admin.createTopic('late', { timeoutMs: 20_000 }))
+    assert.match(await machine(0).metrics.render(), /\{state="metadata_(read|proposal)"\} [1-9]/)
+    assert.match(await machine(0).metrics.render(), /\{state="election"\} 1\n/)
+  },
+)
+
+clusterTest(
+  'a stalled drain logs its causes and ends once they are gone',
+  async (cluster, machine) => {
+    await Promise.all([0, 1, 2].map((index) => cluster.start(index, undefined)))
+    await cluster.pause(5000)
+    const client = cluster.client()
+    const admin = client.admin()
+    await admin.createTopic('orders', { policy: { replicationFactor: 3 } })
+    await produce(client, 1)
+    await cluster.broker(2).stop()
+    await admin.setBrokerRole(cluster.broker(1).nodeId, 'draining')
+    await cluster.pause(340_000)
+    assert.match(JSON.stringify(cluster.logs), /left on broker \d: \d+; broker \d was stopped/)
+    assert.match(await machine(0).metrics.render(), /\{state="drain"\} 1\n/)
+
+    await admin.setBrokerRole(cluster.broker(2).nodeId, 'removed')
+    await cluster.pause(10_000)
+    const tooFew = /min_insync_replicas 2, more than the remaining brokers \(1\)/
+    assert.match(JSON.stringify(await admin.listAlerts()), tooFew)
+    await admin.alterTopic('orders', { replicationFactor: 1, minInsyncReplicas: 1 })
+    await cluster.pause(30_000)
+    assert.deepEqual(await alerts(client), [])
+    await cluster.broker(1).stop()
+    let records = 0
+    for await (const _ of client.consumer({ topic: 'orders', stopAtEnd: true })) records++
+    assert.equal(records, 1)
+  },
+)
+
+clusterTest('a broker that waits for its seeds counts a time-out', async (cluster, machine) => {
+  const joining = cluster.start(1, undefined)
+  await cluster.pause(35_000)
+  assert.match(await machine(1).metrics.render(), /\{state="join"\} 1\n/)
+  await Promise.all([joining, cluster.start(0, undefined)])
+})
+
+clusterTest('an evicted group member is counted once', async (cluster, machine) => {
+  await cluster.start(0, undefined)
+  const client = cluster.client()
+  await client.admin().createTopic('orders')
+  const join = (instanceId: string) => {
+    const consumer = client.consumer({ group: 'billing', topic: 'orders', instanceId })
+    void consumer.run({ eachRecord: () => {} })
+    return consumer
+  }
+  const [silent, ...others] = ['a', 'b', 'c'].map(join)
+  await cluster.pause(5000)
+  await silent?.close({ leaveGroup: false })
+  await cluster.pause(10_000)
+  await Promise.all(others.map((consumer) => consumer.close()))
+  assert.match(await machine(0).metrics.render(), /\{state="group_session"\} 1\n/)
+})
+
+clusterTest('fetch latency excludes the wait for records', async (cluster, machine) => {
+  await cluster.start(0, undefined)
+  const { topicId } = await cluster.client().admin().createTopic('orders')
+  const connection = cluster.connection()
+  const fetchAt = (offset: number) => {
+    const partitions = [{ topicId, partition: 0, offset, maxBytes: 1000 }]
+    return connection.request(
+      fetch,
+      { partitions, maxWaitMs: 5000, minBytes: 1, maxBytes: 1000 },
+      9000,
+    )
+  }
+  assert.ok((await cluster.timed(() => fetchAt(0))) >= 5000)
+  await fetchAt(99)
+  const text = await machine(0).metrics.render()
+  assert.match(text, /request_duration_seconds_bucket\{request="fetch",le="1"\} 2\n/)
+  assert.match(text, /request_errors_total\{request="fetch"\} 1\n/)
+})

@@ -1,0 +1,38 @@
+import assert from 'node:assert/strict'
+import { execFileSync } from 'node:child_process'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { clientsMax, clientsWithin, openFilesMax } from '../../../src/app/broker/open-files.ts'
+import { simLog } from '../../../src/sim/ports/log.ts'
+
+test('clients leave half of the open files to all else, or as many as that ever needs', () => {
+  fc.assert(
+    fc.property(
+      fc.integer({ min: 2, max: 2 ** 20 }),
+      fc.integer({ min: 1, max: 1e6 }),
+      (limit, wanted) => {
+        const clients = clientsWithin(limit, wanted)
+        assert.ok(clients >= 1 && clients <= wanted)
+        assert.ok(limit - clients >= Math.min(4096, Math.floor(limit / 2)))
+      },
+    ),
+  )
+  assert.equal(clientsWithin(undefined, 4096), 4096)
+})
+
+test('the limit that the warning suggests is enough for all configured clients', () => {
+  fc.assert(
+    fc.property(fc.integer({ min: 2, max: 1e6 }), (wanted) => {
+      const log = simLog()
+      clientsMax(wanted, log, wanted)
+      const [line] = log.lines
+      const limit = Number(/ to (\d+)$/.exec(line?.message ?? '')?.[1])
+      assert.equal(clientsWithin(limit, wanted), wanted)
+    }),
+  )
+})
+
+test('the limit of this process is known on Linux', { skip: process.platform !== 'linux' }, () => {
+  const soft = Number(execFileSync('sh', ['-c', 'ulimit -n'], { encoding: 'utf8' }))
+  assert.equal(openFilesMax(), soft)
+})

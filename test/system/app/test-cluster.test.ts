@@ -1,0 +1,72 @@
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, rmSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { test } from 'node:test'
+import { EastGuard } from '../../../src/index.ts'
+import { startCluster, type TestClusterOptions } from '../../../src/testing.ts'
+import { statusOf } from '../../support/broker-process.ts'
+import { pause } from '../../support/time.ts'
+
+test('a new cluster survives a kill of its first broker, and restarts keep the data', async () => {
+  await using cluster = await startCluster({ brokers: 3 })
+  await cluster.broker(0).kill()
+  assert.equal(cluster.broker(0).pid, undefined)
+  await assert.rejects(cluster.healthy(), /broker-1 is down/)
+  await using client = new EastGuard({ seeds: cluster.seeds })
+  await client.admin().createTopic('orders', { policy: { partitions: 1, replicationFactor: 2 } })
+  await client.producer().send({ topic: 'orders', value: 'one' })
+  await cluster.broker(0).restart()
+  await Promise.all(cluster.brokers.map((broker) => broker.restart()))
+  await cluster.healthy()
+
+  const values: string[] = []
+  for await (const { value } of client.consumer({ topic: 'orders', stopAtEnd: true })) {
+    values.push(Buffer.from(value ?? []).toString())
+  }
+  assert.deepEqual(values, ['one'])
+  await client.close()
+  await cluster.stop()
+  assert.equal(existsSync(cluster.broker(0).dataDir), false)
+  await assert.rejects(cluster.broker(1).restart(), { code: 'BROKER_STOPPED' })
+})
+
+test('each broker gets its own configuration, and a failed start shows the log', async () => {
+  await using cluster = await startCluster({
+    brokers: 2,
+    config: (index) => ({ display_name: `n${index}` }),
+  })
+  await using client = new EastGuard({ seeds: cluster.seeds })
+  const { brokers } = await client.admin().describeCluster()
+  assert.deepEqual(brokers.map(({ displayName }) => displayName).sort(), ['n0', 'n1'])
+  assert.throws(() => cluster.broker(2), { code: 'INVALID_ARGUMENT' })
+  const config = { client_port: cluster.broker(0).port }
+  await assert.rejects(startCluster({ brokers: 2, config }), /exited with code 4.*EADDRINUSE/s)
+})
+
+test('bad options are refused', async () => {
+  for (const options of [3, null, { brokers: 0 }, { brokers: '3' }, { nodes: 3 }, { config: [] }]) {
+    await assert.rejects(startCluster(options as TestClusterOptions), { code: 'INVALID_ARGUMENT' })
+  }
+  for (const config of [{ no_such_key: 1 }, { data_dir: 'x' }, { client_port: 'x' }]) {
+    await assert.rejects(startCluster({ config }), { code: 'INVALID_CONFIG' })
+  }
+})
+
+test('brokers exit when the test process is killed', { timeout: 120_000 }, async (t) => {
+  const script = `
+    const { startCluster } = await import('eastguard/testing')
+    const { httpPort, dataDir } = (await startCluster({ brokers: 1 })).broker(0)
+    process.send({ httpPort, dataDir })`
+  const parent = spawn(process.execPath, ['--input-type=module', '-e', script], {
+    stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+  })
+  t.after(() => parent.kill('SIGKILL'))
+  const [broker] = (await once(parent, 'message')) as [{ httpPort: number; dataDir: string }]
+  const status = (): Promise<unknown> => statusOf('127.0.0.1', broker.httpPort, '/healthz')
+  assert.equal(await status(), 200)
+  parent.kill('SIGKILL')
+  while (!t.signal.aborted && (await status()) !== undefined) await pause(20)
+  rmSync(dirname(broker.dataDir), { recursive: true })
+})

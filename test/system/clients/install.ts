@@ -1,0 +1,78 @@
+// Installs each client into build/clients on first use, and returns the command that runs it.
+
+import { spawnSync } from 'node:child_process'
+import { createHash } from 'node:crypto'
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join, resolve } from 'node:path'
+
+export type CommandLine = readonly [string, ...string[]]
+
+const SOURCES = resolve('test/system/clients')
+const CHEAP_JVM = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-Xmx512m']
+
+function execute([program, ...args]: CommandLine, cwd?: string): void {
+  const env = { MAVEN_OPTS: CHEAP_JVM.join(' '), CGO_ENABLED: '0', ...process.env }
+  const { status, error } = spawnSync(program, args, { cwd, env, stdio: 'inherit' })
+  if (error !== undefined) throw new Error(`${program} must be installed: ${error.message}`)
+  if (status !== 0) throw new Error(`${program} ${args.join(' ')} exited with ${status}`)
+}
+
+/** Runs the commands in the source folder `name`, unless it is unchanged since the last time. */
+function installed(name: string, commands: (dir: string) => readonly CommandLine[]): string {
+  const source = join(SOURCES, name)
+  const dir = resolve('build/clients', name)
+  const hash = createHash('sha256')
+  for (const file of readdirSync(source, { withFileTypes: true })) {
+    if (file.isFile()) hash.update(readFileSync(join(source, file.name)))
+  }
+  const stamp = join(dir, `.installed-${hash.digest('hex')}`)
+  if (existsSync(stamp)) return dir
+  console.log(`installing the ${name} client`)
+  rmSync(dir, { recursive: true, force: true })
+  mkdirSync(dir, { recursive: true })
+  for (const command of commands(dir)) execute(command, source)
+  writeFileSync(stamp, '')
+  return dir
+}
+
+export function kcat(...args: string[]): CommandLine {
+  if (spawnSync('kcat', ['-V']).error !== undefined) {
+    if (process.getuid?.() !== 0)
+      throw new Error('kcat is missing: run sudo apt-get install kcat, or brew install kcat')
+    execute(['apt-get', 'update'])
+    execute(['apt-get', 'install', '-y', 'kcat'])
+  }
+  return ['kcat', ...args]
+}
+
+export function python(...args: string[]): CommandLine {
+  const packages = installed('python', (dir) => [
+    ['python3', '-m', 'pip', 'install', '-q', '--no-compile', '-t', dir, '-r', 'requirements.txt'],
+  ])
+  return ['env', `PYTHONPATH=${packages}`, 'python3', join(SOURCES, 'python/client.py'), ...args]
+}
+
+export function go(...args: string[]): CommandLine {
+  const built = installed('go', (dir) => [
+    ['go', 'build', '-buildvcs=false', '-o', `${dir}/client`],
+  ])
+  return [`${built}/client`, ...args]
+}
+
+export function java(...args: string[]): CommandLine {
+  const copy = 'org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies'
+  const jars = installed('java', (dir) => [
+    ['mvn', '-q', '-B', copy, `-DoutputDirectory=${dir}`],
+    [
+      'javac',
+      ...CHEAP_JVM.map((flag) => `-J${flag}`),
+      '-proc:none',
+      '-cp',
+      `${dir}/*`,
+      '-d',
+      `${dir}/classes`,
+      'WordCount.java',
+    ],
+  ])
+  return ['java', ...CHEAP_JVM, '-cp', `${SOURCES}/java:${jars}/classes:${jars}/*`, ...args]
+}

@@ -1,0 +1,84 @@
+import assert from 'node:assert/strict'
+import { writeFile } from 'node:fs/promises'
+import { join } from 'node:path'
+import { test } from 'node:test'
+import { readTextFile } from '../../../../src/app/config/file.ts'
+import { configOf, type LoadedConfig, loadConfig } from '../../../../src/app/config/load.ts'
+import { inTempDir } from '../../ports/support.ts'
+
+function fromFiles(files: Readonly<Record<string, string>>): LoadedConfig {
+  return loadConfig({ readFile: (path) => files[path] })
+}
+
+test('Kubernetes service variables are ignored, even when they are named like a key', () => {
+  const env: Record<string, string> = { CLIENT_PORT: '3000' }
+  for (const service of ['EASTGUARD', 'EASTGUARD_CLIENT', 'EASTGUARD_0', 'DATA', 'HTTP']) {
+    env[`${service}_SERVICE_HOST`] = '10.0.0.1'
+    env[`${service}_SERVICE_PORT`] = '2921'
+    env[`${service}_SERVICE_PORT_NATIVE_TLS`] = '2921'
+    env[`${service}_PORT`] = 'tcp://10.0.0.1:2921'
+    env[`${service}_PORT_2922_UDP`] = 'udp://10.0.0.1:2922'
+    env[`${service}_PORT_2922_UDP_PROTO`] = 'udp'
+    env[`${service}_PORT_2921_TCP_PORT`] = '2921'
+    env[`${service}_PORT_2921_TCP_ADDR`] = '10.0.0.1'
+  }
+  const { config, warnings } = loadConfig({ env })
+  assert.deepEqual(config, configOf({ client_port: 3000 }))
+  assert.deepEqual(warnings, [])
+})
+
+test('an unknown variable gives a warning without its value', () => {
+  assert.deepEqual(loadConfig({ env: { EASTGUARD_CLIENT_PROT: '3000' } }).warnings, [
+    'ignoring the unknown environment variable EASTGUARD_CLIENT_PROT; did you mean EASTGUARD_CLIENT_PORT?',
+  ])
+  assert.match(loadConfig({ env: { EASTGUARD_PORT: '3000' } }).warnings.join(), /EASTGUARD_PORT/)
+})
+
+test('choices ignore case, and log levels accept the names other loggers use', () => {
+  const levels = ['INFO', 'Debug\r', 'WARNING', 'trace', 'FATAL']
+  assert.deepEqual(
+    levels.map((level) => loadConfig({ env: { LOG_LEVEL: level } }).config.logLevel),
+    ['info', 'debug', 'warn', 'debug', 'error'],
+  )
+  for (const acks of ['ALL', -1]) assert.equal(configOf({ default_acks: acks }).defaultAcks, 'all')
+})
+
+test('a host may be a bracketed IPv6 address or *', () => {
+  const config = configOf({ host: '[::]', advertise_host: '[::1]' })
+  assert.deepEqual([config.host, config.advertiseHost], ['::', '::1'])
+  assert.equal(configOf({ host: '*' }).host, '0.0.0.0')
+})
+
+test('eastguard.yml is read unless eastguard.yaml exists', () => {
+  const yml = { 'eastguard.yml': 'client_port: 1' }
+  assert.equal(fromFiles(yml).config.clientPort, 1)
+  const both = fromFiles({ ...yml, 'eastguard.yaml': 'client_port: 2' })
+  assert.equal(both.config.clientPort, 2)
+  assert.match(both.warnings.join(), /ignoring eastguard.yml/)
+})
+
+test('every line ending and Unicode encoding gives the same configuration', () =>
+  inTempDir(async (dir) => {
+    const configPath = join(dir, 'config')
+    const expected = configOf({ rack_label: 'Zürich', join_seed_nodes: ['a:1'] })
+    for (const end of ['\n', '\r\n', '\r']) {
+      const text = ['# note', 'rack_label: Zürich', 'join_seed_nodes:', '  - a:1', ''].join(end)
+      const utf16 = Buffer.from(`\uFEFF${text}`, 'utf16le')
+      for (const content of [text, `\uFEFF${text}`, utf16, Buffer.from(utf16).swap16()]) {
+        await writeFile(configPath, content)
+        assert.deepEqual(loadConfig({ configPath, readFile: readTextFile }).config, expected)
+      }
+    }
+  }))
+
+test('a legacy encoding, pasted characters and an unreadable file are reported', () =>
+  inTempDir(async (dir) => {
+    const load = (configPath: string): LoadedConfig =>
+      loadConfig({ configPath, readFile: readTextFile })
+    await writeFile(join(dir, 'config'), 'rack_label: Zürich', 'latin1')
+    assert.match(load(join(dir, 'config')).warnings.join(), /rack_label .* not valid UTF-8/)
+    assert.match(fromFiles({ 'eastguard.yaml': 'data_dir: “a”' }).warnings.join(), /curly quotes/)
+    const pasted = { 'eastguard.yaml': 'host: a\nrack_label:\u00A0b' }
+    assert.throws(() => fromFiles(pasted), /line 2 has a no-break space/)
+    assert.throws(() => load(dir), { code: 'INVALID_CONFIG', message: /cannot be read: EISDIR/ })
+  }))

@@ -1,0 +1,81 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { WallClocks } from '../../../../src/broker/common/wall-clocks.ts'
+import { simLog } from '../../../../src/sim/ports/log.ts'
+import { simMetrics } from '../../../../src/sim/ports/metrics.ts'
+import { node } from '../../core/metadata/support.ts'
+import { manualClock } from '../../storage/support/ports.ts'
+
+const MINUTE_MS = 60_000
+const DAY_MS = 86_400_000
+const YEAR_MS = 365 * DAY_MS
+
+function rig() {
+  const clock = manualClock()
+  const log = simLog()
+  const clocks = new WallClocks({ clock, log, metrics: simMetrics() })
+  return { clock, log, clocks }
+}
+
+test('nothing looks older than it is, nor is stamped as such, whichever clock is wrong and by how much', () => {
+  const offMs = fc.integer({ min: -20 * YEAR_MS, max: 20 * YEAR_MS })
+  const holds = fc.property(fc.integer({ min: 1, max: 6 }), fc.nat(), offMs, (others, who, off) => {
+    const { clock, clocks } = rig()
+    const trueMs = clock.wall()
+    const wrong = who % (others + 1)
+    if (wrong === others) clock.shiftWall(off)
+    for (let i = 0; i < others; i++) clocks.onPeerClock(node(i), trueMs + (i === wrong ? off : 0))
+    clock.advance(MINUTE_MS)
+    const now = trueMs + MINUTE_MS
+    assert.ok(clocks.earliest(false) <= now)
+    assert.ok(clocks.latest() >= now)
+    if (others === 1) return
+    assert.equal(clocks.earliest(false), now)
+    assert.equal(clocks.latest(), now)
+  })
+  fc.assert(holds)
+})
+
+test('a broker that hears none of the others calls nothing old', () => {
+  const { clock, clocks } = rig()
+  assert.equal(clocks.earliest(false), Number.NEGATIVE_INFINITY)
+  clocks.onPeerClock(node(1), clock.wall())
+  assert.equal(clocks.earliest(false), clock.wall())
+  clock.advance(11 * MINUTE_MS)
+  assert.equal(clocks.earliest(false), Number.NEGATIVE_INFINITY)
+})
+
+test('a broker without others goes by a clock that was set only after a day', () => {
+  for (const off of [-YEAR_MS, YEAR_MS]) {
+    const { clock, clocks } = rig()
+    const trueMs = clock.wall()
+    clock.shiftWall(off)
+    for (let hours = 0; hours < 24; hours++) {
+      assert.ok(clocks.earliest(true) <= trueMs + clock.monotonic())
+      assert.ok(clocks.latest() >= trueMs + clock.monotonic())
+      clock.advance(DAY_MS / 24)
+    }
+    for (let hours = 0; hours < 25; hours++) {
+      clocks.latest()
+      clock.advance(DAY_MS / 24)
+    }
+    assert.equal(clocks.earliest(true), clock.wall())
+    assert.equal(clocks.latest(), clock.wall())
+  }
+})
+
+test('only the broker whose clock is wrong says so, once in an hour', () => {
+  const told = (offMs: number, ...others: readonly number[]): readonly unknown[] => {
+    const { clock, log, clocks } = rig()
+    for (const [i, other] of others.entries()) clocks.onPeerClock(node(i), clock.wall() + other)
+    clock.shiftWall(offMs)
+    for (let i = 0; i < 5; i++) clocks.logSkew()
+    return log.lines.map(({ fields }) => fields['aheadSeconds'])
+  }
+  assert.deepEqual(told(DAY_MS, 0, 0), [86_400])
+  assert.deepEqual(told(-DAY_MS, 0, 0, 0), [-86_400])
+  assert.deepEqual(told(0, 0, DAY_MS), [])
+  assert.deepEqual(told(1000, 0, -1000), [])
+  assert.deepEqual(told(0, DAY_MS), [-86_400], 'of two nobody knows which is wrong')
+})

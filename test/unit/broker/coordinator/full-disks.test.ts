@@ -1,0 +1,62 @@
+// Retention drops only sealed segments, so sealing must work even when too few brokers have space.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { keyText, type SegmentKey } from '../../../../src/model/segment/key.ts'
+import { node } from '../../core/metadata/support.ts'
+import { World } from './world.ts'
+
+const END = 5
+
+async function filled(replicas: number[], full: number[]): Promise<[World, SegmentKey]> {
+  const world = new World(replicas.length)
+  const topicId = world.create('a', replicas, Math.min(2, replicas.length))
+  const key = { topicId, range: 0, segment: 1 }
+  for (const machine of world.machines) machine.entries.set(keyText(key), END)
+  for (const number of full) world.machine(number).diskFull = true
+  await world.run(500)
+  return [world, key]
+}
+
+async function endsOnce(world: World, { topicId }: SegmentKey): Promise<void> {
+  await world.run(12_000)
+  assert.equal(world.sealed(topicId)?.endEntry, END)
+  assert.equal(world.rolls.length, 1)
+}
+
+test('an old segment of a lone broker that is full is sealed', async () => {
+  const [world, key] = await filled([1], [1])
+  world.machine(1).giveEnd(key, 0, 'old')
+  await endsOnce(world, key)
+})
+
+test('a segment of a lone broker that restarts while it is full is sealed', async () => {
+  const [world, key] = await filled([1], [1])
+  world.stop(world.machine(1))
+  world.start(world.machine(1))
+  await endsOnce(world, key)
+})
+
+test('with two of three full, one that has refused entries leads the successor, so that it stays empty', async () => {
+  const [world, key] = await filled([1, 2, 3], [2, 3])
+  const failed = [{ node: node(3), why: 'full' }]
+  const given = { attempt: 0, end: END, highWatermark: 4, failed, why: 'follower-failed' } as const
+  world.machine(1).control?.hooks.gave(key, given)
+  await endsOnce(world, key)
+  assert.deepEqual(world.replicasOf(key.topicId), [3, 2, 1])
+})
+
+test('without space for staging, the roll is cancelled and no replica is fenced', async () => {
+  const [world, key] = await filled([1], [1])
+  const machine = world.machine(1)
+  machine.stageMs = 1_000_000
+  for (let attempt = 0; attempt < 3; attempt++) {
+    machine.giveEnd(key, attempt, 'old')
+    await world.run(100)
+    const token = [...machine.ordered][attempt] ?? assert.fail('nothing is staged')
+    machine.control?.hooks.staged(key, token, { failed: [{ node: node(1), why: 'no space' }] })
+    await world.run(10_500)
+    assert.equal(world.open(key)?.attempt, attempt + 1)
+  }
+  assert.equal(machine.ended.size, 0)
+})

@@ -1,0 +1,122 @@
+// Range health reports when brokers are missing.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { RangeAlert } from '../../../../src/broker/coordinator/types.ts'
+import { TopicTotals } from '../../../../src/broker/monitoring/topic-totals.ts'
+import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
+import type { MetadataState } from '../../../../src/core/metadata/types.ts'
+import type { NodeId } from '../../../../src/model/ids.ts'
+import { createTopic, given, node, placement, policy, topic } from '../../core/metadata/support.ts'
+
+const [ONE, TWO, THREE] = [node(1), node(2), node(3)]
+
+function stateWith(...placed: readonly (readonly NodeId[])[]): MetadataState {
+  const state = emptyState()
+  const [first = []] = placed
+  const three = policy({ partitions: 2, replicationFactor: 3, minInsyncReplicas: 2 })
+  const command = createTopic({ policy: three, placement: [placement('', first)] })
+  assert.ok(apply(state, command, 1).result.ok)
+  for (const [i, replicas] of placed.slice(1).entries()) {
+    const range = state.topics.get(topic(1))?.ranges[0]
+    assert.ok(range)
+    const end = { ...given(range, 1), tailFrom: 1 }
+    const roll = { kind: 'RollSegment', topicId: topic(1), ...end, timeMs: 1 } as const
+    assert.ok(apply(state, { ...roll, placement: placement('t', replicas) }, i + 2).result.ok)
+  }
+  return state
+}
+
+function healthOf(state: MetadataState, alive: readonly NodeId[], troubles: RangeAlert[]) {
+  const totals = new TopicTotals({ state, onChange: () => () => {} })
+  return totals.read({ alive: new Set(alive), usable: alive.length }, troubles)
+}
+
+function issues(state: MetadataState, alive: readonly NodeId[], troubles: RangeAlert[] = []) {
+  const { unavailable, underReplicated, issues: found } = healthOf(state, alive, troubles)
+  assert.equal(unavailable + underReplicated, found.length)
+  return found.map(({ kind, segment, why }) => `${kind} ${segment}: ${why}`)
+}
+
+const ALL = [ONE, TWO, THREE]
+
+test('no issues are reported while every segment has all its replicas online', () => {
+  assert.deepEqual(issues(stateWith(ALL, ALL), ALL), [])
+})
+
+test('a range with a missing replica, or a segment that opened on fewer, is under-replicated', () => {
+  const why = 'under-replicated 1: 2 of 3 replicas are alive'
+  assert.deepEqual(issues(stateWith(ALL), [ONE, TWO]), [why])
+  assert.deepEqual(issues(stateWith([ONE, TWO], ALL), ALL), [why])
+})
+
+test('a range is unavailable without a live replica or enough brokers for a successor', () => {
+  const nobody = 'unavailable 1: no broker that holds it is alive'
+  assert.deepEqual(issues(stateWith(ALL), [node(4)]), [nobody])
+  const [few] = issues(stateWith(ALL), [ONE])
+  assert.match(few ?? '', /^unavailable 1: .*only 1 of the 2 brokers required/)
+})
+
+test('a blocked coordinator is reported when a broker that it waits for is missing', () => {
+  const key = { topicId: topic(1), range: 0, segment: 1 }
+  const trouble = { key, text: 'nobody could say where it ends' }
+  const [told] = issues(stateWith(ALL), [ONE, TWO], [trouble])
+  assert.equal(told, 'unavailable 1: nobody could say where it ends')
+  assert.match(issues(stateWith(ALL), ALL, [trouble])[0] ?? '', /^under-replicated 1: nobody/)
+})
+
+test('a range that cannot be sealed is unavailable even with all brokers up', () => {
+  const key = { topicId: topic(1), range: 0, segment: 1 }
+  const stuck = { key, text: 'nobody is sure', stuck: true }
+  assert.deepEqual(issues(stateWith(ALL), ALL, [stuck]), ['unavailable 1: nobody is sure'])
+})
+
+test('a damaged local replica is reported, but an issue from the coordinator takes precedence', () => {
+  const key = { topicId: topic(1), range: 0, segment: 1 }
+  const here = { key, text: 'damaged here' }
+  assert.deepEqual(issues(stateWith(ALL), ALL, [here]), ['under-replicated 1: damaged here'])
+  const stuck = { key, text: 'nobody is sure', stuck: true }
+  assert.deepEqual(issues(stateWith(ALL), ALL, [stuck, here]), ['unavailable 1: nobody is sure'])
+})
+
+test('a problem with a sealed segment is reported without hiding problems with the open one', () => {
+  const key = { topicId: topic(1), range: 0 }
+  const sealed = { key: { ...key, segment: 1 }, text: 'its replicas differ' }
+  const open = { key: { ...key, segment: 2 }, text: 'nobody could say where it ends' }
+  const state = stateWith(ALL, ALL)
+  assert.deepEqual(issues(state, ALL, [sealed]), ['under-replicated 1: its replicas differ'])
+  assert.deepEqual(issues(state, [ONE, TWO], [sealed]), ['under-replicated 1: its replicas differ'])
+  for (const troubles of [
+    [sealed, open],
+    [open, sealed],
+  ]) {
+    const [told] = issues(state, [ONE, TWO], troubles)
+    assert.equal(told, 'unavailable 2: nobody could say where it ends')
+  }
+})
+
+test('all are counted, and a few are named, the unavailable first', () => {
+  const state = stateWith(ALL)
+  for (let i = 2; i <= 60; i++) {
+    const replicas = [i % 2 === 0 ? THREE : ONE]
+    const one = createTopic({
+      name: `t${i}`,
+      topicId: topic(i),
+      policy: policy({ partitions: 1 }),
+      placement: [placement('', replicas)],
+    })
+    assert.ok(apply(state, one, i).result.ok)
+  }
+  const health = healthOf(state, [ONE, TWO], [])
+  assert.deepEqual([health.unavailable, health.underReplicated], [30, 1])
+  assert.equal(health.issues.length, 20)
+  assert.ok(health.issues.every(({ kind }) => kind === 'unavailable'))
+})
+
+test('a range is unavailable when a sealed segment has no live replica, regardless of other problems', () => {
+  const state = stateWith([ONE, TWO], [node(4), node(5)], ALL)
+  const nobody = ['unavailable 2: it cannot be read: no broker that holds it is alive']
+  assert.deepEqual(issues(state, ALL), nobody)
+  const key = { topicId: topic(1), range: 0, segment: 2 }
+  assert.deepEqual(issues(state, ALL, [{ key, text: 'as its coordinator says' }]), nobody)
+})

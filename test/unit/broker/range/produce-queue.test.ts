@@ -1,0 +1,38 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { queryObjects } from 'node:v8'
+import {
+  ProduceQueue,
+  ProduceQueueBudget,
+  type QueuedProduce,
+} from '../../../../src/broker/range/produce-queue.ts'
+
+/** A class of its own, so that those in the heap can be counted. */
+class Batch extends Uint8Array {}
+
+function produce(slot: number, deadline: number): QueuedProduce {
+  const sink = { produced: () => {}, refused: () => {} }
+  const keys = { leastKeyHash: 0, greatestKeyHash: 0 }
+  return { partition: 0, batch: new Batch(10), ...keys, acks: 1, deadline, sink, slot }
+}
+
+test('a queue that never runs empty keeps no batch that it has handed on', () => {
+  const queue = new ProduceQueue(new ProduceQueueBudget(20))
+  queue.push(produce(0, 0))
+  for (let slot = 1; slot < 100; slot++) {
+    queue.push(produce(slot, 0))
+    queue.shift()
+  }
+  assert.equal(queryObjects(Batch, { format: 'count' }), queue.size)
+})
+
+test('produces that are late leave and give their bytes back; the others keep their order', () => {
+  const budget = new ProduceQueueBudget(100)
+  const queue = new ProduceQueue(budget)
+  for (const [slot, deadline] of [9, 5, 7, 1].entries()) queue.push(produce(slot, deadline))
+  const late: number[] = []
+  queue.expire(5, ({ slot }) => late.push(slot))
+  assert.deepEqual(late, [1, 3])
+  assert.equal(budget.bytes, 20)
+  assert.deepEqual([queue.shift()?.slot, queue.shift()?.slot, queue.shift()], [0, 2, undefined])
+})

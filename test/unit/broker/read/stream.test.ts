@@ -1,0 +1,33 @@
+// A single-partition consume stream with a cursor controlled by the test.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { Watcher } from '../../../../src/broker/common/sinks.ts'
+import type { Cursor } from '../../../../src/broker/read/cursor.ts'
+import { ConsumeStream } from '../../../../src/broker/read/stream.ts'
+
+test('a reader that has read more elsewhere than this replica has waits, and is pushed nothing', () => {
+  const waiting: Watcher[] = []
+  let end = 5
+  const cursor = {
+    offset: 7,
+    logStart: 0,
+    isTopicDeleted: false,
+    next: () => [],
+    passed: () => {},
+    committedEnd: () => end,
+    watch: (watcher: Watcher) => void waiting.push(watcher),
+    unwatch: () => {},
+  }
+  let pushes = 0
+  const stream = new ConsumeStream([cursor as unknown as Cursor], 1000, undefined, {
+    // An endless push loop would never return.
+    push: () => ++pushes < 3,
+    ended: () => true,
+  })
+  stream.start()
+  assert.deepEqual({ pushes, waiting: waiting.length }, { pushes: 0, waiting: 1 })
+  end = 6
+  waiting.pop()?.wake()
+  assert.deepEqual({ pushes, waiting: waiting.length }, { pushes: 0, waiting: 1 })
+})

@@ -1,0 +1,66 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { CODECS } from '../../../../src/base/codec.ts'
+import { DecompressionBudget } from '../../../../src/base/compression/budget.ts'
+import { outputLimitError } from '../../../../src/base/compression/refusal.ts'
+import { TimeSearch } from '../../../../src/broker/read/time-search.ts'
+import { nodeCompute } from '../../../../src/io/compute/node-compute.ts'
+import { BatchBuilder, NOT_IDEMPOTENT } from '../../../../src/model/batch/encode.ts'
+import { MIB } from '../../../../src/model/topic/policy.ts'
+import { withMaxTimestamp } from '../../../support/batches.ts'
+
+function newSearch(nextTurn: (run: () => void) => void = queueMicrotask): TimeSearch {
+  return new TimeSearch({ compute: nodeCompute, clock: { nextTurn } }, new DecompressionBudget())
+}
+
+async function largeBatch(codec: (typeof CODECS)[number]): Promise<Uint8Array> {
+  const builder = new BatchBuilder()
+  builder.append(null, new Uint8Array(9 * MIB), [], 1)
+  builder.append(null, null, [], 2)
+  const compressedRecords = await nodeCompute.compress(codec, builder.records())
+  return builder.finish({ ...NOT_IDEMPOTENT, codec, compressedRecords })
+}
+
+for (const codec of CODECS) {
+  test(`a record is found in a large batch with codec ${codec}`, async () => {
+    assert.deepEqual(await newSearch().inBatch(await largeBatch(codec), 2, 0), {
+      offset: 1,
+      timestamp: 2,
+    })
+  })
+}
+
+test('batches count against the limit only if they lack the promised timestamp', async () => {
+  const search = newSearch()
+  const batch = withMaxTimestamp(await largeBatch('gzip'), 99)
+  for (let i = 0; i < 30; i++) assert.equal((await search.inBatch(batch, 2, 0))?.offset, 1)
+  for (let i = 0; i < 29; i++) assert.equal(await search.inBatch(batch, 50, 0), undefined)
+  await assert.rejects(search.inBatch(batch, 50, 0), /decompression limit of 256 MiB/)
+})
+
+test('a scan of many records yields to the event loop', async () => {
+  const builder = new BatchBuilder()
+  for (let i = 0; i < 50_000; i++) builder.append(null, null, [], i)
+  let turns = 0
+  const search = newSearch((run) => {
+    turns++
+    run()
+  })
+  assert.equal((await search.inBatch(builder.finish(), 49_999, 0))?.offset, 49_999)
+  assert.equal(turns, 2)
+})
+
+test('concurrent decompressions share one budget', async () => {
+  const budget = new DecompressionBudget()
+  let reserved = 0
+  let peak = 0
+  const work = async (maxBytes: number): Promise<void> => {
+    reserved += maxBytes
+    peak = Math.max(peak, reserved)
+    await new Promise((resolve) => setImmediate(resolve))
+    reserved -= maxBytes
+    if (maxBytes < 200 * MIB) throw outputLimitError(200 * MIB, maxBytes)
+  }
+  await Promise.all(Array.from({ length: 32 }, () => budget.run(work)))
+  assert.equal(peak, (256 + 4 * 8) * MIB)
+})

@@ -1,0 +1,125 @@
+// CLI output before and after force-ending a segment.
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { nodeId } from '../../../src/model/ids.ts'
+import { Rig } from './rig.ts'
+
+const [ONE, TWO, THREE] = ['11', '22', '33'].map((byte) => nodeId(byte.repeat(16)))
+
+async function stuck(): Promise<Rig> {
+  const rig = new Rig()
+  await rig.run(['create-topic', 't'])
+  const topic = rig.client.topics.get('t')
+  assert.ok(topic && ONE && TWO && THREE)
+  const replicas = [ONE, TWO, THREE]
+  const open = {
+    segment: 4,
+    state: 'open',
+    replicas,
+    firstOffsets: [30, 50],
+    openedAtMs: 0,
+  } as const
+  const range = { range: 2, state: 'active', firstPartition: 6, endPartition: 8 } as const
+  const ranges = [{ ...range, segments: [open], parents: [], children: [] }]
+  rig.client.topics.set('t', { ...topic, ranges })
+  rig.client.brokers = replicas.map((id, i) => ({
+    nodeId: id,
+    nodeNumber: i + 1,
+    displayName: `b${i + 1}`,
+    host: '127.0.0.1',
+    clientPort: 2921,
+    state: 'alive',
+    role: 'member',
+    hostLabel: '',
+    rackLabel: '',
+    shards: 1,
+    leads: 1,
+    version: '',
+    diskTotalBytes: 0,
+    diskFreeBytes: 0,
+    diskFull: false,
+  }))
+  rig.client.forceable = {
+    segment: 4,
+    highWatermark: 12,
+    answers: [
+      { node: ONE, end: 9, unsure: 'its log is damaged' },
+      { node: TWO, end: 14, unsure: 'its log is damaged' },
+    ],
+    silent: [THREE],
+  }
+  return rig
+}
+
+test('the expected loss is shown, and nothing changes without confirmation', async () => {
+  const rig = await stuck()
+  const { code, out, err } = await rig.run(['force-end', 't', '2', '--end', '10'])
+  assert.equal(code, 2)
+  assert.deepEqual(rig.client.forced, [])
+  assert.match(out, /segment 4 of topic t, range 2: partitions 6 to 7/)
+  assert.match(out, /broker 1 \(b1\) .* 9 .* no: its log is damaged/)
+  assert.match(out, /broker 3 \(b3\) .* \? .* does not answer/)
+  assert.match(
+    err,
+    /lost: 2 entries, 10 to 11: committed, visible to consumers and possibly acknowledged/,
+  )
+  assert.match(err, /lost: 2 entries, 12 to 13, which broker 2 \(b2\) has/)
+  assert.match(err, /lost: whatever else broker 3 \(b3\), .* had from entry 12 on/)
+  assert.match(
+    err,
+    /^first start broker 3 \(b3\): if a complete replica returns, .* without data loss\n/,
+  )
+  assert.match(
+    err,
+    /kept: 10 entries \(0 to 9\): records from offset 30 of partition 6, 50 of partition 7 on, and all earlier segments/,
+  )
+  assert.match(err, /add --yes/)
+})
+
+test('an end that no broker has is rejected before losses are shown', async () => {
+  const rig = await stuck()
+  const { code, out, err } = await rig.run(['force-end', 't', '2', '--end', '15', '--yes'])
+  assert.deepEqual([code, out, rig.client.forced], [2, '', []])
+  assert.match(err, /^USAGE: --end 15: no reachable broker .* at most 14 can be kept\n/)
+})
+
+test('by default all records of one broker are kept, and the first lost offsets are shown', async () => {
+  const rig = await stuck()
+  const { code, out, err } = await rig.run(['force-end', 't', '2', '--yes'])
+  assert.equal(code, 0)
+  assert.deepEqual(rig.client.forced, ['t/2/4 at 14'])
+  assert.doesNotMatch(err, /committed, visible to consumers/)
+  assert.match(out, /segment 4 has ended after 14 entries/)
+  assert.match(out, /6 .* 44/)
+  assert.match(out, /7 .* 64/)
+})
+
+test('machine-readable output has the same information', async () => {
+  const rig = await stuck()
+  const { code, out } = await rig.run(['--json', 'force-end', 't', '2', '--end', '0', '--yes'])
+  assert.equal(code, 0)
+  const told = JSON.parse(out)
+  assert.equal(told.end_entry, 0)
+  assert.match(told.lost[0], /^12 entries, 0 to 11: committed, visible to consumers/)
+  assert.deepEqual(told.silent, [THREE])
+  assert.deepEqual(told.next_offsets, [
+    { partition: 6, offset: 30 },
+    { partition: 7, offset: 50 },
+  ])
+})
+
+test('the command reports when no forced end is needed or no source replica is available', async () => {
+  const rig = await stuck()
+  const { forceable } = rig.client
+  rig.client.forceable = undefined
+  const needless = await rig.run(['force-end', 't', '2', '--yes'])
+  assert.equal(needless.code, 1)
+  assert.match(needless.err, /END_NOT_FORCED/)
+  assert.ok(forceable !== undefined && ONE && TWO && THREE)
+  rig.client.forceable = { ...forceable, answers: [], silent: [ONE, TWO, THREE] }
+  const nobody = await rig.run(['force-end', 't', '2', '--yes'])
+  assert.equal(nobody.code, 1)
+  assert.match(nobody.err, /start one of its replicas: broker 1 \(b1\), broker 2/)
+  assert.deepEqual(rig.client.forced, [])
+})

@@ -1,0 +1,220 @@
+import assert from 'node:assert/strict'
+import { Readable } from 'node:stream'
+import { test } from 'node:test'
+import { setImmediate } from 'node:timers/promises'
+import fc from 'fast-check'
+import { EastGuardError } from '../../../src/base/errors.ts'
+import { parseTimestamp } from '../../../src/cli/commands/timestamp.ts'
+import { quoteWord, splitPromptWords } from '../../../src/cli/shell/words.ts'
+import { Rig } from './rig.ts'
+
+const NOW = Date.UTC(2026, 5, 1)
+
+async function rigWithTopic(): Promise<Rig> {
+  const rig = new Rig()
+  await rig.run(['create-topic', 't'])
+  return rig
+}
+
+function stored(rig: Rig, part: 'key' | 'value'): string[] {
+  return (rig.client.records.get('t') ?? []).map((record) => String(record[part]))
+}
+
+function produce(rig: Rig, input: string | Buffer, ...options: string[]): ReturnType<Rig['run']> {
+  return rig.run(['produce', 't', ...options], Readable.from([Buffer.from(input)]))
+}
+
+test('alter-topic refuses 6M, accepts Kafka names, and prints old and new values', async () => {
+  const rig = await rigWithTopic()
+  const refused = await rig.script('alter-topic t --config retention_ms=6M')
+  assert.equal(refused.code, 2)
+  assert.match(refused.err, /ambiguous: write 6min for minutes or 180d for months/)
+  const { out } = await rig.script(
+    'alter-topic t --config retention.ms=1h30m --config retentionBytes=1G --config "Tier = STANDARD"',
+  )
+  assert.deepEqual(out.trimEnd().split('\n').toSorted(), [
+    '  retention_bytes: no limit -> 1.0 GiB',
+    '  retention_ms: 7 d -> 90 min',
+    '  tier: standard (unchanged)',
+    'altered t',
+  ])
+  const json = await rig.script('alter-topic t --config retention-ms=1d --json')
+  assert.match(json.out, /"previous_policy":\{[^}]*"retention_ms":5400000/)
+})
+
+test('unambiguous timestamps parse without a warning', () => {
+  for (const [text, timestampMs] of [
+    ['0', 0],
+    ['1893456000000', 1_893_456_000_000],
+    ['now', NOW],
+    ['-1h', NOW - 3_600_000],
+    ['now-1h30m', NOW - 5_400_000],
+    ['2028-02-29', Date.UTC(2028, 1, 29)],
+    ['2026-01-31T23:30:00-05:30', Date.UTC(2026, 1, 1, 5)],
+    ['2030-02-01 00:30:31.30Z', Date.UTC(2030, 1, 1, 0, 30, 31, 300)],
+    ['1960-01-01', 0],
+  ] as const)
+    assert.deepEqual(parseTimestamp(text, NOW), { timestampMs }, text)
+})
+
+test('a number that looks like a year, date or seconds stays milliseconds and warns', async () => {
+  const rig = await rigWithTopic()
+  for (const [timestampMs, warning] of [
+    [2027, /1970-01-01T00:00:02.027Z.*@2027-01-01/],
+    [20_260_131, /@2026-01-31\n/],
+    [1_893_456_000, /1970-01-22.*seconds write @1893456000000 \(2030-01-01/],
+    [1_893_456_000_000_000, /microseconds write @1893456000000 /],
+  ] as const) {
+    assert.match((await rig.run(['consume', 't', `@${timestampMs}`])).err, warning)
+    assert.deepEqual(rig.client.consumed.at(-1)?.from, { timestampMs })
+  }
+  assert.match(parseTimestamp('01/02/2026 UTC', NOW).warning ?? '', /read as 2026-01-02/)
+})
+
+test('impossible and incomplete times are refused', () => {
+  for (const text of [
+    '2026-02-30',
+    '2026-02-29T01:00Z',
+    '2026-4-31',
+    'Feb 30 2026',
+    '2/30/2026',
+    '2026-13-01',
+    'May 5',
+    '-1',
+    '-6M',
+    '--1h',
+    '1h',
+    '',
+  ]) {
+    assert.throws(() => parseTimestamp(text, NOW), { name: 'UsageError' }, text)
+  }
+})
+
+test('keys exclude CRLF and a byte order mark, and values stay byte-exact', async () => {
+  const rig = await rigWithTopic()
+  assert.doesNotMatch((await produce(rig, 'a\tu\r\nb\tu', '--key-field', '2')).err, /warning/)
+  assert.doesNotMatch((await produce(rig, '\ufeffu\ta\nu\n', '--key-field', '1')).err, /warning/)
+  assert.deepEqual(stored(rig, 'key'), ['u', 'u', 'u', 'u'])
+  assert.deepEqual(stored(rig, 'value'), ['a\tu\r', 'b\tu', '\ufeffu\ta', 'u'])
+})
+
+test('produce names the cause when input does not split as intended', async () => {
+  const rig = await rigWithTopic()
+  for (const [input, field, message] of [
+    ['a,b\nc,d\n', '1', /warning: the delimiter '\\t' never occurs.*--delimiter ','/],
+    ['a;b\n', '2', /FAILED: line 1 .*--delimiter ';'/],
+    ['a\tb\r\n\r\n\n', '2', /^skipped trailing empty lines\n1 record stored in/],
+    ['a\tb\r\n\r\nc\td', '2', /FAILED: line 2 .*the line is empty/],
+    ['"a\tb"\tc\n', '2', /warning: line 1 has a quoted field/],
+    ['a\t b\n', '2', /warning: line 1 has spaces/],
+    ['a\tb\rc\td\r', '1', /warning: line 1 contains CR/],
+    [Buffer.from('\ufeffa\tb', 'utf16le'), '1', /warning: .*UTF-16/],
+  ] as const)
+    assert.match((await produce(rig, input, '--key-field', field)).err, message)
+})
+
+test('a failed produce counts the stored part of a batch', async () => {
+  const rig = await rigWithTopic()
+  rig.client.refusal = new EastGuardError('TIMEOUT', 'no answer', { detail: { storedCount: 2 } })
+  assert.match((await produce(rig, 'a\nb\nc\n')).err, /2 records stored before the failure/)
+})
+
+test('at the prompt a count stops at the end, unless waiting was requested', async () => {
+  const rig = await rigWithTopic()
+  await rig.prompt('publish t k {"a":"b"}')
+  const { code, out, err } = await rig.prompt('consume t earliest 10 --raw')
+  assert.deepEqual([code, out], [0, '{"a":"b"}\n'])
+  assert.match(err, /reached the end after 1 of 10/)
+  for (const rest of ['latest 1', 'earliest 1 --follow', 'earliest 1 --timeout-ms 5s']) {
+    await rig.prompt(`consume t ${rest}`)
+    assert.equal(rig.client.consumed.at(-1)?.stopAtEnd, false, rest)
+  }
+})
+
+test('outside the prompt a count waits and says so', async (t) => {
+  const rig = await rigWithTopic()
+  await rig.prompt('publish t k v')
+  t.mock.timers.enable({ apis: ['setTimeout'] })
+  const consumers = t.mock.method(rig.client, 'consumer')
+  const running = rig.run(['consume', 't', 'earliest', '10'])
+  assert.equal(await Promise.race([running, setImmediate('waiting')]), 'waiting')
+  t.mock.timers.tick(1000)
+  await consumers.mock.calls[0]?.result?.close()
+  assert.match((await running).err, /^read 1 of 10 records, waiting for more/)
+})
+
+function assertMessage(typed: string, expected: string): void {
+  assert.deepEqual(splitPromptWords(`publish --acks 1 t k ${typed} --json # note`), [
+    'publish',
+    '--acks',
+    '1',
+    't',
+    'k',
+    expected,
+    '--json',
+  ])
+}
+
+test('the prompt keeps a message as typed unless it is enclosed in quotes', () => {
+  for (const typed of [
+    '{"a": "b }", "c": [1, 2]}',
+    "it's",
+    'C:\\temp\\',
+    '#1',
+    'a="b c"',
+    '"a","b"',
+    '5"',
+    ':-[',
+  ])
+    assertMessage(typed, typed)
+  assertMessage('"Hello \\"you\\""', 'Hello "you"')
+  fc.assert(
+    fc.property(fc.jsonValue(), fc.string(), (value, text) => {
+      assertMessage(JSON.stringify([value]), JSON.stringify([value]))
+      assertMessage(quoteWord(`x${text}`), `x${text}`)
+    }),
+    { seed: 1 },
+  )
+})
+
+test('scripts keep shell quoting and warn when it alters JSON', async () => {
+  const rig = await rigWithTopic()
+  const { err } = await rig.script(`publish t k '{"a":"b"}'\npublish t k {"a":"b"}`)
+  assert.deepEqual(stored(rig, 'value'), ['{"a":"b"}', '{a:b}'])
+  assert.match(err, /^warning: line 2: double quotes are removed/)
+})
+
+test('scripts run alike in UTF-8 and UTF-16 with any line end', async () => {
+  for (const end of ['\n', '\r\n', '\r']) {
+    const text = ['\ufeffpublish t k é😀', '', 'nope'].join(end)
+    for (const bytes of [
+      Buffer.from(text),
+      Buffer.from(text, 'utf16le'),
+      Buffer.from(text, 'utf16le').swap16(),
+    ]) {
+      const rig = await rigWithTopic()
+      const { err } = await rig.script([...bytes].map((byte) => Buffer.of(byte)))
+      assert.deepEqual(stored(rig, 'value'), ['é😀'])
+      assert.match(err, /^USAGE: line 3: unknown command 'nope'/)
+    }
+  }
+})
+
+test('a script line that is not UTF-8 is refused instead of stored damaged', async () => {
+  const rig = await rigWithTopic()
+  const { err } = await rig.script([Buffer.from('publish t k a # é\npublish t k é', 'latin1')])
+  assert.match(err, /^USAGE: line 2: .*not UTF-8/)
+  assert.deepEqual(stored(rig, 'value'), ['a'])
+})
+
+test('an endless script line is refused at the limit, and a long one is not echoed', async () => {
+  const chunk = Buffer.alloc(1 << 20, 'x')
+  function* endless(): Generator<Buffer> {
+    for (;;) yield chunk
+  }
+  const { code, err } = await new Rig().script(endless())
+  assert.equal(code, 2)
+  assert.match(err, /^USAGE: line 1: .*limit of 64.0 MiB.*eg-cli produce/)
+  assert.ok((await new Rig().script([chunk])).err.length < 10_000)
+  assert.match((await new Rig().script('x '.repeat(1001))).err, /at most 1000 words/)
+})

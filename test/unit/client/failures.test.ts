@@ -1,0 +1,122 @@
+// When brokers are down, client errors give the cause reported by the surviving brokers rather than
+// "connection refused".
+
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import type { EastGuardError } from '../../../src/base/errors.ts'
+import { code } from './support/code.ts'
+import { type ClusterWorld, clusterWorld } from './support/world.ts'
+
+const SEEDS = ['b1:2921', 'b2:2921', 'b0:2921']
+
+async function started(replicationFactor: number = 1): Promise<ClusterWorld> {
+  return clusterWorld({ brokers: 3, partitions: 3, replicationFactor }, 1, { seeds: SEEDS })
+}
+
+/** Only broker 0 lives, and can decide nothing alone. */
+async function loseMost({ cluster }: ClusterWorld): Promise<void> {
+  await cluster.down(1)
+  await cluster.down(2)
+  cluster.member(0).broker.cutOff = true
+}
+
+test('the error from a live broker is reported, whichever seed is tried last', async () => {
+  const w = await started()
+  await loseMost(w)
+  for (let timeoutMs = 1000; timeoutMs <= 5000; timeoutMs += 250) {
+    const described = w.client.admin().describeTopic('t', { timeoutMs })
+    await assert.rejects(w.until(described), code('METADATA_UNAVAILABLE'), `${timeoutMs} ms`)
+  }
+  await w.until(w.client.close())
+})
+
+test('a seed may take more than two seconds to respond, even when other seeds exist', async () => {
+  const w = await started()
+  await loseMost(w)
+  w.cluster.member(0).broker.searchMs = 2600
+  const admin = w.client.admin()
+  await assert.rejects(
+    w.until(admin.describeTopic('t', { timeoutMs: 5000 })),
+    code('METADATA_UNAVAILABLE'),
+  )
+  await w.until(w.client.close())
+})
+
+test('a consumer that gives up says what kept it from reading, and not only that time is over', async () => {
+  const w = await started()
+  const consumer = w.client.consumer({
+    topic: 't',
+    partitions: [1],
+    unavailableTimeoutMs: 20_000,
+  })
+  const next = consumer[Symbol.asyncIterator]().next()
+  next.catch(() => {})
+  await w.pass(1000)
+  await loseMost(w)
+  await assert.rejects(w.until(next), code('METADATA_UNAVAILABLE'))
+  await w.until(w.client.close())
+})
+
+test('a producer that gives up says why nothing can be written there, as the cluster knows it', async () => {
+  const w = await started(2)
+  const why = 'too few brokers: 1 can hold a segment that needs 2'
+  const issue = { topic: 't', range: 1, segment: 0, kind: 'unavailable', why } as const
+  for (const { broker } of w.cluster.members) broker.issues = [issue]
+  await w.cluster.down(1)
+  const producer = w.client.producer({ lingerMs: 0, deliveryTimeoutMs: 10_000 })
+  const sent = producer.send({ topic: 't', partition: 1, value: 'x' })
+  await assert.rejects(w.until(sent), (error: EastGuardError) => {
+    assert.match(
+      error.message,
+      /brokers 2 and 3, of which broker 2 is down \(too few brokers: 1 can hold/,
+    )
+    assert.equal(error.hint, 'start broker 2')
+    return code('TIMEOUT')(error)
+  })
+  await w.until(w.client.close())
+})
+
+test('end offset lookups and reads name the replica that is down', async () => {
+  const w = await started()
+  const running = w.client.consumer({ topic: 't', partitions: [1], unavailableTimeoutMs: 10_000 })
+  const next = running[Symbol.asyncIterator]().next()
+  next.catch(() => {})
+  await w.pass(1000)
+  await w.cluster.down(1)
+  const alone = (error: EastGuardError): boolean => {
+    assert.match(error.message, /partition 1 of 't' is stored on broker 2 alone, which is down$/)
+    assert.equal(error.hint, 'start broker 2')
+    return code('CONNECTION_FAILED')(error)
+  }
+  await assert.rejects(w.until(next), alone)
+  const late = w.client.consumer({ topic: 't', stopAtEnd: true, idleTimeoutMs: 5000 })
+  await assert.rejects(w.until(late[Symbol.asyncIterator]().next()), alone)
+  await assert.rejects(w.until(w.client.admin().listOffsets('t', 'latest')), alone)
+  await w.until(w.client.close())
+})
+
+test('that another broker leads or holds a partition is never the last word', async () => {
+  const w = await started(2)
+  // 2 has heard nothing of it, and 3, which leads, is down.
+  w.cluster.member(1).lags = true
+  w.cluster.move(1, [2, 1])
+  w.cluster.spread()
+  await w.cluster.down(2)
+  const listed = w.client.admin().listOffsets('t', 'latest', { partitions: [1], timeoutMs: 5000 })
+  await assert.rejects(w.until(listed), (error: EastGuardError) => {
+    assert.match(error.message, /stored on brokers 2 and 3, of which broker 3 is down$/)
+    return code('CONNECTION_FAILED')(error)
+  })
+  await w.until(w.client.close())
+})
+
+test('the error quotes a former leader that knows no successor', async () => {
+  const w = await started(3)
+  for (const { broker } of w.cluster.members) broker.refuse = () => 'NOT_LEADER'
+  const producer = w.client.producer({ lingerMs: 0, deliveryTimeoutMs: 5000 })
+  await assert.rejects(
+    w.until(producer.send({ topic: 't', value: 'x' })),
+    /stored on brokers 1, 2 and 3: refused: NOT_LEADER/,
+  )
+  await w.until(w.client.close())
+})

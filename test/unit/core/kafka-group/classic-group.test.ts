@@ -1,0 +1,208 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { utf8 } from '../../../../src/base/bytes.ts'
+import { ClassicGroup } from '../../../../src/core/kafka-group/classic-group.ts'
+import {
+  type JoinRequest,
+  type MemberRequest,
+  NEW_GROUP,
+} from '../../../../src/model/group/kafka-group.ts'
+import { joinRequest, protocols } from './requests.ts'
+
+/** Empty until the group replies. */
+type Result = Partial<
+  Record<
+    'status' | 'leader' | 'generationId' | 'skipAssignment' | 'assignment' | 'protocolName',
+    unknown
+  >
+>
+
+class Harness {
+  now = 0
+  readonly removed: string[] = []
+  readonly group = new ClassicGroup(NEW_GROUP, 0, ({ memberId }, reason) =>
+    this.removed.push(`${memberId}: ${reason}`),
+  )
+
+  join(id: string, overrides: Partial<JoinRequest> = {}): Result {
+    const result = {}
+    this.group.join(joinRequest({ clientId: id, ...overrides }), id, this.now, (reply) =>
+      Object.assign(result, reply),
+    )
+    return result
+  }
+
+  rejoin(memberId: string, overrides: Partial<JoinRequest> = {}): Result {
+    return this.join(memberId, { memberId, ...overrides })
+  }
+
+  /** The leader assigns each member its own id. */
+  sync(id: string): Result {
+    const result = {}
+    const assignments = this.group
+      .snapshot()
+      .members.map(({ memberId }) => ({ memberId, assignment: utf8(memberId) }))
+    this.group.sync(
+      { ...this.member(id), protocolType: null, protocolName: null, assignments },
+      this.now,
+      (reply) => Object.assign(result, reply),
+    )
+    return result
+  }
+
+  member(memberId: string, groupInstanceId: string | null = null): MemberRequest {
+    return {
+      group: 'g',
+      memberId,
+      groupInstanceId,
+      generationId: this.group.snapshot().generationId,
+    }
+  }
+
+  advance(ms: number, ...heartbeating: string[]): void {
+    for (const end = this.now + ms; this.now < end; ) {
+      this.now += 100
+      for (const id of heartbeating) this.group.heartbeat(this.member(id), this.now)
+      if (this.group.nextDeadline() <= this.now) this.group.tick(this.now)
+    }
+  }
+}
+
+/** Generation 2 with leader `a` and follower `b`. */
+function stablePair(leader: Partial<JoinRequest> = {}): Harness {
+  const h = new Harness()
+  h.join('a', leader)
+  h.join('b')
+  h.rejoin('a', leader)
+  h.sync('a')
+  assert.deepEqual(h.sync('b').assignment, utf8('b'))
+  return h
+}
+
+test('each new member extends the initial delay, and members vote for the protocol', () => {
+  const h = new Harness()
+  const a = h.join('a', { initialDelayMs: 3000, protocols: protocols('range', 'sticky') })
+  h.advance(2000)
+  for (const id of ['b', 'c'])
+    h.join(id, { initialDelayMs: 3000, protocols: protocols('other', 'sticky', 'range') })
+  h.advance(2900)
+  assert.equal(a.status, undefined)
+  h.advance(100)
+  assert.deepEqual([a.generationId, a.leader, a.protocolName], [1, 'a', 'sticky'])
+})
+
+test('invalid joins do not disturb the group', () => {
+  const h = stablePair()
+  const cases: [Partial<JoinRequest>, string][] = [
+    [{ sessionTimeoutMs: 5999 }, 'INVALID_SESSION_TIMEOUT'],
+    [{ sessionTimeoutMs: 1_800_001 }, 'INVALID_SESSION_TIMEOUT'],
+    [{ protocolType: 'connect' }, 'INCONSISTENT_GROUP_PROTOCOL'],
+    [{ protocols: protocols('sticky') }, 'INCONSISTENT_GROUP_PROTOCOL'],
+    [{ protocols: [] }, 'INCONSISTENT_GROUP_PROTOCOL'],
+    [
+      { protocols: [{ name: 'range', metadata: new Uint8Array(2 ** 20) }] },
+      'GROUP_MAX_SIZE_REACHED',
+    ],
+    [{ memberId: 'unknown' }, 'UNKNOWN_MEMBER_ID'],
+    [{ requiresMemberId: true }, 'MEMBER_ID_REQUIRED'],
+  ]
+  for (const [request, status] of cases) assert.equal(h.join('c', request).status, status)
+  h.advance(6000, 'a', 'b')
+  assert.equal(h.rejoin('c').status, 'UNKNOWN_MEMBER_ID', 'the issued id has expired')
+  assert.equal(h.group.snapshot().phase, 'Stable')
+})
+
+test('a follower starts a cooperative round only by changing its metadata', () => {
+  const h = stablePair()
+  const old = h.member('a')
+  assert.equal(h.rejoin('b').generationId, 2)
+  const b = h.rejoin('b', { protocols: [{ name: 'range', metadata: utf8('revoked') }] })
+  assert.equal(h.group.heartbeat(old, 0), 'REBALANCE_IN_PROGRESS')
+  assert.equal(h.group.checkCommit(old, 0), 'NONE')
+  h.rejoin('a')
+  assert.equal(b.generationId, 3)
+  assert.equal(h.group.checkCommit(old, 0), 'ILLEGAL_GENERATION')
+  assert.equal(h.group.checkCommit(h.member('a'), 0), 'REBALANCE_IN_PROGRESS')
+})
+
+test('a silent member is removed when its session ends', () => {
+  const h = stablePair()
+  h.advance(5900, 'b')
+  assert.equal(h.removed.length, 0)
+  h.advance(100, 'b')
+  assert.deepEqual(h.removed, ['a: session timeout'])
+  assert.equal(h.rejoin('b').leader, 'b')
+})
+
+test('heartbeats do not let a member hold up the join or the sync phase', () => {
+  const h = stablePair()
+  h.join('c')
+  h.rejoin('a')
+  h.advance(10_000, 'b')
+  const c = h.sync('c')
+  h.advance(10_000, 'a')
+  assert.deepEqual(h.removed, ['b: rebalance timeout', 'a: rebalance timeout'])
+  assert.equal(c.status, 'REBALANCE_IN_PROGRESS')
+})
+
+test('a static member restarts without a rebalance and fences its predecessor', () => {
+  const instance = { groupInstanceId: 'i' }
+  const h = stablePair(instance)
+  const { generationId, leader, skipAssignment } = h.join('a2', instance)
+  assert.deepEqual([generationId, leader, skipAssignment], [2, 'a2', true])
+  assert.equal(h.join('a3', { ...instance, canSkipAssignment: false }).leader, 'a2')
+  assert.deepEqual(h.sync('a3').assignment, utf8('a'))
+  assert.equal(h.group.checkCommit(h.member('a', 'i'), 0), 'FENCED_INSTANCE_ID')
+  assert.equal(h.group.heartbeat(h.member('b'), 0), 'NONE')
+  assert.deepEqual(h.group.leave([h.member('', 'i'), h.member('x')], 0), [
+    'NONE',
+    'UNKNOWN_MEMBER_ID',
+  ])
+})
+
+test('a static member that misses a rebalance stays until its session ends', () => {
+  const h = stablePair({ groupInstanceId: 'i', sessionTimeoutMs: 30_000 })
+  h.join('c')
+  const b = h.rejoin('b')
+  h.advance(10_000)
+  assert.equal(b.leader, 'b')
+  h.sync('b')
+  h.sync('c')
+  h.advance(20_000, 'b', 'c')
+  assert.deepEqual(h.removed, ['a: session timeout'])
+})
+
+test('rounds back off, and a member that keeps rejoining is expelled', () => {
+  const h = stablePair()
+  const durations = Array.from({ length: 9 }, () => {
+    const start = h.now
+    h.rejoin('a')
+    const b = h.rejoin('b')
+    while (b.status === undefined && h.now < 60_000) h.advance(100)
+    h.sync('a')
+    return h.now - start
+  })
+  assert.deepEqual(durations, [0, 0, 0, 100, 200, 400, 800, 1600, 2000])
+  assert.equal(h.rejoin('a').status, 'UNKNOWN_MEMBER_ID')
+  assert.deepEqual(h.removed, ['a: flapping'])
+  h.rejoin('b')
+  h.advance(2000)
+  h.sync('b')
+  assert.equal(h.join('a').status, 'COORDINATOR_LOAD_IN_PROGRESS')
+  h.advance(28_000, 'b')
+  assert.equal(h.join('a', { requiresMemberId: true }).status, 'MEMBER_ID_REQUIRED')
+})
+
+test('a client that keeps joining and leaving is refused, but other clients are not', () => {
+  const h = new Harness()
+  h.join('a')
+  for (let round = 0; round < 10; round++) {
+    const joined = h.join('loop')
+    h.rejoin('a')
+    h.advance(2000)
+    assert.equal(joined.status, 'NONE')
+    h.group.leave([h.member('loop')], h.now)
+  }
+  assert.equal(h.join('loop').status, 'COORDINATOR_LOAD_IN_PROGRESS')
+  assert.equal(h.join('b', { requiresMemberId: true }).status, 'MEMBER_ID_REQUIRED')
+})

@@ -1,0 +1,32 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { decodeCommand, encodeCommand } from '../../../../src/core/metadata/command-codec.ts'
+import type { Command } from '../../../../src/core/metadata/commands.ts'
+import { featureLevel } from '../../../../src/core/metadata/features.ts'
+import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
+import { decodeSnapshot, encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
+import { clusterId, nodeId } from '../../../../src/model/ids.ts'
+
+test('the feature level follows the oldest broker, never falls, and survives snapshots', () => {
+  const id = (digit: string): ReturnType<typeof nodeId> => nodeId(digit.repeat(32))
+  let state = emptyState()
+  const run = (command: Command): number | string => {
+    const { result } = apply(state, decodeCommand(encodeCommand(command)), state.appliedIndex + 1)
+    state = decodeSnapshot(encodeSnapshot(state))
+    return result.ok ? featureLevel(state) : result.code
+  }
+  const support = (node: string, level: number): number | string =>
+    run({ kind: 'SetSupportedLevel', nodeId: id(node), level })
+  run({ kind: 'FoundCluster', clusterId: clusterId('f'.repeat(32)), shards: 1, timeMs: 0 })
+  for (const node of 'ab') run({ kind: 'AddNode', nodeId: id(node) })
+  assert.equal(support('c', 2), 'UNKNOWN_BROKER')
+  assert.deepEqual(
+    [support('a', 2), support('a', 1), support('b', 3), support('a', 2)],
+    [1, 1, 1, 2],
+  )
+  assert.equal(support('a', 1), 'UNSUPPORTED_VERSION')
+  assert.equal(run({ kind: 'SetNodeRole', nodeId: id('a'), role: 'draining' }), 2)
+  assert.equal(run({ kind: 'SetNodeRole', nodeId: id('a'), role: 'removed' }), 3)
+  run({ kind: 'AddNode', nodeId: id('c') })
+  assert.equal(support('b', 4), 3)
+})

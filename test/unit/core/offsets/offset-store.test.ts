@@ -1,0 +1,219 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { EMPTY, toHex } from '../../../../src/base/bytes.ts'
+import { Truncated } from '../../../../src/base/cursor.ts'
+import { prng } from '../../../../src/base/prng.ts'
+import { runStepsSync } from '../../../../src/base/steps.ts'
+import { encodeCommand, type OffsetCommand } from '../../../../src/core/offsets/commands.ts'
+import { OFFSETS_SECTION } from '../../../../src/core/offsets/offset-store.ts'
+import { type GroupState, positionOf } from '../../../../src/core/offsets/rules.ts'
+import { RangeState } from '../../../../src/core/producers/range-state.ts'
+import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
+import { topicId } from '../../../../src/model/ids.ts'
+
+const AT = { topicId: topicId('11'.repeat(16)), partition: 0 }
+const TYPES = [OFFSETS_SECTION]
+const group = 'g'
+
+class Log {
+  state = new RangeState(0, [0, 0], 1000, TYPES)
+
+  /** Appends a record without committing it. */
+  append(command: OffsetCommand | Uint8Array, partition: number = 0): Uint8Array {
+    const { state } = this
+    const baseOffset = state.nextOffset(partition)
+    const builder = new BatchBuilder()
+    builder.append(
+      null,
+      command instanceof Uint8Array ? command : encodeCommand(command, baseOffset),
+    )
+    const batch = builder.finish()
+    const unused = { logTimeMs: 1, highWatermark: 0, leastKeyHash: 0, greatestKeyHash: 0 }
+    state.append({
+      ...unused,
+      entryNumber: state.nextEntry,
+      partition,
+      baseOffset,
+      recordCount: 1,
+      batch,
+    })
+    return batch
+  }
+
+  run(command: OffsetCommand | Uint8Array, partition: number = 0): string {
+    const batch = this.append(command, partition)
+    this.state.commit(this.state.nextEntry)
+    return this.state.sections.rejectionOf(batch)?.code ?? 'ok'
+  }
+
+  get group(): GroupState | undefined {
+    return this.state.sections.get(OFFSETS_SECTION, 0).groups.get(group)
+  }
+
+  get offset(): number {
+    return positionOf(this.group, AT).offset
+  }
+}
+
+function claim(epoch: number): OffsetCommand {
+  return { type: 'claim', group, partitions: [{ ...AT, epoch }] }
+}
+
+function commit(
+  epoch: number,
+  offset: number,
+  incarnation: number = 1,
+): Extract<OffsetCommand, { type: 'commit' }> {
+  return {
+    type: 'commit',
+    group,
+    incarnation,
+    rewind: false,
+    offsets: [{ ...AT, epoch, offset, metadata: 'm' }],
+  }
+}
+
+function reset(version: number, offset: number): OffsetCommand {
+  return {
+    type: 'reset',
+    group,
+    kind: 'native',
+    version,
+    offsets: [{ ...AT, offset, metadata: '' }],
+  }
+}
+
+function committedAt(offset: number): Log {
+  const log = new Log()
+  assert.deepEqual([log.run(claim(1)), log.run(commit(1, offset))], ['ok', 'ok'])
+  return log
+}
+
+test('a claim fences the previous owner even while it is uncommitted', () => {
+  const log = committedAt(5)
+  const snapshot = log.state.encode()
+  log.append(claim(2))
+  assert.deepEqual(log.state.encode(), snapshot)
+  assert.equal(log.run(commit(1, 9)), 'STALE_EPOCH')
+  assert.equal(log.run(claim(1)), 'STALE_EPOCH')
+  assert.equal(log.offset, 5)
+})
+
+test('an offset moves back only with the rewind flag [I12]', () => {
+  const log = committedAt(5)
+  log.run(commit(1, 3))
+  log.run(commit(2, 4))
+  assert.equal(log.offset, 5)
+  log.run({ ...commit(2, 3), rewind: true })
+  assert.equal(log.offset, 3)
+})
+
+test('a commit that includes an unclaimed partition changes nothing', () => {
+  const log = committedAt(5)
+  const offsets = [0, 1].map((partition) => ({
+    ...AT,
+    partition,
+    epoch: 1,
+    offset: 9,
+    metadata: '',
+  }))
+  assert.equal(log.run({ ...commit(1, 9), offsets }), 'PARTITION_NOT_OWNED')
+  assert.equal(log.offset, 5)
+})
+
+test('a reset or a deletion fences earlier members', () => {
+  const log = committedAt(5)
+  assert.equal(log.run(reset(1, 2)), 'ok')
+  assert.equal(log.run(commit(1, 9)), 'STALE_EPOCH')
+  assert.equal(log.offset, 2)
+  assert.equal(log.run({ type: 'delete', group, version: 1 }), 'ok')
+  log.run(claim(1))
+  assert.equal(log.run(commit(1, 9)), 'STALE_EPOCH')
+  assert.equal(log.offset, -1)
+})
+
+test('a claim cancels a concurrent reset, deletion or expiry', () => {
+  const log = committedAt(5)
+  log.run(claim(2))
+  assert.equal(log.run(reset(1, 0)), 'GROUP_ACTIVE')
+  assert.equal(log.run({ type: 'delete', group, version: 1 }), 'GROUP_ACTIVE')
+  assert.equal(log.run({ type: 'expire', group, activeAtMs: 1 }), 'GROUP_ACTIVE')
+  assert.equal(log.offset, 5)
+})
+
+test('garbage and oversized groups are rejected without affecting other groups', () => {
+  const log = committedAt(5)
+  const valid = encodeCommand(commit(1, 9), 0)
+  for (let length = 0; length < valid.length; length++) {
+    assert.equal(log.run(valid.subarray(0, length)), 'MALFORMED_REQUEST')
+  }
+  const save = (name: string, bytes: number): string =>
+    log.run({
+      type: 'save',
+      group: name,
+      version: 0,
+      generation: 1,
+      members: [],
+      record: new Uint8Array(bytes),
+    })
+  assert.equal(save('a', 2_100_000), 'OFFSETS_TOO_LARGE')
+  assert.deepEqual(
+    ['a', 'b', 'c', 'd'].map((name) => save(name, 2_000_000)),
+    ['ok', 'ok', 'ok', 'OFFSETS_TOO_LARGE'],
+  )
+  assert.equal(log.run(commit(1, 6)), 'ok')
+  assert.equal(log.offset, 6)
+})
+
+test('snapshots, splits and merges preserve the state under random commands', () => {
+  const random = prng(1)
+  const [plain, moved] = [new Log(), new Log()]
+  for (let step = 0; step < 150; step++) {
+    const { version = 0, incarnation = 0 } = plain.group?.header ?? {}
+    const n = random.u32() % 10
+    const commands: OffsetCommand[] = [
+      claim(n),
+      commit(n, step, incarnation),
+      reset(version, n),
+      { type: 'save', group, version, generation: n, members: [], record: Uint8Array.of(n) },
+      { type: 'advance', group: `c${n}`, ...AT, expected: -1, offset: n, metadata: '' },
+      { type: 'remove', group, version, partitions: [AT] },
+      { type: 'delete', group, version },
+    ]
+    const command = commands[random.u32() % commands.length] ?? EMPTY
+    const partition = random.u32() % 2
+    assert.equal(moved.run(command, partition), plain.run(command, partition))
+    const half = (p: number): RangeState =>
+      RangeState.decode(runStepsSync(moved.state.slicing(p, p + 1)).encode(), 1000, TYPES)
+    moved.state = runStepsSync(RangeState.joining(half(0), half(1)))
+    assert.equal(moved.state.digest(), plain.state.digest())
+    assert.equal(toHex(moved.state.encode()), toHex(plain.state.encode()))
+    assert.equal(plain.state.encode().length, plain.state.encodedBytesMax)
+  }
+})
+
+test('the digest covers the offsets', () => {
+  assert.notEqual(committedAt(5).state.digest(), committedAt(6).state.digest())
+})
+
+test('a snapshot with a truncated or unknown section is rejected', () => {
+  const bytes = committedAt(5).state.encode()
+  assert.throws(() => RangeState.decode(bytes, 1000), Truncated)
+  for (let length = 0; length < bytes.length; length++) {
+    assert.throws(() => RangeState.decode(bytes.subarray(0, length), 1000, TYPES), Truncated)
+  }
+})
+
+test('a state without sections has the bytes and digest of release 0.0.1', () => {
+  const state = new RangeState(3, [7], 1000, TYPES)
+  assert.equal(
+    toHex(state.encode()),
+    '00010000000300000001ffffffffffffffff0000000000000000000000000000000700000000',
+  )
+  assert.equal(state.digest(), 'de0595fc')
+})
+
+test('the same partition of another topic id has no offset', () => {
+  const recreated = { ...AT, topicId: topicId('22'.repeat(16)) }
+  assert.equal(positionOf(committedAt(5).group, recreated).offset, -1)
+})

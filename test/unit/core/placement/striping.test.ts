@@ -1,0 +1,136 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { utf8 } from '../../../../src/base/bytes.ts'
+import { xxh32 } from '../../../../src/base/checksum.ts'
+import { LoadTable, type RangeLoad } from '../../../../src/core/placement/load-table.ts'
+import { MovePlanner } from '../../../../src/core/placement/move-planner.ts'
+import { type StripeBroker, Striping } from '../../../../src/core/placement/striping.ts'
+import { type NodeId, nodeId } from '../../../../src/model/ids.ts'
+import { MIB } from '../../../../src/model/topic/policy.ts'
+
+const idOf = (index: number): NodeId => nodeId(String(index).padStart(32, '0'))
+/** A repeatable number in [0, 1). */
+const draw = (seed: string): number => xxh32(utf8(seed)) / 2 ** 32
+
+function brokersOf(count: number, racks = count): StripeBroker[] {
+  return Array.from({ length: count }, (_, i) => ({
+    node: idOf(i),
+    host: `h${i}`,
+    rack: `r${i % racks}`,
+    freeBytes: 1000,
+  }))
+}
+
+function rangeOn(brokers: readonly number[], rate = 0, rotates = false): RangeLoad {
+  return { replicas: brokers.map(idOf), rate, rotates }
+}
+
+function tableOf(ranges: readonly RangeLoad[]): LoadTable {
+  const table = new LoadTable()
+  for (const [i, range] of ranges.entries()) table.set(String(i), range)
+  return table
+}
+
+/** Runs one round a second and returns the number of moves. */
+function balance(table: LoadTable, brokers: readonly StripeBroker[], seconds: number): number {
+  const planner = new MovePlanner(table)
+  let moves = 0
+  for (let second = 0; second < seconds; second++) {
+    const { length } = planner.plan(brokers, second * 1000)
+    assert.ok(length <= 32, `${length} moves in one round`)
+    moves += length
+  }
+  return moves
+}
+
+/** The greatest deviation of any broker from the mean, as a fraction of the mean. */
+function deviation(
+  table: LoadTable,
+  brokers: readonly StripeBroker[],
+  load: 'heldRate' | 'led' | 'held',
+): number {
+  const loads = brokers.map(({ node }) => table.of(node)[load])
+  const mean = loads.reduce((a, b) => a + b) / loads.length
+  return Math.max(...loads.map((one) => Math.abs(one / mean - 1)))
+}
+
+test('100 brokers share 10,000 skewed ranges within 20 % and then stop moving them', (t) => {
+  const brokers = brokersOf(100, 5)
+  // Zipf-like rates spanning a factor of 500. Ten brokers start empty.
+  const ranges = Array.from({ length: 10_000 }, (_, i) => {
+    const first = Math.floor(draw(`leader ${i}`) * 90)
+    const rate = Math.round((1000 * MIB) / (20 + ((i * 7919) % 10_000)))
+    return rangeOn([first, (first + 1) % 90, (first + 2) % 90], rate)
+  })
+  const table = tableOf(ranges)
+  const assertEven = (): void => {
+    for (const load of ['heldRate', 'led', 'held'] as const) {
+      const off = deviation(table, brokers, load)
+      t.diagnostic(`${load}: within ${(100 * off).toFixed(1)} %`)
+      assert.ok(off <= 0.2, `${load} deviates by ${off}`)
+    }
+  }
+  // Forty rounds examine every range once.
+  let passes = 0
+  let moves = balance(table, brokers, 120)
+  assertEven()
+  for (let moved = moves; moved > 0; moves += moved) {
+    assert.ok(++passes < 10, 'the balancer keeps moving ranges')
+    moved = balance(table, brokers, 40)
+  }
+  t.diagnostic(`${moves} moves, ${passes} further passes`)
+  assert.ok(moves < ranges.length / 2)
+
+  const striping = new Striping(table, brokers)
+  for (const id of table.ids()) {
+    const range = table.get(id) ?? assert.fail()
+    const replicas = striping.next(range, 3, id)
+    for (const nodes of [range.replicas, replicas]) {
+      assert.equal(new Set(nodes.map((node) => Number(node) % 5)).size, 3, 'distinct racks')
+    }
+    table.update(id, { replicas })
+  }
+  assertEven()
+})
+
+test('measurement noise does not keep ranges moving', () => {
+  const brokers = brokersOf(5)
+  const ranges = Array.from({ length: 40 }, (_, i) => rangeOn([0, 1, 2], (20 * MIB) / (i + 2)))
+  const table = tableOf(ranges)
+  const moves = Array.from({ length: 200 }, (_, round) => {
+    for (const [i, { rate }] of ranges.entries()) {
+      table.update(String(i), { rate: rate * (0.95 + 0.1 * draw(`${round}/${i}`)) })
+    }
+    return balance(table, brokers, 1)
+  })
+  assert.ok(deviation(table, brokers, 'heldRate') <= 0.2)
+  assert.deepEqual(moves.slice(100).filter(Boolean), [])
+})
+
+test('a single hot range is not passed around', () => {
+  assert.equal(balance(tableOf([rangeOn([0, 1, 2], 100 * MIB)]), brokersOf(6), 60), 0)
+})
+
+test('a planned roll keeps the leader and avoids busy brokers', () => {
+  const range = rangeOn([0, 1], MIB)
+  const table = tableOf([range, rangeOn([0, 1], 10 * MIB), rangeOn([2])])
+  assert.deepEqual(new Striping(table, brokersOf(3)).next(range, 2, ''), [0, 2].map(idOf))
+})
+
+test('a planned roll prefers more free space, but not on the same host', () => {
+  const range = rangeOn([0, 1])
+  const brokers = brokersOf(5).map((one, i) => ({ ...one, host: `h${i % 4}`, freeBytes: 1000 + i }))
+  assert.deepEqual(new Striping(tableOf([range]), brokers).next(range, 2, ''), [0, 3].map(idOf))
+})
+
+test('a broker that is low on space gives up replicas', () => {
+  const brokers = brokersOf(4).map((one, i) => ({ ...one, freeBytes: i === 0 ? 20 : 1000 }))
+  const table = tableOf(Array.from({ length: 40 }, (_, i) => rangeOn([i % 4, (i + 1) % 4])))
+  balance(table, brokers, 60)
+  assert.ok(table.of(idOf(0)).held <= 5)
+})
+
+test('the balancer leaves rotating leaders and ranges with a lost replica alone', () => {
+  const ranges = Array.from({ length: 6 }, () => [rangeOn([0, 1, 2], 0, true), rangeOn([0, 1, 9])])
+  assert.equal(balance(tableOf(ranges.flat()), brokersOf(3), 60), 0)
+})

@@ -1,0 +1,258 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import fc from 'fast-check'
+import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
+import type { NodeId } from '../../../../src/model/ids.ts'
+import { seedCount } from '../../../support/seed-count.ts'
+import { idOf, nameOf } from './care-script.ts'
+import { PART, WHOLE, World } from './sealed-world.ts'
+
+const { repairDelayMs } = SEGMENT_TIMING
+
+test('a segment is settled when all of its replicas are whole and agree, and not before', () => {
+  const world = new World('ABC', 'ABC')
+  world.holds.set(idOf('C'), PART)
+  world.passes(30_000)
+  assert.deepEqual(world.told, [])
+  world.holds.set(idOf('C'), WHOLE)
+  world.passes(11_000)
+  assert.deepEqual(world.told, ['settle d'])
+  world.passes(1000)
+  assert.equal(world.care.idle, true)
+})
+
+test('a replica that is away for a moment is waited for: the segment is not settled without it', () => {
+  const world = new World('ABCD', 'ABC')
+  world.dead.add(idOf('C'))
+  world.passes(repairDelayMs - 1000)
+  assert.deepEqual(world.told, [])
+  world.dead.delete(idOf('C'))
+  world.passes(11_000)
+  assert.deepEqual(world.told, ['settle d'])
+})
+
+test('a replica that is lost is replaced, and dropped only when the new one has proven itself', () => {
+  const world = new World('ABCD', 'ABC', 'd')
+  world.dead.add(idOf('C'))
+  world.passes(repairDelayMs + 5000)
+  assert.deepEqual(world.told, ['add D'])
+  world.passes(30_000)
+  assert.deepEqual(world.told, ['add D'])
+  world.holds.set(idOf('D'), { kind: 'whole', digest: 'another' })
+  world.passes(11_000)
+  assert.deepEqual(world.told, ['add D'])
+  assert.equal(world.alarms.length, 1)
+  world.holds.set(idOf('D'), WHOLE)
+  world.passes(11_000)
+  assert.deepEqual(world.told, ['add D', 'drop C'])
+  world.passes(1000)
+  assert.equal(world.care.idle, true)
+})
+
+test('an unsettled segment is settled by the surviving replicas before a lost one is replaced', () => {
+  const world = new World('ABCD', 'ABC')
+  world.dead.add(idOf('C'))
+  world.passes(repairDelayMs + 5000)
+  world.holds.set(idOf('D'), WHOLE)
+  world.passes(20_000)
+  assert.deepEqual(world.told, ['settle d', 'add D', 'drop C'])
+})
+
+test('digests that differ are not put to a vote', () => {
+  const world = new World('ABC', 'ABC')
+  world.holds.set(idOf('C'), { kind: 'whole', digest: 'other' })
+  world.passes(60_000)
+  assert.deepEqual(world.told, [])
+  assert.equal(world.alarms.length, 1)
+  assert.match(world.care.trouble ?? '', /differ/)
+})
+
+test('a problem is reported only while it lasts', () => {
+  const world = new World('ABC', 'ABC', 'd')
+  for (const name of 'ABC') world.dead.add(idOf(name))
+  world.passes(1000)
+  assert.match(world.care.trouble ?? '', /^unavailable/)
+  assert.equal(world.care.idle, false)
+  world.holds.set(idOf('A'), { kind: 'whole', digest: 'other' })
+  world.dead.delete(idOf('A'))
+  world.passes(1000)
+  assert.match(world.care.trouble ?? '', /differ/)
+  assert.equal(world.care.idle, false)
+  world.holds.set(idOf('A'), WHOLE)
+  world.passes(11_000)
+  assert.equal(world.care.trouble, undefined)
+  assert.equal(world.care.idle, true)
+})
+
+test('a replica that is damaged is waited for, and named', () => {
+  const world = new World('ABC', 'ABC')
+  world.holds.set(idOf('C'), { kind: 'damaged', why: 'a bad checksum' })
+  world.passes(20_000)
+  assert.deepEqual(world.told, [])
+  world.holds.set(idOf('C'), WHOLE)
+  world.passes(11_000)
+  assert.deepEqual(world.told, ['settle d'])
+})
+
+test('a drained broker is replaced at once or, with no replacement, removed once the other copies are complete', () => {
+  const world = new World('ABCD', 'ABC', 'd')
+  world.leaving.add(idOf('C'))
+  world.passes(1000)
+  assert.deepEqual(world.told, ['add D'])
+  world.holds.set(idOf('D'), WHOLE)
+  world.passes(11_000)
+  assert.deepEqual(world.told, ['add D', 'drop C'])
+
+  const small = new World('ABC', 'ABC', 'd')
+  small.leaving.add(idOf('C'))
+  small.holds.set(idOf('B'), PART)
+  small.passes(11_000)
+  assert.deepEqual(small.told, [])
+  small.holds.set(idOf('B'), WHOLE)
+  small.passes(11_000)
+  assert.deepEqual(small.told, ['drop C'])
+})
+
+test('a drained broker keeps its copy while others are away, however long', () => {
+  const world = new World('ABCD', 'ABC', 'd')
+  world.dead.add(idOf('D'))
+  world.leaving.add(idOf('C'))
+  world.passes(SEGMENT_TIMING.repairDelayMs + 60_000, 1000)
+  assert.deepEqual(world.told, [])
+  world.dead.delete(idOf('D'))
+  world.passes(1000)
+  assert.deepEqual(world.told, ['add D'])
+})
+
+test('a drained broker keeps its copy for as long as its replacement has no space', () => {
+  const world = new World('ABCDE', 'ABC', 'd')
+  world.leaving.add(idOf('C'))
+  world.full.add(idOf('E'))
+  world.passes(1000)
+  world.full.add(idOf('D'))
+  // D has nothing of it yet, and cannot get more.
+  world.passes(repairDelayMs + 60_000, 1000)
+  assert.deepEqual(world.told, ['add D'])
+  world.full.delete(idOf('D'))
+  world.holds.set(idOf('D'), WHOLE)
+  world.passes(11_000)
+  assert.deepEqual(world.told, ['add D', 'drop C'])
+})
+
+test('an under-replicated segment gains replicas when brokers join', () => {
+  const world = new World('AB', 'AB', 'd')
+  world.passes(5000)
+  assert.equal(world.care.idle, true)
+  world.names = 'ABC'
+  world.passes(5000)
+  assert.deepEqual(world.told, ['add C'])
+})
+
+test('when a replaced broker returns, one replica is dropped and three verified ones remain', () => {
+  const world = new World('ABCD', 'ABC', 'd')
+  world.dead.add(idOf('C'))
+  world.passes(repairDelayMs + 1000)
+  world.dead.delete(idOf('C'))
+  world.passes(11_000)
+  // D has nothing yet, and is the one too many now.
+  assert.deepEqual(world.told, ['add D', 'drop D'])
+})
+
+test('a new replica that does not become whole is replaced in its turn', () => {
+  const world = new World('ABCDE', 'ABC', 'd')
+  world.dead.add(idOf('C'))
+  world.holds.set(idOf('E'), WHOLE)
+  world.passes(repairDelayMs + 1000)
+  assert.deepEqual(world.told, ['add D'])
+  world.passes(repairDelayMs + 20_000)
+  assert.deepEqual(world.told.slice(0, 2), ['add D', 'add E'])
+  world.passes(20_000)
+  assert.deepEqual(world.view.segment.replicas.map(nameOf), ['A', 'B', 'E'])
+})
+
+test('a drop that is proposed while another may still commit cannot follow it', () => {
+  const world = new World('ABCD', 'ABCD', 'd')
+  world.waiting = []
+  world.passes(3000)
+  world.holds.set(idOf('C'), { kind: 'damaged', why: 'a bad block' })
+  world.passes(12_000)
+  world.logGoesOn()
+  assert.deepEqual(world.told.slice(0, 2), ['drop D', 'refused: drop C'])
+  assert.equal(world.view.segment.replicas.length, 3)
+})
+
+test('a report from before a replica restarted is not trusted', () => {
+  const world = new World('ABCD', 'ABC', 'd')
+  world.leaving.add(idOf('C'))
+  world.holds.set(idOf('D'), WHOLE)
+  world.passes(200)
+  assert.deepEqual(world.told, ['add D'])
+  world.boots.set(idOf('A'), 2)
+  world.holds.set(idOf('A'), { kind: 'damaged', why: 'a bad checksum' })
+  world.passes(repairDelayMs / 2)
+  assert.deepEqual(world.told, ['add D'])
+})
+
+test('under churn, no drop leaves too few complete copies, and the segment recovers', () => {
+  const event = fc.record({
+    kind: fc.constantFrom(
+      'die',
+      'live',
+      'restart',
+      'part',
+      'whole',
+      'fill',
+      'empty',
+      'drain',
+      'stay',
+    ),
+    name: fc.constantFrom('A', 'B', 'C', 'D', 'E'),
+    afterMs: fc.constantFrom(100, 1000, 12_000, 70_000),
+  })
+  fc.assert(
+    fc.property(fc.array(event, { maxLength: 25 }), fc.constantFrom('', 'd'), (events, digest) => {
+      const world = new World('ABCDE', 'ABC', digest)
+      const whole = (node: NodeId): boolean => (world.holds.get(node) ?? PART).kind === 'whole'
+      world.onChange = (change) => {
+        if (change.kind === 'settle') {
+          assert.ok(world.view.segment.replicas.filter(whole).length >= 2, 'settled on too few')
+        } else if (change.change === 'drop') {
+          assert.notEqual(world.view.segment.digest, '', 'drops before it is settled')
+          const left = world.view.segment.replicas.filter((node) => node !== change.replica)
+          assert.ok(
+            left.filter(whole).length >= Math.max(2, Math.min(3, world.members)),
+            `drops with too few whole: ${world.told.join()}`,
+          )
+        }
+      }
+      for (const { kind, name, afterMs } of events) {
+        const id = idOf(name)
+        if (kind === 'die') world.dead.add(id)
+        else if (kind === 'live') world.dead.delete(id)
+        else if (kind === 'restart') world.boots.set(id, (world.boots.get(id) ?? 0) + 1)
+        else if (kind === 'whole') world.holds.set(id, WHOLE)
+        else if (kind === 'fill') world.full.add(id)
+        else if (kind === 'empty') world.full.delete(id)
+        else if (kind === 'drain') world.leaving.add(id)
+        else if (kind === 'stay') world.leaving.delete(id)
+        else {
+          // A disk fails by a restart: the process does not lose what it holds while it runs.
+          world.holds.set(id, PART)
+          world.boots.set(id, (world.boots.get(id) ?? 0) + 1)
+        }
+        world.passes(afterMs, 500)
+      }
+      for (const name of world.names) {
+        world.holds.set(idOf(name), WHOLE)
+        world.leaving.delete(idOf(name))
+        world.dead.delete(idOf(name))
+        world.full.delete(idOf(name))
+      }
+      world.passes(100_000, 500)
+      assert.equal(world.care.idle, true)
+      assert.equal(world.view.segment.replicas.length, 3)
+      assert.equal(world.view.segment.digest, 'd')
+    }),
+    { numRuns: seedCount(150, 40) },
+  )
+})

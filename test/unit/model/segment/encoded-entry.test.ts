@@ -1,0 +1,46 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
+import {
+  inlineBytes,
+  putEntry,
+  SMALL_BATCH_BYTES,
+  withEncoding,
+} from '../../../../src/model/segment/encoded-entry.ts'
+import { type Entry, getEnvelope } from '../../../../src/model/segment/entry.ts'
+
+const place = { topicIdBytes: new Uint8Array(16).fill(7), range: 2, segment: 3 }
+
+function entryOf(bytes: number): Entry {
+  const position = { entryNumber: 9, partition: 1, baseOffset: 2 ** 40, recordCount: 2 }
+  const fields = { logTimeMs: 5, highWatermark: 8, leastKeyHash: 1, greatestKeyHash: 0xffff_ffff }
+  return { ...position, ...fields, batch: Uint8Array.from({ length: bytes }, (_, i) => i) }
+}
+
+function roundTrip(entry: Entry): unknown {
+  const inline = new Uint8Array(inlineBytes(entry.batch.length))
+  const large = putEntry(inline, 0, place, entry) ?? []
+  return getEnvelope(Uint8Array.from([...inline, ...large]), 0)
+}
+
+test('an entry is stored the same with and without a prepared encoding', () => {
+  for (const bytes of [61, SMALL_BATCH_BYTES - 1, SMALL_BATCH_BYTES]) {
+    const entry = entryOf(bytes)
+    assert.deepEqual(roundTrip(entry), { place, entry })
+    assert.deepEqual(roundTrip(withEncoding(place, entry)), { place, entry })
+  }
+})
+
+test('a modified copy of an encoded entry is encoded again', () => {
+  const entry = { ...withEncoding(place, entryOf(100)), entryNumber: 10 }
+  assert.deepEqual(roundTrip(entry), { place, entry })
+})
+
+test('a batch built in unzeroed memory keeps none of its content', () => {
+  const [clean, dirty] = [0, 0xdb].map((fill) => {
+    const builder = new BatchBuilder(70, (bytes) => new Uint8Array(bytes).fill(fill))
+    for (let i = 0; i < 40; i++) builder.append(null, new Uint8Array(10 * i), [], i)
+    return builder.finish()
+  })
+  assert.deepEqual(dirty, clean)
+})

@@ -1,0 +1,123 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { concatBytes, fromHex, getI32, getU32, toHex } from '../../../../src/base/bytes.ts'
+import { Truncated } from '../../../../src/base/cursor.ts'
+import { messageOf } from '../../../../src/base/errors.ts'
+import { prng } from '../../../../src/base/prng.ts'
+import { HANDLERS } from '../../../../src/listeners/kafka/requests.ts'
+import {
+  attributes,
+  baseOffset,
+  batchCrcMatches,
+  recordCount,
+} from '../../../../src/model/batch/header.ts'
+import { emptyBatch } from '../../../../src/model/batch/sparse.ts'
+import { decode, encode } from '../../../../src/wire/kafka/codec.ts'
+import { encodeResponse, isFlexible } from '../../../../src/wire/kafka/frame.ts'
+import { FETCH } from '../../../../src/wire/kafka/messages/fetch.ts'
+import {
+  ELEMENTS_MAX,
+  KafkaReader,
+  KafkaWriter,
+  totalBytes,
+} from '../../../../src/wire/kafka/primitives.ts'
+import type { Encodable, StructSchema } from '../../../../src/wire/kafka/schema.ts'
+import { seedCount } from '../../../support/seed-count.ts'
+import { randomMessage, versionsOf } from './random-message.ts'
+
+function encoded(
+  schema: StructSchema,
+  version: number,
+  flexible: boolean,
+  value: object,
+): Uint8Array {
+  const w = new KafkaWriter()
+  w.flexible = flexible
+  encode(w, schema, version, value as Encodable<StructSchema>)
+  return concatBytes(w.parts())
+}
+
+function decoded(
+  schema: StructSchema,
+  version: number,
+  flexible: boolean,
+  bytes: Uint8Array,
+): object {
+  const r = new KafkaReader(bytes)
+  r.flexible = flexible
+  return decode(r, schema, version)
+}
+
+test('classic and flexible versions have the specified bytes', () => {
+  const schema = {
+    name: 'string? nullFrom=1',
+    ids: 'int16[]',
+    epoch: 'int32 1+ default=-1',
+    hint: 'int8 1+ tag=3',
+  }
+  const value = { name: null, ids: [-2], hint: 5 }
+  assert.equal(toHex(encoded(schema, 0, false, value)), '000000000001fffe')
+  assert.equal(toHex(encoded(schema, 1, true, value)), '0002fffeffffffff01030105')
+  const withUnknownTag = fromHex('0002fffeffffffff020102aaaa030105')
+  assert.deepEqual(decoded(schema, 1, true, withUnknownTag), { ...value, epoch: -1 })
+})
+
+test('the decoder accepts every encoded message and throws only Truncated on damage', () => {
+  for (let seed = 1; seed <= seedCount(200, 5); seed++) {
+    const random = prng(seed)
+    for (const { api } of HANDLERS.values()) {
+      for (const version of versionsOf(api)) {
+        for (const schema of [api.request, api.response]) {
+          const where = `seed ${seed}, ${api.name} v${version}`
+          const flexible = isFlexible(api, version)
+          const bytes = encoded(schema, version, flexible, randomMessage(schema, random))
+          decoded(schema, version, flexible, bytes)
+          if (bytes.length === 0) continue
+          assert.throws(
+            () => decoded(schema, version, flexible, bytes.subarray(0, random.below(bytes.length))),
+            Truncated,
+            where,
+          )
+          for (let damage = 0; damage < 4; damage++) {
+            bytes[random.below(bytes.length)] = random.below(256)
+            try {
+              decoded(schema, version, flexible, bytes)
+            } catch (error) {
+              assert.ok(error instanceof Truncated, `${where}: ${messageOf(error)}`)
+            }
+          }
+        }
+      }
+    }
+  }
+})
+
+test('array counts are checked before allocation', () => {
+  const schema = { items: 'int8[]' }
+  assert.throws(
+    () => decoded(schema, 0, false, fromHex('7fffffff00')),
+    /2147483647 elements declared/,
+  )
+  const tooMany = encoded(schema, 0, false, { items: Array<number>(ELEMENTS_MAX + 1).fill(0) })
+  assert.throws(() => decoded(schema, 0, false, tooMany), /more than 250000 elements/)
+})
+
+test('large batches are sent by reference', () => {
+  const batch = new Uint8Array(4096)
+  const parts = encodeResponse(
+    FETCH,
+    { version: 12, correlationId: 1 },
+    { responses: [{ partitions: [{ records: [batch] }] }] },
+  )
+  assert.ok(parts.includes(batch))
+  assert.equal(getU32(concatBytes(parts), 0), totalBytes(parts) - 4)
+})
+
+test('an empty batch covers its offsets without being a control batch', () => {
+  const batch = emptyBatch(10, 15)
+  assert.deepEqual(
+    [baseOffset(batch), getI32(batch, 23), recordCount(batch), attributes(batch)],
+    [10, 4, 0, 0],
+  )
+  assert.ok(batchCrcMatches(batch))
+})

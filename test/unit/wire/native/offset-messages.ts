@@ -1,0 +1,77 @@
+// Generators for the committed offset messages.
+
+import fc from 'fast-check'
+import { GROUP_KINDS } from '../../../../src/model/group/offsets.ts'
+import * as wire from '../../../../src/wire/native/group-offsets.ts'
+import type { Message } from '../../../../src/wire/native/message.ts'
+import type { OperationName } from '../../../../src/wire/native/operations.ts'
+
+function list<T>(item: fc.Arbitrary<T>): fc.Arbitrary<T[]> {
+  return fc.array(item, { maxLength: 2 })
+}
+
+const text = fc.string({ unit: 'binary', maxLength: 8 })
+const u53 = fc.maxSafeNat()
+const partition = { topicId: fc.stringMatching(/^[0-9a-f]{32}$/), partition: fc.nat() }
+const offset = { ...partition, offset: fc.maxSafeInteger(), metadata: text }
+const offsets = list(fc.record(offset))
+const summary = { group: text, kind: fc.constantFrom(...GROUP_KINDS) }
+const assignment = list(fc.record({ topic: text, partitions: list(fc.nat()) }))
+const empty = fc.constant({})
+
+export const OFFSET_MESSAGES: readonly {
+  name: OperationName
+  message: Message<unknown, unknown>
+  request: fc.Arbitrary<unknown>
+  response: fc.Arbitrary<unknown>
+}[] = [
+  {
+    name: 'CLAIM_OFFSETS',
+    message: wire.claimOffsets,
+    request: fc.record({ group: text, partitions: list(fc.record({ ...partition, epoch: u53 })) }),
+    response: fc.record({ incarnation: u53, offsets }),
+  },
+  {
+    name: 'COMMIT_OFFSETS',
+    message: wire.commitOffsets,
+    request: fc.record({
+      group: text,
+      incarnation: u53,
+      rewind: fc.boolean(),
+      offsets: list(fc.record({ ...offset, epoch: u53 })),
+    }),
+    response: empty,
+  },
+  {
+    name: 'FETCH_OFFSETS',
+    message: wire.fetchOffsets,
+    request: fc.record({ group: text, liveMembers: fc.boolean() }),
+    response: fc.record({
+      ...summary,
+      incarnation: u53,
+      version: u53,
+      generation: u53,
+      members: list(fc.record({ memberId: text, clientId: text, assignment })),
+      record: fc.uint8Array({ maxLength: 8 }),
+      offsets: list(fc.record({ ...offset, topic: text })),
+    }),
+  },
+  {
+    name: 'RESET_OFFSETS',
+    message: wire.resetOffsets,
+    request: fc.record({ ...summary, offsets }),
+    response: empty,
+  },
+  {
+    name: 'DELETE_GROUP',
+    message: wire.deleteGroup,
+    request: fc.record({ group: text }),
+    response: empty,
+  },
+  {
+    name: 'LIST_GROUPS',
+    message: wire.listGroups,
+    request: empty,
+    response: fc.record({ groups: list(fc.record(summary)) }),
+  },
+]
