@@ -4,7 +4,7 @@ import { fromHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { redirectError } from '../../model/topic/redirect.ts'
-import type { ProduceSink } from '../common/sinks.ts'
+import { KEY_HASH_MAX, type ProduceSink } from '../common/sinks.ts'
 import type { RecordsApi } from './records.ts'
 import type { RequestContext } from './request-context.ts'
 
@@ -23,9 +23,6 @@ export type AppendResult =
   | { readonly baseOffset: number; readonly logTimeMs: number }
   | EastGuardError
 
-/** Key hashes are not computed here, so each batch claims the full span. */
-const KEY_HASH_MAX = 0xffffffff
-
 /** Submits the batches synchronously, in order, and resolves with one result for each. */
 export function append(
   records: RecordsApi,
@@ -35,8 +32,19 @@ export function append(
   if (batches.length === 0) return Promise.resolve([])
   const { sink, done } = collectResults(batches.length)
   for (const [slot, { topicId, partition, batch }] of batches.entries()) {
-    const id = fromHex(topicId)
-    records.produce(context, id, 0, partition, 0, KEY_HASH_MAX, batch, acks, timeoutMs, sink, slot)
+    records.produce(context, {
+      topicIdBytes: fromHex(topicId),
+      topicIdAt: 0,
+      partition,
+      batch,
+      leastKeyHash: 0,
+      greatestKeyHash: KEY_HASH_MAX,
+      acks,
+      timeoutMs,
+      deadline: 0,
+      sink,
+      slot,
+    })
   }
   records.commit()
   return done

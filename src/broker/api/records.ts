@@ -2,7 +2,7 @@
 
 import type { EastGuardError } from '../../base/errors.ts'
 import type { TopicId } from '../../model/ids.ts'
-import type { ProduceSink } from '../common/sinks.ts'
+import type { ProduceRequest } from '../common/sinks.ts'
 import type { PartitionReader } from '../read/partition-reader.ts'
 import type { FoundOffset } from '../read/time-search.ts'
 import type { RequestContext } from './request-context.ts'
@@ -24,23 +24,10 @@ export interface OffsetQuery {
 
 export interface RecordsApi {
   /**
-   * Appends one batch without a promise or request object; `append` is the convenient form. The
-   * 16-byte topic id is at `idAt` in `id`. The broker takes ownership of `batch`. The sink is
+   * Appends one batch without a promise; `append` is the convenient form. The request's sink is
    * called exactly once, possibly synchronously. Call `commit` in the same event loop turn.
    */
-  produce(
-    context: RequestContext,
-    id: Uint8Array,
-    idAt: number,
-    partition: number,
-    leastKeyHash: number,
-    greatestKeyHash: number,
-    batch: Uint8Array,
-    acks: number,
-    timeoutMs: number,
-    sink: ProduceSink,
-    slot: number,
-  ): void
+  produce(context: RequestContext, request: ProduceRequest): void
   /** Starts a group commit of the produced batches, unless one is running. */
   commit(): void
   /** Returns an id for an idempotent producer. Ids are never reused. */

@@ -14,31 +14,29 @@ import { onTopic, type Rule } from './rule.ts'
 const DELAY_MS_MAX = 2000
 
 export const produceRule: Rule<RecordsApi['produce']> =
-  (call, guard, name) =>
-  (context, id, idAt, partition, minHash, maxHash, batch, acks, timeoutMs, sink, slot) => {
-    let target = sink
-    if (!guard.isExempt(context)) {
-      const session = sessionOf(context)
-      const user = session?.currentUser()
-      const topic = guard.runtimes.find(id, idAt)?.topic
-      if (!session || !user || !topic || !guard.mayTransfer(user, 'produce', topic)) {
-        const topicId = toHex(id.subarray(idAt, idAt + 16)) as TopicId
-        const { code, message } = guard.denial(context, name, onTopic('produce', { topicId }))
-        return sink.refused(slot, code, message)
-      }
-      const rate = user.quota.produceBytesPerSecond
-      if (rate > 0) {
-        const { produced } = session.usage
-        const now = guard.clock.monotonic()
-        if (produced.delayMs(rate, now) > DELAY_MS_MAX) {
-          const message = `user '${user.name}' is over its quota of ${rate} bytes per second`
-          return sink.refused(slot, 'TOO_MANY_REQUESTS', message)
-        }
-        produced.charge(batch.length, rate, now)
-        target = delayed(guard.clock, sink, Math.min(produced.delayMs(rate, now), DELAY_MS_MAX))
-      }
+  (call, guard, name) => (context, request) => {
+    if (guard.isExempt(context)) return call(context, request)
+    const { topicIdBytes, topicIdAt, batch, sink, slot } = request
+    const session = sessionOf(context)
+    const user = session?.currentUser()
+    const topic = guard.runtimes.find(topicIdBytes, topicIdAt)?.topic
+    if (!session || !user || !topic || !guard.mayTransfer(user, 'produce', topic)) {
+      const topicId = toHex(topicIdBytes.subarray(topicIdAt, topicIdAt + 16)) as TopicId
+      const { code, message } = guard.denial(context, name, onTopic('produce', { topicId }))
+      return sink.refused(slot, code, message)
     }
-    call(context, id, idAt, partition, minHash, maxHash, batch, acks, timeoutMs, target, slot)
+    const rate = user.quota.produceBytesPerSecond
+    if (rate > 0) {
+      const { produced } = session.usage
+      const now = guard.clock.monotonic()
+      if (produced.delayMs(rate, now) > DELAY_MS_MAX) {
+        const message = `user '${user.name}' is over its quota of ${rate} bytes per second`
+        return sink.refused(slot, 'TOO_MANY_REQUESTS', message)
+      }
+      produced.charge(batch.length, rate, now)
+      request.sink = delayed(guard.clock, sink, Math.min(produced.delayMs(rate, now), DELAY_MS_MAX))
+    }
+    call(context, request)
   }
 
 /** A late acknowledgement slows the producer down through its limit on requests in flight. */

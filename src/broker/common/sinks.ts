@@ -1,13 +1,39 @@
-// Callbacks of the hot path. A listener implements one sink per connection and tags each batch with
-// a slot, an index into its own state, so that no promise or closure is allocated per batch.
+// The produce request and the callbacks of the hot path. A listener implements one sink per
+// connection and tags each batch with a slot, an index into its own state, so that no promise or
+// closure is allocated per batch.
 //
-//   listener ── produce(..., sink, slot) ──> leader ── group commit ──> sink.produced(slot, ...)
+//   listener ── produce(request) ──> leader ── group commit ──> sink.produced(slot, ...)
 //
 // Every batch completes exactly once, even with acks=0, so that the listener can limit the requests
 // in flight.
 
 import type { ErrorCode } from '../../base/errors.ts'
 import type { Redirect } from '../../model/topic/redirect.ts'
+
+/**
+ * One batch on its way to a partition's leader. The broker takes ownership of the request and its
+ * batch. Write the fields in this order, so that V8 gives all requests the same shape.
+ */
+export interface ProduceRequest {
+  /** Holds the 16-byte topic id at `topicIdAt`, so that a frame can be passed without a copy. */
+  readonly topicIdBytes: Uint8Array
+  readonly topicIdAt: number
+  readonly partition: number
+  readonly batch: Uint8Array
+  /** 0 and KEY_HASH_MAX if the keys have not been hashed. */
+  readonly leastKeyHash: number
+  readonly greatestKeyHash: number
+  /** ACKS_NONE, ACKS_LEADER or ACKS_ALL. */
+  readonly acks: number
+  readonly timeoutMs: number
+  /** Pass 0. A queue that takes the request sets it from `timeoutMs`, on the monotonic clock. */
+  deadline: number
+  /** Quotas and metrics replace it with a sink that wraps it. */
+  sink: ProduceSink
+  readonly slot: number
+}
+
+export const KEY_HASH_MAX = 0xffffffff
 
 export interface ProduceSink {
   produced(slot: number, baseOffset: number, logTimeMs: number): void

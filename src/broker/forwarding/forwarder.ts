@@ -10,10 +10,10 @@ import type { NodeId } from '../../model/ids.ts'
 import { PRODUCER_WINDOW } from '../../model/limits.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import { toEastGuardError } from '../common/errors.ts'
-import type { ProduceSink } from '../common/sinks.ts'
+import type { ProduceRequest } from '../common/sinks.ts'
 import { openReplicas, type PartitionRef, partitionName } from './locations.ts'
 import { assignSequence, type PooledProducer, type ProducerPool } from './producer-pool.ts'
-import { type KeyedBatch, PRODUCE } from './record-methods.ts'
+import { PRODUCE } from './record-methods.ts'
 import type { Router } from './router.ts'
 
 /** Limit on unacknowledged batches of all connections. One batch may exceed it. */
@@ -24,28 +24,20 @@ const OVERHEAD_BYTES = 512
 const GROUPED_BYTES_MAX = MIB
 const DEADLINE_SPREAD_MS = 100
 
-interface Forwarded extends KeyedBatch {
-  readonly acks: number
-  /** On the monotonic clock. */
-  readonly deadline: number
-  readonly sink: ProduceSink
-  readonly slot: number
-}
-
 /** Batches that are sent and retried together. */
 interface Group {
   readonly ref: PartitionRef
   readonly acks: number
   readonly borrowsId: boolean
   /** The batches not yet acknowledged. */
-  readonly batches: Forwarded[]
+  readonly batches: ProduceRequest[]
   producer: PooledProducer | undefined
 }
 
 export class Forwarder {
   private readonly router: Router
   private readonly producers: ProducerPool
-  private readonly queues = new WeakMap<object, Map<string, Deque<Forwarded>>>()
+  private readonly queues = new WeakMap<object, Map<string, Deque<ProduceRequest>>>()
   private bytes = 0
 
   constructor(router: Router, producers: ProducerPool) {
@@ -54,21 +46,22 @@ export class Forwarder {
   }
 
   /** `connection` is any object that identifies the client connection. */
-  produce(connection: object, ref: PartitionRef, item: Forwarded): void {
+  produce(connection: object, ref: PartitionRef, request: ProduceRequest): void {
     const fault =
       this.bytes >= QUEUED_BYTES_MAX
         ? new EastGuardError('TOO_MANY_REQUESTS', 'too many batches are waiting to be forwarded')
-        : validateProducedBatch(item.batch, ref.runtime.topic.policy.maxMessageBytes)
+        : validateProducedBatch(request.batch, ref.runtime.topic.policy.maxMessageBytes)
     if (fault !== undefined) {
-      item.sink.refused(item.slot, fault.code, fault.message)
+      request.sink.refused(request.slot, fault.code, fault.message)
       return
     }
-    this.bytes += costOf(item)
-    const queues = this.queues.get(connection) ?? new Map<string, Deque<Forwarded>>()
+    request.deadline = this.router.clock.monotonic() + request.timeoutMs
+    this.bytes += costOf(request)
+    const queues = this.queues.get(connection) ?? new Map<string, Deque<ProduceRequest>>()
     this.queues.set(connection, queues)
     const key = keyOf(ref)
     const queue = queues.get(key) ?? new Deque()
-    queue.push(item)
+    queue.push(request)
     if (queues.has(key)) return
     queues.set(key, queue)
     void this.drain(ref, queue, () => queues.delete(key))
@@ -76,13 +69,13 @@ export class Forwarder {
 
   private async drain(
     ref: PartitionRef,
-    queue: Deque<Forwarded>,
+    queue: Deque<ProduceRequest>,
     onEmpty: () => void,
   ): Promise<void> {
     for (let first = queue.shift(); first !== undefined; first = queue.shift()) {
       const batches = [first]
       while (batches.length < PRODUCER_WINDOW && canGroup(first, queue.peek())) {
-        batches.push(queue.shift() as Forwarded)
+        batches.push(queue.shift() as ProduceRequest)
       }
       const group = {
         ref,
@@ -100,9 +93,9 @@ export class Forwarder {
         })
       } catch (error) {
         const { code, message } = toEastGuardError(error)
-        for (const item of batches) {
-          this.bytes -= costOf(item)
-          item.sink.refused(item.slot, code, message)
+        for (const request of batches) {
+          this.bytes -= costOf(request)
+          request.sink.refused(request.slot, code, message)
         }
       }
     }
@@ -115,12 +108,12 @@ export class Forwarder {
       group.producer = await this.producers.take(keyOf(ref))
       for (const { batch } of batches) assignSequence(batch, group.producer)
     }
-    const request = { topicId: ref.runtime.topic.topicId, partition: ref.partition, acks, batches }
-    const { stored, error } = await this.router.calls.call(node, PRODUCE, request, timeoutMs)
+    const call = { topicId: ref.runtime.topic.topicId, partition: ref.partition, acks, batches }
+    const { stored, error } = await this.router.calls.call(node, PRODUCE, call, timeoutMs)
     for (const { baseOffset, logTimeMs } of stored) {
-      const item = batches.shift() as Forwarded
-      this.bytes -= costOf(item)
-      item.sink.produced(item.slot, baseOffset, logTimeMs)
+      const request = batches.shift() as ProduceRequest
+      this.bytes -= costOf(request)
+      request.sink.produced(request.slot, baseOffset, logTimeMs)
     }
     if (error === undefined) {
       if (group.producer !== undefined) this.producers.release(keyOf(ref), group.producer)
@@ -139,19 +132,19 @@ function keyOf({ runtime, partition }: PartitionRef): string {
   return `${runtime.topic.topicId}/${partition}`
 }
 
-function costOf({ batch }: Forwarded): number {
+function costOf({ batch }: ProduceRequest): number {
   return batch.length + OVERHEAD_BYTES
 }
 
-function needsId({ batch }: Forwarded): boolean {
+function needsId({ batch }: ProduceRequest): boolean {
   return producerId(batch) === NO_PRODUCER
 }
 
-function canGroup(first: Forwarded, next: Forwarded | undefined): boolean {
+function canGroup(first: ProduceRequest, next: ProduceRequest | undefined): boolean {
   return (
     next !== undefined &&
     next.acks === first.acks &&
     Math.abs(next.deadline - first.deadline) <= DEADLINE_SPREAD_MS &&
-    [first, next].every((item) => needsId(item) && item.batch.length <= GROUPED_BYTES_MAX)
+    [first, next].every((request) => needsId(request) && request.batch.length <= GROUPED_BYTES_MAX)
   )
 }

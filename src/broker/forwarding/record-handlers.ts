@@ -45,9 +45,21 @@ export function serveRecords(calls: PeerCalls, records: RecordsApi, clock: Clock
   calls.register(PRODUCE, ({ topicId, partition, acks, batches }, { from, timeoutMs }) => {
     const { sink, done } = collectResults(batches.length)
     const context = contextOf(from)
-    const id = fromHex(topicId)
-    for (const [slot, { batch, leastKeyHash: min, greatestKeyHash: max }] of batches.entries()) {
-      records.produce(context, id, 0, partition, min, max, batch, acks, timeoutMs, sink, slot)
+    const topicIdBytes = fromHex(topicId)
+    for (const [slot, { batch, leastKeyHash, greatestKeyHash }] of batches.entries()) {
+      records.produce(context, {
+        topicIdBytes,
+        topicIdAt: 0,
+        partition,
+        batch,
+        leastKeyHash,
+        greatestKeyHash,
+        acks,
+        timeoutMs,
+        deadline: 0,
+        sink,
+        slot,
+      })
     }
     records.commit()
     return done.then(produceReply)

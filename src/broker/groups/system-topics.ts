@@ -2,6 +2,7 @@
 // work only on the partition's leader and reject with NOT_LEADER, with a redirect, elsewhere.
 
 import { assert } from '../../base/assert.ts'
+import { fromHex } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { sleep } from '../../base/sleep.ts'
@@ -130,7 +131,19 @@ export class SystemTopics {
           reject(moved ? redirectError(code, message, redirect) : new EastGuardError(code, message))
         },
       }
-      leader.produce(partition, batch, hash, hash, ACKS_ALL, WAIT_MS, sink, 0)
+      leader.produce({
+        topicIdBytes: fromHex(leader.copy.topic.topicId),
+        topicIdAt: 0,
+        partition,
+        batch,
+        leastKeyHash: hash,
+        greatestKeyHash: hash,
+        acks: ACKS_ALL,
+        timeoutMs: WAIT_MS,
+        deadline: 0,
+        sink,
+        slot: 0,
+      })
       this.context.store.commit()
     })
   }

@@ -121,15 +121,17 @@ export class RequestMeter {
   }
 
   private timedProduce(records: RecordsApi): RecordsApi['produce'] {
-    return (context, id, idAt, partition, min, max, batch, acks, timeoutMs, sink, slot) => {
+    return (context, request) => {
+      const { batch } = request
       const timed = this.idle.pop() ?? new TimedSink(this)
-      timed.target = sink
-      timed.topic = this.runtimes.find(id, idAt)
+      timed.target = request.sink
+      timed.topic = this.runtimes.find(request.topicIdBytes, request.topicIdAt)
       timed.startMs = this.clock.monotonic()
       timed.bytes = batch.length
       // The batch has not been validated yet.
       timed.records = batch.length < BATCH_HEADER_BYTES ? 0 : recordCount(batch)
-      records.produce(context, id, idAt, partition, min, max, batch, acks, timeoutMs, timed, slot)
+      request.sink = timed
+      records.produce(context, request)
     }
   }
 

@@ -9,7 +9,7 @@
 //
 // Each group commit raises the high watermark to the lowest durable end among the replicas, answers
 // producers in entry order and wakes each waiting reader once. The hot path allocates only the
-// entry: no promise, closure or map entry per request.
+// request and the entry: no promise, closure or map entry.
 
 import { backoffDelayMs } from '../../core/segment/broker-backoff.ts'
 import { SegmentLeader } from '../../core/segment/leader.ts'
@@ -22,12 +22,12 @@ import { IN_FLIGHT_BYTES_MAX } from '../../model/limits.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../model/segment/entry.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { SegmentLog } from '../../storage/types.ts'
-import { ACKS_ALL, type ProduceSink } from '../common/sinks.ts'
+import { ACKS_ALL, type ProduceRequest, type ProduceSink } from '../common/sinks.ts'
 import type { RangeContext } from './context.ts'
 import { DuplicateBatchWaiters } from './duplicate-batch-waiters.ts'
 import { idempotenceFault } from './idempotence-check.ts'
 import { PendingRoll } from './pending-roll.ts'
-import { ProduceQueue, type QueuedProduce } from './produce-queue.ts'
+import { ProduceQueue } from './produce-queue.ts'
 import type { Fault, RangeReplica, RangeRole } from './range-replica.ts'
 import type { Replicator } from './replicator.ts'
 import { EarlyRollBudget, type SegmentLimits, segmentLimits } from './segment-limits.ts'
@@ -122,16 +122,8 @@ export class RangeLeader implements RangeRole {
     this.logTimeAnchor = this.context.clock.monotonic()
   }
 
-  produce(
-    partition: number,
-    batch: Uint8Array,
-    leastKeyHash: number,
-    greatestKeyHash: number,
-    acks: number,
-    timeoutMs: number,
-    sink: ProduceSink,
-    slot: number,
-  ): void {
+  produce(request: ProduceRequest): void {
+    const { batch, acks, sink, slot } = request
     const fault =
       validateProducedBatch(batch, this.copy.topic.policy.maxMessageBytes) ??
       idempotenceFault(this.copy.topic.policy, batch, acks === ACKS_ALL)
@@ -141,26 +133,14 @@ export class RangeLeader implements RangeRole {
     }
     if (this.copy.topic.policy.timestampType === 'log_append')
       setLogAppendTime(batch, this.context.clock.wall())
-    if (
-      this.queue.size === 0 &&
-      this.tryAppend(partition, batch, leastKeyHash, greatestKeyHash, acks, sink, slot)
-    ) {
-      return
-    }
-    const deadline = this.context.clock.monotonic() + timeoutMs
-    this.enqueue({ partition, batch, leastKeyHash, greatestKeyHash, acks, deadline, sink, slot })
+    if (this.queue.size === 0 && this.tryAppend(request)) return
+    request.deadline = this.context.clock.monotonic() + request.timeoutMs
+    this.enqueue(request)
   }
 
   /** Appends or answers a validated batch. Returns false if the batch must be queued. */
-  private tryAppend(
-    partition: number,
-    batch: Uint8Array,
-    leastKeyHash: number,
-    greatestKeyHash: number,
-    acks: number,
-    sink: ProduceSink,
-    slot: number,
-  ): boolean {
+  private tryAppend(request: ProduceRequest): boolean {
+    const { partition, batch, acks, sink, slot } = request
     const { copy, segment, context } = this
     const { state } = copy
     // The range state may still be loading from the staged snapshot.
@@ -195,8 +175,8 @@ export class RangeLeader implements RangeRole {
       recordCount: recordCount(batch),
       logTimeMs: this.logTime(now),
       highWatermark: log.highWatermark,
-      leastKeyHash,
-      greatestKeyHash,
+      leastKeyHash: request.leastKeyHash,
+      greatestKeyHash: request.greatestKeyHash,
       batch,
     }
     copy.append(entry, sink, slot, acks)
@@ -366,19 +346,19 @@ export class RangeLeader implements RangeRole {
   // Queued produce requests.
 
   /** Empties the queue, so that a child range can take over its requests. */
-  *takeQueued(): Generator<QueuedProduce> {
+  *takeQueued(): Generator<ProduceRequest> {
     for (let h = this.queue.shift(); h !== undefined; h = this.queue.shift()) yield h
   }
 
-  enqueue(held: QueuedProduce): void {
+  enqueue(request: ProduceRequest): void {
     const fault = this.copy.writeFault ?? this.rollRejection()
     if (fault !== undefined) {
-      held.sink.refused(held.slot, fault.code, fault.message, fault.redirect)
+      request.sink.refused(request.slot, fault.code, fault.message, fault.redirect)
       return
     }
-    if (!this.queue.push(held)) {
+    if (!this.queue.push(request)) {
       const message = "the broker's produce queue is full"
-      held.sink.refused(held.slot, 'TOO_MANY_REQUESTS', message)
+      request.sink.refused(request.slot, 'TOO_MANY_REQUESTS', message)
       return
     }
     this.context.blockedLeaders.add(this)
@@ -405,10 +385,8 @@ export class RangeLeader implements RangeRole {
   resumeQueued(): void {
     let taken = false
     for (;;) {
-      const h = this.queue.peek()
-      if (h === undefined) break
-      const { partition, batch, leastKeyHash, greatestKeyHash, acks, sink, slot } = h
-      if (!this.tryAppend(partition, batch, leastKeyHash, greatestKeyHash, acks, sink, slot)) break
+      const request = this.queue.peek()
+      if (request === undefined || !this.tryAppend(request)) break
       this.queue.shift()
       taken = true
     }
@@ -419,10 +397,10 @@ export class RangeLeader implements RangeRole {
 
   /** Times out queued requests. Called periodically while the queue is not empty. */
   expireQueued(now: number): void {
-    this.queue.expire(now, (held) => {
+    this.queue.expire(now, (request) => {
       this.context.counters.heldTimeouts.add(1)
-      held.sink.refused(
-        held.slot,
+      request.sink.refused(
+        request.slot,
         'TIMEOUT',
         `timed out while the range was ${this.blockedReason()}`,
       )

@@ -3,20 +3,8 @@
 // so that a stalled disk cannot exhaust memory.
 
 import { Deque } from '../../base/deque.ts'
-import type { ProduceSink } from '../common/sinks.ts'
+import type { ProduceRequest } from '../common/sinks.ts'
 import type { RangeLeader } from './leader.ts'
-
-export interface QueuedProduce {
-  readonly partition: number
-  readonly batch: Uint8Array
-  readonly leastKeyHash: number
-  readonly greatestKeyHash: number
-  readonly acks: number
-  /** Monotonic time in milliseconds. */
-  readonly deadline: number
-  readonly sink: ProduceSink
-  readonly slot: number
-}
 
 /** Byte budget shared by all produce queues of a broker. */
 export class ProduceQueueBudget {
@@ -55,7 +43,7 @@ export class BlockedLeaders {
 
 export class ProduceQueue {
   /** Bounded by the byte budget. */
-  private readonly queue = new Deque<QueuedProduce>(Number.POSITIVE_INFINITY)
+  private readonly queue = new Deque<ProduceRequest>(Number.POSITIVE_INFINITY)
   private readonly budget: ProduceQueueBudget
 
   constructor(budget: ProduceQueueBudget) {
@@ -67,36 +55,36 @@ export class ProduceQueue {
   }
 
   /** Returns false if the request would exceed the budget. */
-  push(held: QueuedProduce): boolean {
+  push(request: ProduceRequest): boolean {
     const { bytes, bytesMax } = this.budget
     // An unused budget admits a batch of any size, which could otherwise never be queued.
-    if (bytes > 0 && bytes + held.batch.length > bytesMax) return false
-    this.budget.bytes += held.batch.length
-    this.queue.push(held)
+    if (bytes > 0 && bytes + request.batch.length > bytesMax) return false
+    this.budget.bytes += request.batch.length
+    this.queue.push(request)
     return true
   }
 
-  peek(): QueuedProduce | undefined {
+  peek(): ProduceRequest | undefined {
     return this.queue.peek()
   }
 
-  shift(): QueuedProduce | undefined {
-    const held = this.queue.shift()
-    if (held !== undefined) this.budget.bytes -= held.batch.length
-    return held
+  shift(): ProduceRequest | undefined {
+    const request = this.queue.shift()
+    if (request !== undefined) this.budget.bytes -= request.batch.length
+    return request
   }
 
   /** Removes expired requests and keeps the order of the rest. */
-  expire(now: number, fail: (held: QueuedProduce) => void): void {
-    const late: QueuedProduce[] = []
+  expire(now: number, fail: (request: ProduceRequest) => void): void {
+    const late: ProduceRequest[] = []
     for (let left = this.queue.size; left > 0; left--) {
-      const held = this.queue.shift() as QueuedProduce
-      if (held.deadline <= now) late.push(held)
-      else this.queue.push(held)
+      const request = this.queue.shift() as ProduceRequest
+      if (request.deadline <= now) late.push(request)
+      else this.queue.push(request)
     }
-    for (const held of late) {
-      this.budget.bytes -= held.batch.length
-      fail(held)
+    for (const request of late) {
+      this.budget.bytes -= request.batch.length
+      fail(request)
     }
   }
 }

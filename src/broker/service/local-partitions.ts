@@ -7,11 +7,10 @@ import type { TopicId } from '../../model/ids.ts'
 import { redirectError, redirectIn } from '../../model/topic/redirect.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
-import type { ProduceSink } from '../common/sinks.ts'
+import type { ProduceRequest } from '../common/sinks.ts'
 import { KeyChecker } from '../compaction/key-check.ts'
 import type { MetadataLog } from '../metadata/types.ts'
 import { reachable } from '../monitoring/describe-cluster.ts'
-import type { RangeLeader } from '../range/leader.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import { Cursor, type CursorDeps } from '../read/cursor.ts'
@@ -42,21 +41,12 @@ export class LocalPartitions {
   }
 
   /** See RecordsApi.produce. */
-  produce(
-    id: Uint8Array,
-    idAt: number,
-    partition: number,
-    leastKeyHash: number,
-    greatestKeyHash: number,
-    batch: Uint8Array,
-    acks: number,
-    timeoutMs: number,
-    sink: ProduceSink,
-    slot: number,
-  ): void {
-    const runtime = this.deps.runtimes.find(id, idAt)
+  produce(request: ProduceRequest): void {
+    const { topicIdBytes, topicIdAt, partition, sink, slot } = request
+    const runtime = this.deps.runtimes.find(topicIdBytes, topicIdAt)
     if (runtime === undefined) {
-      const { code, message } = this.unknownTopic(toHex(id.subarray(idAt, idAt + 16)) as TopicId)
+      const topicId = toHex(topicIdBytes.subarray(topicIdAt, topicIdAt + 16)) as TopicId
+      const { code, message } = this.unknownTopic(topicId)
       sink.refused(slot, code, message)
       return
     }
@@ -71,34 +61,18 @@ export class LocalPartitions {
       sink.refused(slot, error.code, error.message, redirectIn(error))
       return
     }
-    if (this.keys.applies(runtime.topic, partition)) {
-      this.produceKeyed(
-        runtime,
-        partition,
-        batch,
-        leastKeyHash,
-        greatestKeyHash,
-        acks,
-        timeoutMs,
-        sink,
-        slot,
-      )
-      return
-    }
-    leader.produce(partition, batch, leastKeyHash, greatestKeyHash, acks, timeoutMs, sink, slot)
+    if (this.keys.applies(runtime.topic, partition)) this.produceKeyed(runtime, request)
+    else leader.produce(request)
   }
 
-  private produceKeyed(
-    runtime: TopicRuntime,
-    ...request: Parameters<RangeLeader['produce']>
-  ): void {
-    const [partition, batch, , , , , sink, slot] = request
+  private produceKeyed(runtime: TopicRuntime, request: ProduceRequest): void {
+    const { partition, batch, sink, slot } = request
     this.keys.check(runtime.topic, partition, batch, (fault) => {
       if (fault !== undefined) return sink.refused(slot, fault.code, fault.message)
       // Leadership may have moved during the check.
       const leader =
         runtime.deleted || this.deps.isStopped() ? undefined : runtime.leaderOf(partition)
-      if (leader !== undefined) return leader.produce(...request)
+      if (leader !== undefined) return leader.produce(request)
       const error = this.routingError(runtime, partition)
       sink.refused(slot, error.code, error.message, redirectIn(error))
     })

@@ -16,9 +16,7 @@ interface Dependencies {
 
 export function recordsApi({ partitions, topics, store, reads }: Dependencies): RecordsApi {
   return {
-    produce(_context, id, idAt, partition, minHash, maxHash, batch, acks, timeoutMs, sink, slot) {
-      partitions.produce(id, idAt, partition, minHash, maxHash, batch, acks, timeoutMs, sink, slot)
-    },
+    produce: (_context, request) => partitions.produce(request),
     commit: () => store.commit(),
     allocateProducerId: () => topics.allocateProducerId(),
     openReader: (context, { topicId, partition, offset }) =>

@@ -34,21 +34,14 @@ export function routedRecords(
   return {
     ...local,
     ...routedReads(local, partitions, router),
-    produce(context, id, idAt, partition, min, max, batch, acks, timeoutMs, sink, slot) {
-      if (context.routing !== 'forward') {
-        local.produce(context, id, idAt, partition, min, max, batch, acks, timeoutMs, sink, slot)
-        return
-      }
-      const topicId = toHex(id.subarray(idAt, idAt + ID_BYTES)) as TopicId
+    produce(context, request) {
+      if (context.routing !== 'forward') return local.produce(context, request)
+      const { topicIdBytes, topicIdAt, partition, sink, slot } = request
+      const topicId = toHex(topicIdBytes.subarray(topicIdAt, topicIdAt + ID_BYTES)) as TopicId
       const ref = partitions.cursor(topicId, partition, 0, context.reads)
-      if (ref instanceof EastGuardError) {
-        sink.refused(slot, ref.code, ref.message)
-        return
-      }
-      const deadline = router.clock.monotonic() + timeoutMs
-      const item = { batch, leastKeyHash: min, greatestKeyHash: max, acks, deadline, sink, slot }
+      if (ref instanceof EastGuardError) return sink.refused(slot, ref.code, ref.message)
       // `reads` identifies the connection even if the context was copied.
-      forwarder.produce(context.reads, ref, item)
+      forwarder.produce(context.reads, ref, request)
     },
   }
 }

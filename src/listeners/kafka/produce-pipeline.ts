@@ -2,7 +2,7 @@
 // topics are submitted synchronously. Others are prepared first, and later requests wait for them.
 
 import { fromHex } from '../../base/bytes.ts'
-import type { ProduceSink } from '../../broker/api.ts'
+import { KEY_HASH_MAX, type ProduceSink } from '../../broker/api.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import { batchFailure, isCompressed, validateCompressed } from './batch-validation.ts'
@@ -23,8 +23,6 @@ const RETRIABLE: ReadonlySet<number> = new Set([
   KAFKA_ERROR.NOT_ENOUGH_REPLICAS,
   KAFKA_ERROR.KAFKA_STORAGE_ERROR,
 ])
-/** Key hashes are not computed, so each batch claims the full span. */
-const KEY_HASH_MAX = 0xffffffff
 
 /** One partition's batch, with its outcome once `run` has resolved. */
 export interface PartitionWrite extends SequencedBatch {
@@ -111,19 +109,19 @@ export class ProducePipeline {
       for (const [slot, { view, failed, partition, batch }] of writes.entries()) {
         if (view === undefined || failed !== undefined) settle(slot, failed)
         else
-          broker.records.produce(
-            context,
-            fromHex(view.topicId),
-            0,
+          broker.records.produce(context, {
+            topicIdBytes: fromHex(view.topicId),
+            topicIdAt: 0,
             partition,
-            0,
-            KEY_HASH_MAX,
             batch,
+            leastKeyHash: 0,
+            greatestKeyHash: KEY_HASH_MAX,
             acks,
             timeoutMs,
+            deadline: 0,
             sink,
             slot,
-          )
+          })
       }
     })
   }

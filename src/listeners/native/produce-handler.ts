@@ -1,6 +1,6 @@
 // The produce requests in flight on one connection. Each batch occupies a slot in parallel arrays,
-// so a single-batch request needs no object. A multi-batch request gets its response when its last
-// batch completes.
+// so its response needs no promise or closure. A multi-batch request gets its response when its
+// last batch completes.
 
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import {
@@ -78,19 +78,19 @@ export class ProduceHandler implements ProduceSink {
       const batchAt = at + SLOT_HEAD_BYTES
       const end = batchAt + slotBatchLength(frame, at)
       const slot = this.open(requestId, end - at, i, several)
-      records.produce(
-        context,
-        frame,
-        at,
-        slotPartition(frame, at),
-        slotLeastKeyHash(frame, at),
-        slotGreatestKeyHash(frame, at),
-        frame.subarray(batchAt, end),
+      records.produce(context, {
+        topicIdBytes: frame,
+        topicIdAt: at,
+        partition: slotPartition(frame, at),
+        batch: frame.subarray(batchAt, end),
+        leastKeyHash: slotLeastKeyHash(frame, at),
+        greatestKeyHash: slotGreatestKeyHash(frame, at),
         acks,
         timeoutMs,
-        this,
+        deadline: 0,
+        sink: this,
         slot,
-      )
+      })
       at = end
     }
   }

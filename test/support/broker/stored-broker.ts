@@ -2,12 +2,10 @@
 // store. It starts through normal recovery and stops as if killed.
 
 import assert from 'node:assert/strict'
-import { fromHex } from '../../../src/base/bytes.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
 import { Broker } from '../../../src/broker/broker.ts'
 import { REPLICATION_DEFAULTS } from '../../../src/broker/common/options.ts'
-import { ACKS_ALL } from '../../../src/broker/common/sinks.ts'
 import { WallClocks } from '../../../src/broker/common/wall-clocks.ts'
 import { finishDeletions, settleRecovered } from '../../../src/broker/maintenance/recovery.ts'
 import { catalogOf } from '../../../src/broker/metadata/catalog.ts'
@@ -33,6 +31,7 @@ import {
   seededRandom,
 } from '../../unit/storage/support/ports.ts'
 import { controlAlone } from './alone.ts'
+import { produceRequest } from './produce-request.ts'
 
 export const SMALL: LogStoreOptions = {
   walFileBytes: 20 * 1024,
@@ -199,8 +198,7 @@ export function produce(
       refused: (_slot: number, code: EastGuardError['code'], message: string) =>
         reject(new EastGuardError(code, message)),
     }
-    const id = fromHex(topicId)
-    broker.partitions.produce(id, 0, partition, 0, 0xffffffff, batch, ACKS_ALL, 1000, sink, 0)
+    broker.partitions.produce(produceRequest(topicId, partition, batch, sink))
     broker.api.records.commit()
   })
 }

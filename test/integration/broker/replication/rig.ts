@@ -2,7 +2,6 @@
 // A fake coordinator rolls a segment when the leader reports its end, or when the test asks. The
 // clock advances with event loop turns, so message latency does not depend on machine speed.
 
-import { fromHex } from '../../../../src/base/bytes.ts'
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { Broker } from '../../../../src/broker/broker.ts'
 import { type PeerInfo, REPLICATION_DEFAULTS } from '../../../../src/broker/common/options.ts'
@@ -26,6 +25,7 @@ import { simCompactionWorker } from '../../../../src/sim/ports/worker.ts'
 import { CONTROL_DEFAULTS } from '../../../support/broker/control-defaults.ts'
 import { MemoryMetadata } from '../../../support/broker/harness.ts'
 import { MemoryStore } from '../../../support/broker/memory-store.ts'
+import { produceRequest } from '../../../support/broker/produce-request.ts'
 import { batchOf } from '../../../support/broker/raw-client.ts'
 import { type ManualClock, manualClock, seededRandom } from '../../../unit/storage/support/ports.ts'
 import { MemoryNet } from './net.ts'
@@ -233,7 +233,7 @@ export class Rig {
         },
       }
       const { broker } = this.node(at)
-      broker.partitions.produce(fromHex(TOPIC), 0, 0, 0, 2 ** 32 - 1, batch, acks, 2000, sink, 0)
+      broker.partitions.produce({ ...produceRequest(TOPIC, 0, batch, sink), acks, timeoutMs: 2000 })
       broker.api.records.commit()
     })
   }

@@ -1,19 +1,16 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { queryObjects } from 'node:v8'
-import {
-  ProduceQueue,
-  ProduceQueueBudget,
-  type QueuedProduce,
-} from '../../../../src/broker/range/produce-queue.ts'
+import type { ProduceRequest } from '../../../../src/broker/common/sinks.ts'
+import { ProduceQueue, ProduceQueueBudget } from '../../../../src/broker/range/produce-queue.ts'
+import { produceRequest } from '../../../support/broker/produce-request.ts'
 
 /** A class of its own, so that those in the heap can be counted. */
 class Batch extends Uint8Array {}
 
-function produce(slot: number, deadline: number): QueuedProduce {
+function produce(slot: number, deadline: number): ProduceRequest {
   const sink = { produced: () => {}, refused: () => {} }
-  const keys = { leastKeyHash: 0, greatestKeyHash: 0 }
-  return { partition: 0, batch: new Batch(10), ...keys, acks: 1, deadline, sink, slot }
+  return { ...produceRequest('0'.repeat(32), 0, new Batch(10), sink), deadline, slot }
 }
 
 test('a queue that never runs empty keeps no batch that it has handed on', () => {
