@@ -1,12 +1,12 @@
 // Fixed limits of the formats and protocols. Adjustable limits are in the configuration.
 
 import { assert } from '../base/assert.ts'
-import { MIB } from './topic/policy.ts'
+import { MIB, POLICY_TABLE } from './topic/policy.ts'
 
 /** The largest native frame, excluding its length prefix: the largest batch plus headers. */
 export const FRAME_BYTES_MAX: number = 72 * MIB
 /** The largest max_message_bytes that a topic may have. */
-export const BATCH_BYTES_MAX: number = 64 * MIB
+export const BATCH_BYTES_MAX: number = POLICY_TABLE.maxMessageBytes.max
 /** Frame size limit until the handshake completes. */
 export const HELLO_BYTES_MAX = 4096
 export const REQUESTS_IN_FLIGHT_MAX = 10_000

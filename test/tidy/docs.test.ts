@@ -8,7 +8,7 @@ import { test } from 'node:test'
 import { CONFIG_KEYS, camelKey, keySpec } from '../../src/app/config/key.ts'
 import { configReference } from '../../src/app/config/reference.ts'
 import { ERRORS, type ErrorKind } from '../../src/base/errors.ts'
-import { POLICY_KEYS } from '../../src/model/topic/policy-keys.ts'
+import { nativeProtocolTable, topicsTable } from './policy-reference.ts'
 
 const PAGES: readonly string[] = [
   'README.md',
@@ -76,10 +76,19 @@ test('error numbers are used once', () => {
   assert.equal(new Set(numbers).size, numbers.length)
 })
 
-test('the page of topics names every policy', () => {
-  const page = readFileSync('docs/reference/topics.md', 'utf8')
-  const missing = POLICY_KEYS.filter((name) => !page.includes(`| \`${name}\` |`))
-  assert.deepEqual(missing, [])
+test('the tables of policy keys match the policy table', () => {
+  for (const [path, table] of [
+    ['docs/reference/topics.md', topicsTable()],
+    ['docs/reference/native-protocol.md', nativeProtocolTable()],
+  ] as const) {
+    const page = readFileSync(path, 'utf8')
+    const generated = /(?<=<!-- Made from src\/model\/topic\/policy\.ts .*\n\n)(\|.*\n)+/
+    assert.match(page, generated)
+    sameAsMade(
+      path,
+      page.replace(generated, () => table),
+    )
+  }
 })
 
 test('every link leads somewhere', () => {

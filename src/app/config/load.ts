@@ -11,7 +11,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { nearestName } from '../../base/nearest-name.ts'
 import { isShardCount } from '../../model/cluster/shards.ts'
 import { HOST_BYTES_MAX, NAME_BYTES_MAX } from '../../model/cluster/swim.ts'
-import { minInsyncDefault, type TopicPolicy } from '../../model/topic/policy.ts'
+import { minInsyncDefault, POLICY_DEFAULTS, type TopicPolicy } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
 import { authFaults } from './auth.ts'
 import { readClusterKeys } from './cluster-key.ts'
@@ -286,8 +286,8 @@ function relationFaults(config: ResolvedConfig): string[] {
 export function defaultPolicy(config: ResolvedConfig, replicationFactor: number): TopicPolicy {
   return {
     partitions: config.defaultPartitions,
-    rangeMode: 'auto',
-    ranges: 1,
+    rangeMode: POLICY_DEFAULTS.rangeMode,
+    ranges: POLICY_DEFAULTS.ranges,
     replicationFactor,
     minInsyncReplicas:
       config.defaultMinInsyncReplicas === 0
@@ -300,7 +300,7 @@ export function defaultPolicy(config: ResolvedConfig, replicationFactor: number)
     segmentEntries: config.defaultSegmentEntries,
     segmentMs: config.defaultSegmentMs,
     maxMessageBytes: config.defaultMaxMessageBytes,
-    tier: 'standard',
+    tier: POLICY_DEFAULTS.tier,
   }
 }
 

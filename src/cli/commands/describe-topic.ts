@@ -5,15 +5,16 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { ClusterInfo } from '../../client/api.ts'
 import type { SegmentView, TopicView } from '../../model/topic/metadata.ts'
 import { isCompacted, type TopicPolicy } from '../../model/topic/policy.ts'
+import { policyKeyName } from '../../model/topic/policy-keys.ts'
 import type { CommandContext } from '../context.ts'
 import { plural, showBytesCount } from '../output.ts'
-import { nameOf, policyJson, showPolicyValue } from './arguments.ts'
 import {
   type ComparedRange,
   type ComparedSegment,
   type ComparedTopic,
   compared,
 } from './in-sync.ts'
+import { policyJson, showPolicyValue } from './policy.ts'
 
 /** The table shows this many recent segments per range, plus settling or under-replicated ones. */
 const SEGMENTS_SHOWN = 5
@@ -143,7 +144,10 @@ function outOfReach(name: string, cause: unknown): EastGuardError {
 }
 
 function policyRows(policy: TopicPolicy): [string, string | number][] {
-  return Object.entries(policy).map(([key, value]) => [nameOf(key), showPolicyValue(key, value)])
+  return Object.entries(policy).map(([key, value]) => [
+    policyKeyName(key),
+    showPolicyValue(key, value),
+  ])
 }
 
 interface SegmentJson {

@@ -3,22 +3,16 @@
 import { type Command, Option } from 'commander'
 import type { CreatedTopic } from '../../client/api.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
-import type { TopicPolicy } from '../../model/topic/policy.ts'
+import { RANGE_MODES, type TopicPolicy } from '../../model/topic/policy.ts'
+import { policyKeyName } from '../../model/topic/policy-keys.ts'
 import type { CommandContext } from '../context.ts'
 import { UsageError } from '../failure.ts'
 import { plural } from '../output.ts'
-import {
-  collect,
-  nameOf,
-  POLICY_NAMES,
-  policyJson,
-  policyOf,
-  showPolicyValue,
-  wholeNumber,
-} from './arguments.ts'
+import { collect, wholeNumber } from './arguments.ts'
 import { describeTopic, topicJson } from './describe-topic.ts'
+import { POLICY_NAMES, policyJson, policyOf, showPolicyValue } from './policy.ts'
 
-const CONFIG_HELP = `set a policy value (repeatable): ${POLICY_NAMES.join(', ')}`
+const CONFIG_HELP = `set a policy value (repeatable): ${POLICY_NAMES}`
 
 export function addTopicCommands(program: Command, context: () => CommandContext): void {
   addCreate(program, context)
@@ -59,10 +53,9 @@ function addCreate(program: Command, context: () => CommandContext): void {
     )
     .option('--ranges <N>', 'number of ranges (means --mode fixed)', wholeNumber(1))
     .addOption(
-      new Option('--mode <mode>', 'auto: ranges split and merge by load; fixed: never').choices([
-        'auto',
-        'fixed',
-      ]),
+      new Option('--mode <mode>', 'auto: ranges split and merge by load; fixed: never').choices(
+        RANGE_MODES,
+      ),
     )
     .option('--if-not-exists', 'succeed when the topic exists with an equal policy')
     .option('--config <name=value>', CONFIG_HELP, collect)
@@ -206,7 +199,7 @@ function changeLines(
   requested: readonly string[],
 ): string[] {
   return (Object.keys(after) as (keyof TopicPolicy)[]).flatMap((key) => {
-    const old = `  ${nameOf(key)}: ${showPolicyValue(key, before[key])}`
+    const old = `  ${policyKeyName(key)}: ${showPolicyValue(key, before[key])}`
     if (before[key] !== after[key]) return `${old} -> ${showPolicyValue(key, after[key])}`
     return requested.includes(key) ? `${old} (unchanged)` : []
   })

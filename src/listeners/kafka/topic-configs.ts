@@ -1,13 +1,10 @@
 // Maps Kafka's topic configs to topic policy and back.
 
 import { EastGuardError, messageOf } from '../../base/errors.ts'
-import { compactionPolicy, type TopicPolicy } from '../../model/topic/policy.ts'
+import { POLICY_ROWS, type PolicyKey, type TopicPolicy } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
-import {
-  CLEANUP_POLICY_RULE,
-  parseCleanupPolicy,
-  policyKeyName,
-} from '../../model/topic/policy-keys.ts'
+import { choicesText, parseValue } from '../../model/topic/policy-keys.ts'
+import type { ChoiceRow, IntegerRow } from '../../model/topic/policy-row.ts'
 import type { Session } from './handler.ts'
 
 export const RESOURCE_TYPE = { TOPIC: 2, BROKER: 4 } as const
@@ -16,37 +13,63 @@ const CONFIG_TYPE = { BOOLEAN: 1, STRING: 2, INT: 3, LONG: 5, DOUBLE: 6, LIST: 7
 
 interface TopicConfig {
   readonly type: number
-  /** The policy key that stores it. Absent if only one value is supported. */
-  readonly key?: keyof TopicPolicy
   format(policy: TopicPolicy): string
   /** Returns what is expected if `text` is invalid. */
   parse(text: string, partitions: number): Partial<TopicPolicy> | string
 }
 
-const WHOLE_NUMBER = /^[+-]?\d+$/
+const INT_MAX = 2 ** 31 - 1
 const LONG_MAX = '9223372036854775807'
 
-/** Long.MAX_VALUE is a common way to write "no limit". */
-function clamp(value: number): number {
-  return Math.min(value, Number.MAX_SAFE_INTEGER)
-}
-
-function integer(key: keyof TopicPolicy, type: number, perPartition: boolean = false): TopicConfig {
+function integer(row: PolicyKey & IntegerRow): TopicConfig {
+  const { property, kafkaValue, max = Number.MAX_SAFE_INTEGER } = row
+  const perPartition = kafkaValue === 'per partition'
+  const maxIsUnlimited = kafkaValue === 'max is unlimited'
   return {
-    type,
-    key,
+    type: max <= INT_MAX ? CONFIG_TYPE.INT : CONFIG_TYPE.LONG,
     format(policy) {
-      const value = Number({ ...policy, ...compactionPolicy(policy) }[key])
+      const value = Number(policy[property] ?? row.default)
+      if (maxIsUnlimited && value === -1) return LONG_MAX
       return String(perPartition && value > 0 ? Math.ceil(value / policy.partitions) : value)
     },
     parse(text, partitions) {
-      if (!WHOLE_NUMBER.test(text)) return 'a whole number is needed'
-      const value = Number(text)
-      return { [key]: clamp(perPartition && value > 0 ? value * partitions : value) }
+      if (!/^[+-]?\d+$/.test(text)) return 'a whole number is needed'
+      const value = Number(text) * (perPartition && Number(text) > 0 ? partitions : 1)
+      if (value < Number.MAX_SAFE_INTEGER) return { [property]: value }
+      // Long.MAX_VALUE is a common way to write "no limit".
+      return { [property]: maxIsUnlimited ? -1 : Number.MAX_SAFE_INTEGER }
     },
   }
 }
 
+function ratio(row: PolicyKey): TopicConfig {
+  return {
+    type: CONFIG_TYPE.DOUBLE,
+    format: (policy) => String(policy[row.property] ?? row.default),
+    parse: (text) =>
+      text === '' || Number.isNaN(Number(text))
+        ? 'a number is needed'
+        : { [row.property]: Number(text) },
+  }
+}
+
+function choice(row: PolicyKey & ChoiceRow): TopicConfig {
+  const { property, choices, kafkaChoices } = row
+  return {
+    type: row.type === 'list' ? CONFIG_TYPE.LIST : CONFIG_TYPE.STRING,
+    format(policy) {
+      const value = String(policy[property] ?? row.default)
+      return kafkaChoices?.[choices.indexOf(value)] ?? value
+    },
+    parse(text) {
+      const value = kafkaChoices ? choices[kafkaChoices.indexOf(text)] : parseValue(row, text)
+      if (value !== undefined) return { [property]: value }
+      return `${kafkaChoices?.join(' or ') ?? choicesText(row)} is needed`
+    },
+  }
+}
+
+/** A config that no policy key stores, because only one value is supported. */
 function fixed(value: string, type: number): TopicConfig {
   return {
     type,
@@ -55,60 +78,20 @@ function fixed(value: string, type: number): TopicConfig {
   }
 }
 
-const CONFIGS: ReadonlyMap<string, TopicConfig> = new Map(
-  Object.entries<TopicConfig>({
-    'cleanup.policy': {
-      type: CONFIG_TYPE.LIST,
-      key: 'cleanupPolicy',
-      format: (policy) => compactionPolicy(policy).cleanupPolicy,
-      parse(text) {
-        const cleanupPolicy = parseCleanupPolicy(text)
-        return cleanupPolicy === undefined ? CLEANUP_POLICY_RULE : { cleanupPolicy }
-      },
-    },
-    'compression.type': fixed('producer', CONFIG_TYPE.STRING),
-    'delete.retention.ms': integer('deleteRetentionMs', CONFIG_TYPE.LONG),
-    'max.compaction.lag.ms': {
-      type: CONFIG_TYPE.LONG,
-      key: 'maxCompactionLagMs',
-      format: ({ maxCompactionLagMs: lagMs = -1 }) => (lagMs === -1 ? LONG_MAX : String(lagMs)),
-      parse(text) {
-        if (!WHOLE_NUMBER.test(text)) return 'a whole number is needed'
-        return { maxCompactionLagMs: Number(text) >= Number.MAX_SAFE_INTEGER ? -1 : Number(text) }
-      },
-    },
-    'max.message.bytes': integer('maxMessageBytes', CONFIG_TYPE.INT),
-    'message.timestamp.type': {
-      type: CONFIG_TYPE.STRING,
-      key: 'timestampType',
-      format: ({ timestampType }) =>
-        timestampType === 'log_append' ? 'LogAppendTime' : 'CreateTime',
-      parse(text) {
-        if (text === 'CreateTime') return { timestampType: 'create' }
-        return text === 'LogAppendTime'
-          ? { timestampType: 'log_append' }
-          : 'CreateTime or LogAppendTime is needed'
-      },
-    },
-    'min.cleanable.dirty.ratio': {
-      type: CONFIG_TYPE.DOUBLE,
-      key: 'minCleanableRatio',
-      format: (policy) => String(compactionPolicy(policy).minCleanableRatio),
-      parse: (text) =>
-        text === '' || Number.isNaN(Number(text))
-          ? 'a number is needed'
-          : { minCleanableRatio: Number(text) },
-    },
-    'min.compaction.lag.ms': integer('minCompactionLagMs', CONFIG_TYPE.LONG),
-    'min.insync.replicas': integer('minInsyncReplicas', CONFIG_TYPE.INT),
-    // Kafka's limit is per partition; the policy's is for the whole topic.
-    'retention.bytes': integer('retentionBytes', CONFIG_TYPE.LONG, true),
-    'retention.ms': integer('retentionMs', CONFIG_TYPE.LONG),
-    'segment.bytes': integer('segmentBytes', CONFIG_TYPE.LONG),
-    'segment.ms': integer('segmentMs', CONFIG_TYPE.LONG),
-    'unclean.leader.election.enable': fixed('false', CONFIG_TYPE.BOOLEAN),
-  }),
-)
+function allConfigs(): [string, TopicConfig][] {
+  const configs: [string, TopicConfig][] = [
+    ['compression.type', fixed('producer', CONFIG_TYPE.STRING)],
+    ['unclean.leader.election.enable', fixed('false', CONFIG_TYPE.BOOLEAN)],
+  ]
+  for (const row of POLICY_ROWS) {
+    if (row.kafka === undefined) continue
+    if ('choices' in row) configs.push([row.kafka, choice(row)])
+    else configs.push([row.kafka, row.type === 'ratio' ? ratio(row) : integer(row)])
+  }
+  return configs.sort(([a], [b]) => (a < b ? -1 : 1))
+}
+
+const CONFIGS: ReadonlyMap<string, TopicConfig> = new Map(allConfigs())
 
 /** Tuning that changes no guarantee here. Accepted and not stored. */
 const IGNORED: ReadonlySet<string> = new Set([
@@ -174,8 +157,8 @@ export function parseConfigs(
   const changes: Partial<TopicPolicy> = {}
   for (const entry of entries) {
     const { name } = entry
-    if (IGNORED.has(name)) continue
     const config = CONFIGS.get(name)
+    if (config === undefined && IGNORED.has(name)) continue
     if (config === undefined)
       throw invalid(
         `the topic config '${name}' is not supported; use ${TOPIC_CONFIG_NAMES.join(', ')}`,
@@ -213,11 +196,12 @@ function editedList(
 }
 
 function withKafkaNames(message: string): string {
-  let text = message.replace('retention_bytes', 'retention.bytes times the partition count')
-  for (const [name, { key }] of CONFIGS) {
-    if (key !== undefined) text = text.replace(policyKeyName(key), name)
-  }
-  return text
+  return message.replace(/\w+/g, (word) => {
+    const row = POLICY_ROWS.find(({ name }) => name === word)
+    if (row?.kafka === undefined) return word
+    const perPartition = 'kafkaValue' in row && row.kafkaValue === 'per partition'
+    return perPartition ? `${row.kafka} times the partition count` : row.kafka
+  })
 }
 
 function invalid(message: string): EastGuardError {

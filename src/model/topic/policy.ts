@@ -1,87 +1,263 @@
-// Topic policy: the equivalent of Kafka's topic configuration. Durations are in milliseconds and
-// sizes in bytes. Where allowed, -1 means unlimited.
+// Topic policy: the equivalent of Kafka's topic configuration. One table declares the keys. The
+// `TopicPolicy` type, parsing, checking, encoding, the CLI, HTTP, the Kafka topic configs and the
+// reference pages derive from it. policy-row.ts explains the columns.
+//
+// A row's doc comment is its help text, in editors and in docs/reference/topics.md. Keys are
+// encoded in the order of the rows, so a new key goes at the end of OPTIONAL_KEYS.
+
+import { FEATURE_LEVEL_2 } from '../cluster/versions.ts'
+import type { PolicyRow, ValuesOf } from './policy-row.ts'
+
+export const MIB: number = 1024 * 1024
+const SECOND = 1000
+const HOUR = 3600 * SECOND
+const DAY = 24 * HOUR
+
+export const PARTITIONS_MAX = 100_000
+const REPLICATION_FACTOR_MAX = 7
 
 export const ACKS = ['0', '1', 'all'] as const
 export type Acks = (typeof ACKS)[number]
 export const RANGE_MODES = ['auto', 'fixed'] as const
-type RangeMode = (typeof RANGE_MODES)[number]
-export const IDEMPOTENCE_MODES = ['optional', 'required'] as const
-export const LEADER_ROTATIONS = ['sticky', 'round-robin'] as const
-export const REPLICATION_MODES = ['fixed', 'auto'] as const
-export const TIMESTAMP_TYPES = ['create', 'log_append'] as const
-export const CLEANUP_POLICIES = ['delete', 'compact', 'compact,delete'] as const
 export const TIERS = ['low', 'standard', 'critical'] as const
 export type Tier = (typeof TIERS)[number]
 
-export interface TopicPolicy {
-  /** Fixed at creation; only AddPartitions raises it. */
-  readonly partitions: number
-  /** `auto` starts with one range. `fixed` starts with `ranges` ranges and forbids splits. */
-  readonly rangeMode: RangeMode
-  readonly ranges: number
-  readonly replicationFactor: number
-  readonly minInsyncReplicas: number
-  readonly acksDefault: Acks
-  readonly retentionMs: number
-  /** Size limit of the whole topic, not multiplied by the number of replicas. */
-  readonly retentionBytes: number
-  readonly segmentBytes: number
-  readonly segmentEntries: number
-  readonly segmentMs: number
+/** Every topic has these keys. */
+const REQUIRED_KEYS = {
+  /** The number of partitions, which are the unit of order. Only adding partitions raises it. */
+  partitions: {
+    type: 'count',
+    min: 1,
+    max: PARTITIONS_MAX,
+    default: 64,
+    changes: 'only upwards',
+    option: '--partitions',
+    level: 1,
+  },
+  /**
+   * `auto` starts with one range, which splits by load (docs/operate/ranges.md). `fixed` starts
+   * with `ranges` ranges and forbids splits.
+   */
+  rangeMode: {
+    type: 'choice',
+    choices: RANGE_MODES,
+    default: 'auto',
+    changes: 'no',
+    option: 'create-topic --mode',
+    level: 1,
+  },
+  /** The number of ranges at creation: at most `partitions`, and 1 in mode `auto`. */
+  ranges: {
+    type: 'count',
+    min: 1,
+    max: PARTITIONS_MAX,
+    default: 1,
+    changes: 'no',
+    option: 'create-topic --ranges',
+    level: 1,
+  },
+  /**
+   * Copies of each record. Offline brokers count and catch up later; exceeding the broker count
+   * fails with `NOT_ENOUGH_BROKERS`.
+   */
+  replicationFactor: {
+    type: 'count',
+    min: 1,
+    max: REPLICATION_FACTOR_MAX,
+    derived: '3, or the number of brokers if lower',
+    level: 1,
+  },
+  /** The fewest copies of an acknowledged record. At most the replication factor. */
+  minInsyncReplicas: {
+    type: 'count',
+    min: 1,
+    max: REPLICATION_FACTOR_MAX,
+    derived: 'one less than the replication factor, at least 1',
+    kafka: 'min.insync.replicas',
+    level: 1,
+  },
+  /** For producers that do not set `acks`. */
+  acksDefault: { type: 'choice', choices: ACKS, default: 'all', level: 1 },
+  /** Records are kept at least this long (docs/reference/topics.md#retention). */
+  retentionMs: {
+    type: 'duration',
+    min: SECOND,
+    unlimited: 'no limit',
+    default: 7 * DAY,
+    kafka: 'retention.ms',
+    level: 1,
+  },
+  /** At least this much of the whole topic's newest data is kept, counted in one replica. */
+  retentionBytes: {
+    type: 'size',
+    min: MIB,
+    unlimited: 'no limit',
+    default: -1,
+    kafka: 'retention.bytes',
+    kafkaValue: 'per partition',
+    level: 1,
+  },
+  /** A segment rolls at this size. */
+  segmentBytes: {
+    type: 'size',
+    min: 64 * 1024,
+    max: 16 * 1024 * MIB,
+    default: 1024 * MIB,
+    kafka: 'segment.bytes',
+    level: 1,
+  },
+  /** A segment rolls at this many entries (batches). */
+  segmentEntries: { type: 'count', min: 1, max: 100_000_000, default: 1_000_000, level: 1 },
+  /** A segment rolls when its first entry reaches this age. */
+  segmentMs: {
+    type: 'duration',
+    min: SECOND,
+    max: 365 * DAY,
+    default: HOUR,
+    kafka: 'segment.ms',
+    level: 1,
+  },
   /** The largest record batch accepted. */
-  readonly maxMessageBytes: number
-  /** How critical the topic's data is. */
-  readonly tier: Tier
-  // Further keys are optional, because topics and brokers of an older release lack them.
+  maxMessageBytes: {
+    type: 'size',
+    min: 1024,
+    max: 64 * MIB,
+    default: MIB,
+    kafka: 'max.message.bytes',
+    level: 1,
+  },
+  /**
+   * How critical the topic's data is. Changing or writing to a `critical` topic needs a grant that
+   * names it (docs/operate/security.md#grants).
+   */
+  tier: { type: 'choice', choices: TIERS, default: 'standard', level: 1 },
+} as const satisfies Record<string, PolicyRow>
+
+/** Topics and brokers of an older release lack these keys. An absent key has its default. */
+const OPTIONAL_KEYS = {
   /** Idle time after which a partition forgets an idempotent producer. Fixed once set. */
-  readonly producerIdExpiryMs?: number
+  producerIdExpiryMs: {
+    type: 'duration',
+    min: SECOND,
+    max: 365 * DAY,
+    derived: "the creating broker's key of that name",
+    changes: 'no',
+    level: 1,
+  },
   /** The write rate at which a range splits. -1 turns automatic splits and merges off. */
-  readonly splitBytesPerSecond?: number
+  splitBytesPerSecond: { type: 'rate', min: 1024, unlimited: 'never', default: 16 * MIB, level: 1 },
   /** The period over which write rates are averaged. */
-  readonly splitWindowMs?: number
-  /** How long two neighbouring ranges must be cold before they merge. */
-  readonly mergeWindowMs?: number
+  splitWindowMs: { type: 'duration', min: SECOND, max: DAY, default: 30 * SECOND, level: 1 },
+  /** How long two neighbouring ranges must be cold before they merge. -1: never. */
+  mergeWindowMs: { type: 'duration', min: SECOND, unlimited: 'never', default: 600_000, level: 1 },
   /** A topic with this many ranges does not split. */
-  readonly maxRanges?: number
-  /** With `log_append`, the leader's clock replaces producers' timestamps. Default `create`. */
-  readonly timestampType?: (typeof TIMESTAMP_TYPES)[number]
-  /** `round-robin` passes leadership to the next broker at each planned roll. Default: `sticky`. */
-  readonly leaderRotation?: (typeof LEADER_ROTATIONS)[number]
+  maxRanges: { type: 'count', min: 1, max: PARTITIONS_MAX, default: 64, level: 1 },
+  /**
+   * `create`, the default, keeps the producer's timestamp. With `log_append`, a record gets the
+   * time at which the leader received it.
+   */
+  timestampType: {
+    type: 'choice',
+    choices: ['create', 'log_append'],
+    default: 'create',
+    kafka: 'message.timestamp.type',
+    kafkaChoices: ['CreateTime', 'LogAppendTime'],
+    level: 1,
+  },
+  /** `round-robin` passes a range's leadership to the next broker at each planned roll. */
+  leaderRotation: {
+    type: 'choice',
+    choices: ['sticky', 'round-robin'],
+    default: 'sticky',
+    level: 1,
+  },
   /** A segment rolls once it holds this many records of one partition. */
-  readonly segmentRecords?: number
-  /** With `auto`, the replication factor follows the cluster's size, up to the default. */
-  readonly replicationMode?: (typeof REPLICATION_MODES)[number]
-  /** `required` refuses writes that are not idempotent with acks all. Default: `optional`. */
-  readonly idempotence?: (typeof IDEMPOTENCE_MODES)[number]
-  /** `compact` keeps the newest record of each key. `delete`, the default, applies retention. */
-  readonly cleanupPolicy?: (typeof CLEANUP_POLICIES)[number]
-  /** The minimum time that a tombstone stays after the older values of its key have gone. */
-  readonly deleteRetentionMs?: number
+  segmentRecords: { type: 'count', min: 1, level: 1 },
+  /**
+   * `auto` adapts the replication factor and the minimum of in-sync replicas to the number of
+   * brokers, up to their defaults.
+   */
+  replicationMode: { type: 'choice', choices: ['fixed', 'auto'], default: 'fixed', level: 1 },
+  /** `required` accepts only idempotent writes with acks `all` (docs/exactly-once.md). */
+  idempotence: { type: 'choice', choices: ['optional', 'required'], default: 'optional', level: 1 },
+  /**
+   * `delete`, the default, applies retention. `compact` keeps the newest record of each key
+   * (docs/compaction.md).
+   */
+  cleanupPolicy: {
+    type: 'list',
+    choices: ['delete', 'compact', 'compact,delete'],
+    default: 'delete',
+    kafka: 'cleanup.policy',
+    level: 1,
+  },
+  /** The minimum time that a tombstone stays after compaction has removed its key's values. */
+  deleteRetentionMs: {
+    type: 'duration',
+    min: 0,
+    default: DAY,
+    kafka: 'delete.retention.ms',
+    level: 1,
+  },
   /** A segment is not compacted until it has been sealed for this long. */
-  readonly minCompactionLagMs?: number
-  /** The time after which a record is compacted, whatever the dirty ratio. -1: no limit. */
-  readonly maxCompactionLagMs?: number
-  /** The uncompacted share of sealed bytes, from 0 to 1, at which compaction starts. */
-  readonly minCleanableRatio?: number
+  minCompactionLagMs: {
+    type: 'duration',
+    min: 0,
+    default: 0,
+    kafka: 'min.compaction.lag.ms',
+    level: 1,
+  },
+  /** The uncompacted share of sealed bytes at which compaction starts. */
+  minCleanableRatio: { type: 'ratio', default: 0.5, kafka: 'min.cleanable.dirty.ratio', level: 1 },
+  /**
+   * A record is compacted within this time, whatever the dirty ratio
+   * (docs/compaction.md#a-deadline-for-erasure). At least the minimum lag, or -1 for no limit.
+   */
+  maxCompactionLagMs: {
+    type: 'duration',
+    min: 1,
+    unlimited: 'no limit',
+    default: -1,
+    kafka: 'max.compaction.lag.ms',
+    kafkaValue: 'max is unlimited',
+    level: FEATURE_LEVEL_2,
+  },
+} as const satisfies Record<string, PolicyRow>
+
+/** Durations are in milliseconds and sizes in bytes. Where allowed, -1 means unlimited. */
+export interface TopicPolicy
+  extends ValuesOf<typeof REQUIRED_KEYS>,
+    Partial<ValuesOf<typeof OPTIONAL_KEYS>> {}
+
+export const POLICY_TABLE: typeof REQUIRED_KEYS & typeof OPTIONAL_KEYS = {
+  ...REQUIRED_KEYS,
+  ...OPTIONAL_KEYS,
 }
 
-export const MIB: number = 1024 * 1024
-
-export const POLICY_DEFAULTS: Omit<TopicPolicy, 'replicationFactor' | 'minInsyncReplicas'> = {
-  partitions: 64,
-  rangeMode: 'auto',
-  ranges: 1,
-  acksDefault: 'all',
-  retentionMs: 7 * 24 * 3600 * 1000,
-  retentionBytes: -1,
-  segmentBytes: 1024 * MIB,
-  segmentEntries: 1_000_000,
-  segmentMs: 3600 * 1000,
-  maxMessageBytes: MIB,
-  tier: 'standard',
+export type PolicyKey = PolicyRow & {
+  readonly property: keyof TopicPolicy
+  /** The property in snake_case, as protocols, the CLI and error messages spell it. */
+  readonly name: string
+  readonly required: boolean
 }
 
-export const PARTITIONS_MAX = 100_000
+/** The table as a list. */
+export const POLICY_ROWS: readonly PolicyKey[] = Object.entries(POLICY_TABLE).map(
+  ([property, row]) => ({
+    ...row,
+    property: property as keyof TopicPolicy,
+    name: property.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
+    required: property in REQUIRED_KEYS,
+  }),
+)
+
+/** The defaults of the required keys, except for those that depend on the cluster. */
+export const POLICY_DEFAULTS = Object.fromEntries(
+  POLICY_ROWS.filter((row) => row.required && 'default' in row).map((row) => [
+    row.property,
+    row.default,
+  ]),
+) as Omit<TopicPolicy, 'replicationFactor' | 'minInsyncReplicas'>
 
 export function minInsyncDefault(replicationFactor: number): number {
   return Math.max(1, replicationFactor - 1)
@@ -93,10 +269,10 @@ export type ScalingPolicy = Required<
 
 /** The keys that control splits and merges, with their defaults. */
 export function scalingPolicy({
-  splitBytesPerSecond = 16 * MIB,
-  splitWindowMs = 30_000,
-  mergeWindowMs = 600_000,
-  maxRanges = 64,
+  splitBytesPerSecond = POLICY_TABLE.splitBytesPerSecond.default,
+  splitWindowMs = POLICY_TABLE.splitWindowMs.default,
+  mergeWindowMs = POLICY_TABLE.mergeWindowMs.default,
+  maxRanges = POLICY_TABLE.maxRanges.default,
 }: Partial<ScalingPolicy>): ScalingPolicy {
   return { splitBytesPerSecond, splitWindowMs, mergeWindowMs, maxRanges }
 }
@@ -118,11 +294,11 @@ export type CompactionPolicy = Required<
 
 /** The keys that control compaction, with their defaults. */
 export function compactionPolicy({
-  cleanupPolicy = 'delete',
-  deleteRetentionMs = 24 * 3600 * 1000,
-  minCompactionLagMs = 0,
-  maxCompactionLagMs = -1,
-  minCleanableRatio = 0.5,
+  cleanupPolicy = POLICY_TABLE.cleanupPolicy.default,
+  deleteRetentionMs = POLICY_TABLE.deleteRetentionMs.default,
+  minCompactionLagMs = POLICY_TABLE.minCompactionLagMs.default,
+  maxCompactionLagMs = POLICY_TABLE.maxCompactionLagMs.default,
+  minCleanableRatio = POLICY_TABLE.minCleanableRatio.default,
 }: Partial<CompactionPolicy>): CompactionPolicy {
   return {
     cleanupPolicy,

@@ -1,11 +1,25 @@
 // Configuration keys for the defaults of new topics.
 
+import { ACKS, POLICY_TABLE } from '../../../model/topic/policy.ts'
+import type { IntegerRow } from '../../../model/topic/policy-row.ts'
+
+function boundsOf({ min, max, unlimited }: IntegerRow): {
+  least: number
+  most?: number
+  unlimited?: true
+} {
+  return {
+    least: min,
+    ...(max !== undefined && { most: max }),
+    ...(unlimited && { unlimited: true }),
+  }
+}
+
 export const TOPIC_DEFAULT_KEYS = {
   default_partitions: {
     kind: 'integer',
     default: '64',
-    least: 1,
-    most: 100_000,
+    ...boundsOf(POLICY_TABLE.partitions),
     section: 'Defaults of new topics',
     what: "The default partition count. A topic's count can be increased later, but not decreased.",
     raising: 'lets more consumers share a topic; smaller batches for the same load',
@@ -14,8 +28,7 @@ export const TOPIC_DEFAULT_KEYS = {
   default_replication_factor: {
     kind: 'integer',
     default: '3',
-    least: 1,
-    most: 7,
+    ...boundsOf(POLICY_TABLE.replicationFactor),
     section: 'Defaults of new topics',
     what: 'The default replication factor, capped at the number of brokers.',
     raising: 'survives the loss of more brokers; each record is written more often',
@@ -25,7 +38,7 @@ export const TOPIC_DEFAULT_KEYS = {
     kind: 'integer',
     default: '0',
     least: 0,
-    most: 7,
+    most: POLICY_TABLE.minInsyncReplicas.max,
     section: 'Defaults of new topics',
     what: 'The minimum number of replicas that must acknowledge a write. 0 means the replication factor minus one, but at least 1.',
     raising: 'an acknowledged write has more copies; writing stops sooner when brokers fail',
@@ -34,7 +47,7 @@ export const TOPIC_DEFAULT_KEYS = {
   default_acks: {
     kind: 'choice',
     default: 'all',
-    choices: ['0', '1', 'all'],
+    choices: ACKS,
     aliases: { '-1': 'all' },
     section: 'Defaults of new topics',
     what: 'The acknowledgement level for producers that set none: no acknowledgement (0), the leader (1) or every replica (all).',
@@ -42,8 +55,7 @@ export const TOPIC_DEFAULT_KEYS = {
   default_retention_ms: {
     kind: 'duration',
     default: '7d',
-    least: 1000,
-    unlimited: true,
+    ...boundsOf(POLICY_TABLE.retentionMs),
     section: 'Defaults of new topics',
     what: 'A segment is deleted this long after it was sealed. -1 means no limit.',
     raising: 'keeps history longer; takes more disk',
@@ -52,8 +64,7 @@ export const TOPIC_DEFAULT_KEYS = {
   default_retention_bytes: {
     kind: 'size',
     default: '-1',
-    least: 1_048_576,
-    unlimited: true,
+    ...boundsOf(POLICY_TABLE.retentionBytes),
     section: 'Defaults of new topics',
     what: 'The oldest sealed segments are deleted when a topic exceeds this size, before replication. -1 means no limit.',
     raising: 'keeps more history; takes more disk',
@@ -62,8 +73,7 @@ export const TOPIC_DEFAULT_KEYS = {
   default_segment_bytes: {
     kind: 'size',
     default: '1GiB',
-    least: 65_536,
-    most: 17_179_869_184,
+    ...boundsOf(POLICY_TABLE.segmentBytes),
     section: 'Defaults of new topics',
     what: 'A segment is rolled when it reaches this size.',
     raising: 'makes fewer files and rolls; retention frees disk in larger steps',
@@ -72,8 +82,7 @@ export const TOPIC_DEFAULT_KEYS = {
   default_segment_entries: {
     kind: 'integer',
     default: '1000000',
-    least: 1,
-    most: 100_000_000,
+    ...boundsOf(POLICY_TABLE.segmentEntries),
     section: 'Defaults of new topics',
     what: 'A segment is rolled when it has this many entries (batches).',
     raising: 'makes fewer rolls; a restart reads more of the open segment',
@@ -82,8 +91,7 @@ export const TOPIC_DEFAULT_KEYS = {
   default_segment_ms: {
     kind: 'duration',
     default: '1h',
-    least: 1000,
-    most: 31_536_000_000,
+    ...boundsOf(POLICY_TABLE.segmentMs),
     section: 'Defaults of new topics',
     what: 'A segment is rolled when its first entry reaches this age.',
     raising: 'makes fewer small files on quiet topics; retention by time is coarser',
@@ -92,8 +100,7 @@ export const TOPIC_DEFAULT_KEYS = {
   default_max_message_bytes: {
     kind: 'size',
     default: '1MiB',
-    least: 1024,
-    most: 67_108_864,
+    ...boundsOf(POLICY_TABLE.maxMessageBytes),
     section: 'Defaults of new topics',
     what: 'The maximum size of a batch, after compression.',
     raising: 'lets producers send larger batches; a request can hold more memory',

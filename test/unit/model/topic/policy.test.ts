@@ -1,8 +1,23 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
-import { MIB, POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
+import { defaultPolicy, loadConfig } from '../../../../src/app/config/load.ts'
+import { CAPABILITIES } from '../../../../src/broker/capabilities.ts'
+import {
+  MIB,
+  POLICY_DEFAULTS,
+  POLICY_ROWS,
+  type TopicPolicy,
+} from '../../../../src/model/topic/policy.ts'
 import { checkPolicy } from '../../../../src/model/topic/policy-check.ts'
-import { POLICY_KEYS, parsePolicy, policyTexts } from '../../../../src/model/topic/policy-keys.ts'
+import {
+  isCompletePolicy,
+  POLICY_KEYS,
+  parsePolicy,
+  policyRequirement,
+  policyTexts,
+} from '../../../../src/model/topic/policy-keys.ts'
+import type { PolicyRow } from '../../../../src/model/topic/policy-row.ts'
+import { allowedValues, policyWith, refusedValues } from './policy-samples.ts'
 
 const GOOD: TopicPolicy = {
   ...POLICY_DEFAULTS,
@@ -70,10 +85,19 @@ describe('a topic policy', () => {
 
   it('is the same after its texts were read', () => {
     assert.deepEqual(parsePolicy(policyTexts(GOOD)), GOOD)
+  })
+
+  it('is encoded in the order of the table, whatever the order of its properties', () => {
+    const all = Object.fromEntries(POLICY_ROWS.map(({ property }) => [property, 1]).reverse())
     assert.deepEqual(
-      policyTexts(GOOD).map(([key]) => key),
+      policyTexts(all).map(([key]) => key),
       POLICY_KEYS,
     )
+  })
+
+  it("has the table's defaults on a broker that configures none", () => {
+    const expected = { ...POLICY_DEFAULTS, replicationFactor: 3, minInsyncReplicas: 2 }
+    assert.deepEqual(defaultPolicy(loadConfig({ given: {} }).config, 3), expected)
   })
 
   it('as text refuses an invalid key, number or word, and names the valid ones', () => {
@@ -88,4 +112,37 @@ describe('a topic policy', () => {
       assert.throws(() => parsePolicy([[key, text]]), { code: 'INVALID_POLICY', message })
     }
   })
+})
+
+// @ts-expect-error A row without a feature level does not compile.
+void ({ type: 'count', min: 1 } satisfies PolicyRow)
+
+describe('a row of the policy table', () => {
+  for (const row of POLICY_ROWS) {
+    const { name, property } = row
+
+    it(`${name} accepts its default and its bounds, and keeps them as text`, () => {
+      for (const value of [
+        ...allowedValues(row),
+        ...(row.default === undefined ? [] : [row.default]),
+      ]) {
+        const policy = policyWith(row, value)
+        checkPolicy(policy)
+        assert.deepEqual(parsePolicy(policyTexts(policy)), policy)
+      }
+    })
+
+    it(`${name} refuses the values next to its bounds`, () => {
+      const error = { code: 'INVALID_POLICY', message: new RegExp(`^${name} is `) }
+      for (const value of refusedValues(row))
+        assert.throws(() => checkPolicy(policyWith(row, value)), error)
+      assert.throws(() => parsePolicy([[name, 'other']]), error)
+    })
+
+    it(`${name} is ${row.required ? 'required' : 'optional'} and needs level ${row.level}`, () => {
+      assert.equal(isCompletePolicy({ ...GOOD, [property]: undefined }), !row.required)
+      assert.equal(policyRequirement({ [property]: 1 }).level, row.level)
+      assert.ok(row.level <= CAPABILITIES.featureLevel, 'no broker has that level')
+    })
+  }
 })
