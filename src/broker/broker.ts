@@ -22,7 +22,6 @@ import { StorageGarbageCollector } from './maintenance/storage-garbage-collector
 import { SystemMaintenance } from './maintenance/system-maintenance.ts'
 import { exportMetrics } from './monitoring/exporter.ts'
 import { Monitor } from './monitoring/monitor.ts'
-import { clusterReports } from './monitoring/reports.ts'
 import { TopicTotals } from './monitoring/topic-totals.ts'
 import type { BrokerParts } from './parts.ts'
 import type { RangeContext } from './range/context.ts'
@@ -35,14 +34,13 @@ import { Scrubber } from './repair/scrubber.ts'
 import { SegmentRepairer } from './repair/segment-repairer.ts'
 import { Channels } from './replication/channels.ts'
 import { type Services, secureApi } from './secure-api.ts'
-import { clusterApi } from './service/cluster.ts'
-import { compactionRequester } from './service/compact.ts'
-import { recordDeleter } from './service/delete-records.ts'
+import { clusterApi } from './service/cluster-service.ts'
+import type { ServiceDeps } from './service/dependencies.ts'
 import { LocalPartitions } from './service/local-partitions.ts'
-import { recordsApi } from './service/records.ts'
-import { routedRecords } from './service/routed-records.ts'
-import { TopicService } from './service/topic-service.ts'
-import { topicsApi } from './service/topics.ts'
+import { recordsApi } from './service/record-service.ts'
+import { TopicCreator } from './service/topic-creator.ts'
+import { TopicList } from './service/topic-list.ts'
+import { topicsApi } from './service/topic-service.ts'
 import { Stager } from './staging/stager.ts'
 import { TopicLifecycle } from './topic-lifecycle.ts'
 import { NO_PEERS } from './transport/data/no-peers.ts'
@@ -52,19 +50,15 @@ export class Broker {
   readonly partitions: LocalPartitions
   readonly options: BrokerOptions
   readonly parts: BrokerParts
-  readonly topics: TopicService
-  readonly systemTopics: SystemTopics
-  readonly groups: GroupService
+  readonly offsets: OffsetCoordinator
   readonly runtimes: TopicRuntimes = new TopicRuntimes(
     (topic) => new TopicRuntime(this.context, topic, false),
   )
   readonly replicas: Replicas
-  /** Limits file reads across all clients. */
-  readonly reads: FileReads = new FileReads(FILE_READS_BYTES_MAX)
   private readonly control: CoordinatorClient
   private readonly context: RangeContext
   private readonly kafkaGroups: KafkaGroupCoordinator
-  private readonly offsets: OffsetCoordinator
+  private readonly groups: GroupService
   private readonly stager: Stager
   private readonly collector: StorageGarbageCollector
   private readonly staleWatch: StaleReplicaMonitor
@@ -96,6 +90,7 @@ export class Broker {
     })
     const { context, runtimes } = this
     this.data = new DataPlane(context, runtimes, channels)
+    const { calls } = this.data
     this.stager = new Stager(context, this.data.packages)
     this.repairs = new SegmentRepairer(context, this.data.fetches)
     this.collector = new StorageGarbageCollector(context)
@@ -116,22 +111,22 @@ export class Broker {
       shardAt,
     })
     this.control = parts.control(this.replicas)
-    this.topics = new TopicService(options, parts, this.control)
-    this.systemTopics = new SystemTopics(context, runtimes, this.topics)
-    this.groups = new GroupService(this.systemTopics, parts.ports)
+    const topicList = new TopicList(parts.metadata)
+    const creator = new TopicCreator(options, parts, this.control)
+    const systemTopics = new SystemTopics(context, runtimes, creator)
+    this.groups = new GroupService(systemTopics, parts.ports)
     this.offsets = new OffsetCoordinator({
       ...parts,
-      systemTopics: this.systemTopics,
-      nativeMembers: nativeMembers(
-        { systemTopics: this.systemTopics, calls: this.data.calls },
-        (group) => this.groups.liveMembers(group),
+      systemTopics,
+      nativeMembers: nativeMembers({ systemTopics, calls }, (group) =>
+        this.groups.liveMembers(group),
       ),
     })
-    const { systemTopics, offsets } = this
+    const { offsets } = this
     this.kafkaGroups = new KafkaGroupCoordinator(parts.ports, offsets, systemTopics)
     this.systemMaintenance = new SystemMaintenance({ ...parts, options, systemTopics, offsets })
     this.lifecycle.start()
-    this.compactor = new Compactor(options, parts, context, runtimes, this.data.calls)
+    this.compactor = new Compactor(options, parts, context, runtimes, calls)
     this.unlisten = parts.metadata.onChange((changed) => {
       for (const topicId of changed) {
         this.lifecycle.onTopicChanged(topicId)
@@ -140,27 +135,43 @@ export class Broker {
     })
     this.scrubber = new Scrubber(context, options, parts.ports, () => repairs.fetched)
     this.maintenance = new MaintenanceScheduler(context, options, runtimes, parts.wallClocks)
+    // Limits file reads across all clients.
+    const reads = new FileReads(FILE_READS_BYTES_MAX)
     this.partitions = new LocalPartitions({
       ...parts,
       options,
       runtimes,
       context,
-      reads: this.reads,
+      reads,
       isStopped: () => this.stopped,
     })
-    const totals = new TopicTotals(parts.metadata)
-    const services = this.createApi(totals)
-    const { records } = services
-    this.monitor = new Monitor({
+    const records = recordsApi({
       ...parts,
-      options,
-      totals,
-      control: this.control,
-      context,
-      runtimes,
-      offsets,
-      records,
+      partitions: this.partitions,
+      router: new Router(calls, clock),
+      reads,
     })
+    const totals = new TopicTotals(parts.metadata)
+    const shared = { ...parts, options, context, control: this.control, records, totals }
+    this.monitor = new Monitor({ ...shared, runtimes, offsets })
+    const deps: ServiceDeps = {
+      ...shared,
+      calls,
+      creator,
+      topicList,
+      scrubber: this.scrubber,
+      monitor: this.monitor,
+      dropping: this.lifecycle.dropping,
+    }
+    const services: Services = {
+      identity: { nodeId: options.nodeId, clusterId: options.clusterId, version: options.version },
+      records,
+      topics: topicsApi(deps),
+      offsets: offsetsApi({ systemTopics, calls }, offsets),
+      groups: this.groups.api,
+      kafkaGroups: this.kafkaGroups.api,
+      cluster: clusterApi(deps),
+    }
     this.api = secureApi(this.monitor.requests.measure(services), parts, runtimes)
     exportMetrics(
       parts.ports.metrics,
@@ -181,47 +192,6 @@ export class Broker {
 
   whileRecovering(publish: () => void): void {
     this.lifecycle.whileRecovering(publish)
-  }
-
-  private createApi(totals: TopicTotals): Services {
-    const { options, parts, partitions, topics, control, scrubber, reads } = this
-    const { nodeId, clusterId, version } = options
-    const { store } = parts
-    const router = new Router(this.data.calls, parts.ports.clock)
-    const local = recordsApi({ partitions, topics, store, reads })
-    const records = routedRecords(local, partitions, router)
-    const replicaIndex = this.context.replicaIndex
-    const cluster = clusterApi({
-      ...parts,
-      options,
-      topics,
-      totals,
-      control,
-      scrubber,
-      replicaIndex,
-    })
-    return {
-      identity: { nodeId, clusterId, version },
-      records,
-      topics: topicsApi({
-        topics,
-        store,
-        scrubber,
-        compact: compactionRequester(topics, records, this.data.calls),
-        deleteRecords: recordDeleter(topics, records, parts.metadata),
-        pendingDrop: (topicId) => this.lifecycle.dropping.get(topicId),
-      }),
-      offsets: offsetsApi(
-        { systemTopics: this.systemTopics, calls: this.data.calls },
-        this.offsets,
-      ),
-      groups: this.groups.api,
-      kafkaGroups: this.kafkaGroups.api,
-      cluster: {
-        ...cluster,
-        ...clusterReports(this.data.calls, () => this.monitor, cluster.brokers),
-      },
-    }
   }
 
   /** Handles a message from a peer on the data port. */

@@ -154,7 +154,8 @@ test('a range rolls at its limit under load: producers wait, offsets run on, rea
       Array.from({ length: 50 }, (_, i) => i),
     )
   }
-  const segments = running.broker.topics.find({ name: 't' }).ranges[0]?.segments ?? []
+  const segments =
+    running.broker.parts.metadata.state.topicsByName.get('t')?.ranges[0]?.segments ?? []
   assert.ok(segments.length >= 19, `${segments.length} segments`)
   let offset = 0
   const values: string[] = []
@@ -182,7 +183,7 @@ test('a roll that fails is tried again while producers wait', async () => {
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t', { segmentEntries: 2 })
   const segments = (): number =>
-    running.broker.topics.find({ name: 't' }).ranges[0]?.segments.length ?? 0
+    running.broker.parts.metadata.state.topicsByName.get('t')?.ranges[0]?.segments.length ?? 0
   running.store.failStage = new Error('no room for a state')
   for (let i = 0; i < 2; i++) assert.equal(await client.send(topic, 0, `${i}`), i)
   const waiting = client.send(topic, 0, '2')
@@ -205,7 +206,7 @@ test('after a restart the open segment is readable, and the first produce rolls 
   const client = await RawClient.ready(running.port)
   assert.deepEqual(valuesOf(await client.fetch(topic, 0, 0)), ['a', 'b'])
   const segments = (): number =>
-    running.broker.topics.find({ name: 't' }).ranges[0]?.segments.length ?? 0
+    running.broker.parts.metadata.state.topicsByName.get('t')?.ranges[0]?.segments.length ?? 0
   assert.equal(segments(), 1)
   assert.equal(await client.send(topic, 0, 'c'), 2)
   assert.equal(segments(), 2)

@@ -2,9 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { requestContext, type TopicsApi } from '../../../src/broker/api.ts'
 import type { BrokerOptions, PeerInfo } from '../../../src/broker/common/options.ts'
 import { SegmentLoad } from '../../../src/broker/metadata/segment-load.ts'
-import { TopicService, type TopicServiceDeps } from '../../../src/broker/service/topic-service.ts'
+import type { ServiceDeps } from '../../../src/broker/service/dependencies.ts'
+import { TopicCreator } from '../../../src/broker/service/topic-creator.ts'
+import { topicsApi } from '../../../src/broker/service/topic-service.ts'
 import { type NodeId, nodeId } from '../../../src/model/ids.ts'
 import type { NodeRole } from '../../../src/model/topic/metadata.ts'
 import {
@@ -14,6 +17,7 @@ import {
 } from '../../../src/model/topic/policy.ts'
 import { MemoryMetadata } from '../../support/broker/harness.ts'
 
+const context = requestContext()
 const NODES = [1, 2, 3, 4].map((number) => nodeId(String(number).padStart(32, '0')))
 const [OWN, SECOND, THIRD, FOURTH] = NODES as [NodeId, NodeId, NodeId, NodeId]
 
@@ -67,21 +71,27 @@ function cluster({ others, minInsync, unfit = [] }: Cluster) {
     ports,
     wallClocks,
     store: { room: () => 'free' },
-  } as unknown as TopicServiceDeps
+    dropping: new Map(),
+  } as unknown as ServiceDeps
   const load = new SegmentLoad(metadata)
   const brokers = {
     loadOf: (node: NodeId) => load.of(node),
     isStopping: (node: NodeId) => unfit.includes(node),
     diskFull: () => false,
   }
-  const service = () => new TopicService(options, parts, brokers)
+  const service = () => topicsApi({ ...parts, creator: new TopicCreator(options, parts, brokers) })
   return { metadata, load, service, topics: service() }
 }
 
 let names = 0
-async function create(topics: TopicService, policy: Partial<TopicPolicy> = {}) {
+async function create(topics: TopicsApi, policy: Partial<TopicPolicy> = {}) {
   const name = `topic-${++names}`
-  const { topic } = await topics.create({ name, policy, creationToken: '', ifNotExists: false })
+  const { topic } = await topics.create(context, {
+    name,
+    policy,
+    creationToken: '',
+    ifNotExists: false,
+  })
   return topic
 }
 
@@ -98,9 +108,9 @@ test('a topic whose creator names no number gets the default, or as many as ther
     [[...THREE, [FOURTH, 'alive', 'member']], 3, 2],
   ]
   for (const [others, replicas, minInsync] of cases) {
-    const { policy, active } = await create(cluster({ others }).topics)
+    const { policy, ranges } = await create(cluster({ others }).topics)
     assert.deepEqual([policy.replicationFactor, policy.minInsyncReplicas], [replicas, minInsync])
-    assert.equal(active[0]?.segments[0]?.replicas.length, replicas)
+    assert.equal(ranges[0]?.segments[0]?.replicas.length, replicas)
   }
 })
 
@@ -119,13 +129,13 @@ test('an absent broker counts towards the replication factor but gets its replic
       [FOURTH, 'alive', 'member'],
     ],
   })
-  const { active, policy } = await create(topics)
+  const { ranges, policy } = await create(topics)
   assert.deepEqual([policy.replicationFactor, policy.minInsyncReplicas], [3, 2])
-  assert.deepEqual(new Set(active[0]?.segments[0]?.replicas), new Set([OWN, FOURTH]))
+  assert.deepEqual(new Set(ranges[0]?.segments[0]?.replicas), new Set([OWN, FOURTH]))
   const tooMany = { code: 'NOT_ENOUGH_BROKERS', message: /^4 replicas .* 3 brokers to hold them$/ }
   await assert.rejects(create(topics, { replicationFactor: 4 }), tooMany)
   const { topicId } = await create(topics)
-  await assert.rejects(topics.alter({ topicId }, { replicationFactor: 4 }), tooMany)
+  await assert.rejects(topics.alter(context, { topicId }, { replicationFactor: 4 }), tooMany)
 })
 
 test('topic creation fails with too few brokers for writes, but an existing topic is found', async () => {
@@ -135,23 +145,23 @@ test('topic creation fails with too few brokers for writes, but an existing topi
   ]
   const { topics } = cluster({ others })
   const request = { name: 'made', policy: {}, creationToken: 'a1', ifNotExists: false }
-  const { topic } = await topics.create(request)
+  const { topic } = await topics.create(context, request)
   others[0] = [SECOND, 'dead', 'member']
   await assert.rejects(create(topics), {
     code: 'NOT_ENOUGH_REPLICAS',
     message: 'a new segment needs at least 2 replicas, but has 1',
   })
   // The answer to the first attempt was lost.
-  assert.equal((await topics.create(request)).topic.topicId, topic.topicId)
+  assert.equal((await topics.create(context, request)).topic.topicId, topic.topicId)
 })
 
 test('stopping or full brokers get no new replicas unless too few others remain', async () => {
   const few = cluster({ others: THREE, unfit: [OWN] })
-  const { policy, active } = await create(few.topics)
+  const { policy, ranges } = await create(few.topics)
   assert.deepEqual([policy.replicationFactor, policy.minInsyncReplicas], [3, 2])
-  assert.deepEqual(new Set(active[0]?.segments[0]?.replicas), new Set([SECOND, THIRD]))
+  assert.deepEqual(new Set(ranges[0]?.segments[0]?.replicas), new Set([SECOND, THIRD]))
   const tooFew = cluster({ others: THREE, unfit: [OWN, SECOND] })
-  assert.equal((await create(tooFew.topics)).active[0]?.segments[0]?.replicas.length, 3)
+  assert.equal((await create(tooFew.topics)).ranges[0]?.segments[0]?.replicas.length, 3)
 })
 
 test('topics spread over the brokers, and count as load until they are deleted', async () => {
@@ -159,7 +169,7 @@ test('topics spread over the brokers, and count as load until they are deleted',
   const led = new Map<NodeId, number>()
   let last = await create(topics, { replicationFactor: 1 })
   for (let i = 0; i < 8; i++) {
-    const [leader = OWN] = last.active[0]?.segments[0]?.replicas ?? []
+    const [leader = OWN] = last.ranges[0]?.segments[0]?.replicas ?? []
     led.set(leader, (led.get(leader) ?? 0) + 1)
     last = await create(topics, { replicationFactor: 1 })
   }
@@ -167,17 +177,17 @@ test('topics spread over the brokers, and count as load until they are deleted',
     [...led.values()].map((count) => count >= 2 && count <= 3),
     [true, true, true],
   )
-  const [leader] = last.active[0]?.segments[0]?.replicas ?? []
-  await topics.delete({ topicId: last.topicId })
+  const [leader] = last.ranges[0]?.segments[0]?.replicas ?? []
+  await topics.delete(context, { topicId: last.topicId })
   const again = await create(topics, { replicationFactor: 1 })
-  assert.equal(again.active[0]?.segments[0]?.replicas[0], leader)
+  assert.equal(again.ranges[0]?.segments[0]?.replicas[0], leader)
 })
 
 test('added partitions have replicas of their own', async () => {
   const { topics } = cluster({ others: THREE })
   const { topicId, policy } = await create(topics)
-  const { active } = await topics.addPartitions({ topicId }, policy.partitions + 1)
-  assert.equal(active[1]?.segments[0]?.replicas.length, 3)
+  const { ranges } = await topics.addPartitions(context, { topicId }, policy.partitions + 1)
+  assert.equal(ranges[1]?.segments[0]?.replicas.length, 3)
 })
 
 test('concurrent creations through several brokers do not overload the least loaded one', async (t) => {

@@ -4,6 +4,7 @@
 import assert from 'node:assert/strict'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { prng } from '../../../src/base/prng.ts'
+import { requestContext } from '../../../src/broker/api.ts'
 import { Broker } from '../../../src/broker/broker.ts'
 import { REPLICATION_DEFAULTS } from '../../../src/broker/common/options.ts'
 import { WallClocks } from '../../../src/broker/common/wall-clocks.ts'
@@ -166,7 +167,7 @@ export async function makeTopic(
   policy: Partial<Topic['policy']>,
 ): Promise<TopicId> {
   const request = { name, policy, creationToken: '', ifNotExists: false }
-  const { topic } = await broker.topics.create(request)
+  const { topic } = await broker.api.topics.create(requestContext(), request)
   return topic.topicId
 }
 

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
-import { forceEnd } from '../../../../src/broker/service/force-end.ts'
+import { forceEnd } from '../../../../src/broker/service/cluster-service.ts'
 import type { Topic } from '../../../../src/core/metadata/types.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import { redirectIn } from '../../../../src/model/topic/redirect.ts'

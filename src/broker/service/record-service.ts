@@ -1,12 +1,14 @@
-// Adds remote reads and produce forwarding to the local RecordsApi, as each RequestContext asks.
+// Implements RecordsApi. Partitions that are stored elsewhere get a redirect, or are read and
+// written through other brokers if the RequestContext asks for that.
 
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { ID_BYTES } from '../../model/id-bytes.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { redirectIn, redirects } from '../../model/topic/redirect.ts'
+import type { LogStore } from '../../storage/types.ts'
 import type { OffsetQuery, RecordsApi } from '../api/records.ts'
-import { type RequestContext, requestContext } from '../api/request-context.ts'
+import type { RequestContext } from '../api/request-context.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import { Forwarder } from '../forwarding/forwarder.ts'
 import { ProducerPool } from '../forwarding/producer-pool.ts'
@@ -15,6 +17,7 @@ import { findRemoteOffset } from '../forwarding/remote-offsets.ts'
 import { RemoteTails } from '../forwarding/remote-tails.ts'
 import { RoutedReader } from '../forwarding/routed-reader.ts'
 import type { Router } from '../forwarding/router.ts'
+import type { MetadataLog } from '../metadata/types.ts'
 import {
   FILE_READS_BYTES_MAX,
   FileReads,
@@ -22,20 +25,26 @@ import {
   type ReadAccount,
 } from '../read/file-reads.ts'
 import type { LocalPartitions } from './local-partitions.ts'
+import { refused } from './topic-lookup.ts'
 
-export function routedRecords(
-  local: RecordsApi,
-  partitions: LocalPartitions,
-  router: Router,
-): RecordsApi {
-  serveRecords(router.calls, local, router.clock)
-  const producers = new ProducerPool(() => local.allocateProducerId(requestContext()))
-  const forwarder = new Forwarder(router, producers)
-  return {
-    ...local,
-    ...routedReads(local, partitions, router),
+/** Producer ids that a broker reserves at a time. */
+const PRODUCER_IDS_BLOCK = 1000
+
+interface Dependencies {
+  readonly partitions: LocalPartitions
+  readonly metadata: MetadataLog
+  readonly store: LogStore
+  readonly router: Router
+  readonly reads: FileReads
+}
+
+export function recordsApi(deps: Dependencies): RecordsApi {
+  const { partitions, store, router } = deps
+  const producerIds = new ProducerIds(deps.metadata)
+  const forwarder = new Forwarder(router, new ProducerPool(() => producerIds.allocate()))
+  const records: RecordsApi = {
     produce(context, request) {
-      if (context.routing !== 'forward') return local.produce(context, request)
+      if (context.routing !== 'forward') return partitions.produce(request)
       const { topicIdBytes, topicIdAt, partition, sink, slot } = request
       const topicId = toHex(topicIdBytes.subarray(topicIdAt, topicIdAt + ID_BYTES)) as TopicId
       const ref = partitions.cursor(topicId, partition, 0, context.reads)
@@ -43,14 +52,21 @@ export function routedRecords(
       // `reads` identifies the connection even if the context was copied.
       forwarder.produce(context.reads, ref, request)
     },
+    commit: () => store.commit(),
+    allocateProducerId: () => producerIds.allocate(),
+    // RequestMeter replaces this for clients; the broker's own reads are not measured.
+    observeFetch: () => {},
+    ...readCalls(deps),
   }
+  serveRecords(router.calls, records, router.clock)
+  return records
 }
 
-function routedReads(
-  local: RecordsApi,
-  partitions: LocalPartitions,
-  router: Router,
-): Pick<RecordsApi, 'openReader' | 'setReadsPaused' | 'findOffsets'> {
+function readCalls({
+  partitions,
+  router,
+  reads,
+}: Dependencies): Pick<RecordsApi, 'openReader' | 'setReadsPaused' | 'findOffsets'> {
   const budget = new FileReads(FILE_READS_BYTES_MAX)
   const remote = { router, budget, tails: new RemoteTails(router) }
   const accounts = new WeakMap<ReadAccount, ReadAccount>()
@@ -60,19 +76,24 @@ function routedReads(
     return account
   }
   return {
-    openReader(context, position) {
-      if (context.routing === undefined) return local.openReader(context, position)
-      const { topicId, partition, offset } = position
+    openReader(context, { topicId, partition, offset }) {
       const cursor = partitions.cursor(topicId, partition, offset, context.reads)
-      if (cursor instanceof EastGuardError) return cursor
+      if (context.routing === undefined || cursor instanceof EastGuardError) return cursor
       return new RoutedReader(remote, cursor, accountOf(context))
     },
     setReadsPaused(context, paused) {
-      local.setReadsPaused(context, paused)
+      reads.setPaused(context.reads, paused)
       if (context.routing !== undefined) budget.setPaused(accountOf(context), paused)
     },
     async findOffsets(context, queries) {
-      const results = await local.findOffsets(context, queries)
+      const search = partitions.timeSearch()
+      const results = await Promise.all(
+        queries.map(({ topicId, partition, at, fromSegment }) =>
+          partitions
+            .findOffset(topicId, partition, at, context.reads, fromSegment, search)
+            .catch(toEastGuardError),
+        ),
+      )
       if (context.routing === undefined) return results
       return Promise.all(
         results.map(async (result, i) => {
@@ -87,5 +108,38 @@ function routedReads(
         }),
       )
     },
+  }
+}
+
+class ProducerIds {
+  private readonly metadata: MetadataLog
+  private next = 0
+  private left = 0
+  private allocating: Promise<void> | undefined
+
+  constructor(metadata: MetadataLog) {
+    this.metadata = metadata
+  }
+
+  /** Never reuses an id: after a restart, the rest of the reserved block is skipped. */
+  async allocate(): Promise<number> {
+    while (this.left === 0) {
+      this.allocating ??= this.allocateBlock().finally(() => {
+        this.allocating = undefined
+      })
+      await this.allocating
+    }
+    this.left--
+    return this.next++
+  }
+
+  private async allocateBlock(): Promise<void> {
+    const result = await this.metadata.propose({
+      kind: 'AllocateProducerIds',
+      count: PRODUCER_IDS_BLOCK,
+    })
+    if (!result.ok) throw refused(result)
+    this.next = result.answer.first
+    this.left = result.answer.count
   }
 }

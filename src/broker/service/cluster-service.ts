@@ -1,0 +1,122 @@
+// Implements ClusterApi.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { openOf } from '../../core/metadata/lookup.ts'
+import type { Topic } from '../../core/metadata/types.ts'
+import {
+  FORCE_END_DRY_RUN,
+  type ForceEndRequest,
+  type ForceEndResponse,
+} from '../../model/cluster/admin.ts'
+import type { NodeId } from '../../model/ids.ts'
+import { type RedirectBroker, redirectError, SEGMENT_UNKNOWN } from '../../model/topic/redirect.ts'
+import type { ClusterApi } from '../api/cluster.ts'
+import { resultOf, validateResize } from '../coordinator/resize/resize-request.ts'
+import { describeCluster, localDamageAlerts, reachable } from '../monitoring/describe-cluster.ts'
+import { clusterReports } from '../monitoring/reports.ts'
+import type { CoordinatorClient, CoordinatorRedirect } from '../range/types.ts'
+import type { ServiceDeps } from './dependencies.ts'
+import { findFresh, refused } from './topic-lookup.ts'
+
+export function clusterApi(deps: ServiceDeps): ClusterApi {
+  const { options, metadata, store, control, scrubber } = deps
+  const reach = (node: NodeId): readonly RedirectBroker[] => reachable(options, [node])
+  const brokers: ClusterApi['brokers'] = () => {
+    const self = { state: 'alive', rackLabel: options.rackLabel, kafka: options.advertisedKafka }
+    const peers = new Map(options.others().map((peer) => [peer.nodeId, peer]))
+    return Array.from(metadata.state.nodes, ([nodeId, { number: nodeNumber }]) => {
+      const known = nodeId === options.nodeId ? self : peers.get(nodeId)
+      const isAlive = known?.state === 'alive' || known?.state === 'suspect'
+      return {
+        nodeId,
+        nodeNumber,
+        isAlive,
+        rackLabel: known?.rackLabel ?? '',
+        kafka: known?.kafka,
+      }
+    })
+  }
+  return {
+    brokers,
+    ...clusterReports(deps.calls, () => deps.monitor, brokers),
+    quorum() {
+      if (options.quorum !== undefined) return options.quorum()
+      throw new EastGuardError('METADATA_UNAVAILABLE', 'this broker has no metadata quorum')
+    },
+    async describe() {
+      const space = await deps.space()
+      const alerts = [...control.troubles(), ...localDamageAlerts(deps.context.replicaIndex)]
+      return describeCluster(options, metadata.state, deps.totals, space, alerts, (node) =>
+        node === options.nodeId ? store.isFull : control.diskFull(node),
+      )
+    },
+    async usage() {
+      const nodes = [...metadata.state.nodes].filter(([, { role }]) => role !== 'removed')
+      return nodes.map(([node]) => control.usageOf(node))
+    },
+    async setRole(_context, nodeId, role) {
+      const result = await metadata.propose({ kind: 'SetNodeRole', nodeId, role })
+      if (result.ok) return result.answer.role
+      throw refused(result)
+    },
+    async forceEnd(_context, request) {
+      const topic = await findFresh(metadata, { name: request.topic })
+      return forceEnd(topic, request, control, reach)
+    },
+    async resizeRanges(_context, name, request) {
+      const topic = await findFresh(metadata, { name })
+      const earlier = resultOf(topic, request)
+      if (earlier !== undefined) return earlier
+      validateResize(topic, request)
+      const started = control.resize(topic, request)
+      if ('coordinator' in started) throw notCoordinator(topic.name, started, reach)
+      return await started
+    },
+    async scrub(_context, scrubId, name) {
+      const status = scrubber.poll(scrubId)
+      if (status !== undefined) return status
+      const topic = name === '' ? undefined : await findFresh(metadata, { name })
+      return scrubber.start(scrubId, topic)
+    },
+  }
+}
+
+/** Finds the range's open segment and passes the request to the topic's coordinator. */
+export function forceEnd(
+  topic: Topic,
+  asked: ForceEndRequest,
+  control: Pick<CoordinatorClient, 'forceEnd'>,
+  reach: (node: NodeId) => readonly RedirectBroker[],
+): ForceEndResponse {
+  const { range: number, end } = asked
+  const range = topic.active.find((one) => one.range === number)
+  const segment = range === undefined ? undefined : openOf(range)?.segment
+  if (segment === undefined) {
+    const message = `topic ${asked.topic} has no active range ${number}`
+    throw new EastGuardError('END_NOT_FORCED', message, { hint: 'describe-topic shows its ranges' })
+  }
+  if (end !== FORCE_END_DRY_RUN && asked.segment !== segment) {
+    const message = `segment ${asked.segment} of range ${number} is not the open one: that is ${segment}`
+    throw new EastGuardError('END_NOT_FORCED', message)
+  }
+  const key = { topicId: topic.topicId, range: number, segment }
+  const known = control.forceEnd(key, end === FORCE_END_DRY_RUN ? undefined : end)
+  if ('answers' in known) return { segment, ...known }
+  throw notCoordinator(topic.name, known, reach)
+}
+
+/** The error for a request that only a topic's coordinator can serve. */
+function notCoordinator(
+  topic: string,
+  { coordinator }: CoordinatorRedirect,
+  reach: (node: NodeId) => readonly RedirectBroker[],
+): EastGuardError {
+  if (coordinator === undefined) {
+    return new EastGuardError('METADATA_UNAVAILABLE', `topic ${topic} currently has no coordinator`)
+  }
+  const message = `topic ${topic} is coordinated by node ${coordinator}`
+  return redirectError('NOT_LEADER', message, {
+    segment: SEGMENT_UNKNOWN,
+    brokers: reach(coordinator),
+  })
+}

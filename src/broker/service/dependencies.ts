@@ -1,0 +1,39 @@
+// The parts of the broker that the services can use. They share one list, so that a new call needs
+// no wiring.
+
+import type { TopicId } from '../../model/ids.ts'
+import type { DiskSpace } from '../../ports/disk.ts'
+import type { LogStore } from '../../storage/types.ts'
+import type { RecordsApi } from '../api/records.ts'
+import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
+import type { WallClocks } from '../common/wall-clocks.ts'
+import type { MetadataLog } from '../metadata/types.ts'
+import type { Monitor } from '../monitoring/monitor.ts'
+import type { TopicTotals } from '../monitoring/topic-totals.ts'
+import type { RangeContext } from '../range/context.ts'
+import type { CoordinatorClient } from '../range/types.ts'
+import type { Scrubber } from '../repair/scrubber.ts'
+import type { PeerCalls } from '../rpc/peer-calls.ts'
+import type { TopicCreator } from './topic-creator.ts'
+import type { TopicList } from './topic-list.ts'
+
+export interface ServiceDeps {
+  readonly options: BrokerOptions
+  readonly ports: BrokerPorts
+  readonly wallClocks: WallClocks
+  readonly metadata: MetadataLog
+  readonly store: LogStore
+  readonly context: RangeContext
+  readonly control: CoordinatorClient
+  readonly calls: PeerCalls
+  /** Without authorisation or request metrics. */
+  readonly records: RecordsApi
+  readonly creator: TopicCreator
+  readonly topicList: TopicList
+  readonly totals: TopicTotals
+  readonly scrubber: Scrubber
+  readonly monitor: Monitor
+  /** Deleted topics whose local files have not been removed yet. */
+  readonly dropping: ReadonlyMap<TopicId, Promise<void>>
+  space(): Promise<DiskSpace>
+}

@@ -1,0 +1,176 @@
+// Creates topics: completes the policy and places the replicas of new ranges.
+
+import { EastGuardError } from '../../base/errors.ts'
+import type { Placement, Topic } from '../../core/metadata/types.ts'
+import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../model/cluster/shards.ts'
+import type { NodeId, TopicId } from '../../model/ids.ts'
+import { checkTopicName } from '../../model/topic/name.ts'
+import { minInsyncDefault, type TopicPolicy } from '../../model/topic/policy.ts'
+import { checkPolicy } from '../../model/topic/policy-check.ts'
+import type { LogStore } from '../../storage/types.ts'
+import type { CreateTopicRequest } from '../api/topics.ts'
+import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
+import type { WallClocks } from '../common/wall-clocks.ts'
+import {
+  PendingPlacements,
+  type Place,
+  placeRanges,
+  usablePlaces,
+} from '../coordinator/placement/new-ranges.ts'
+import type { NodeLoad } from '../metadata/segment-load.ts'
+import type { MetadataLog } from '../metadata/types.ts'
+import type { CoordinatorClient } from '../range/types.ts'
+import { findFresh, refused } from './topic-lookup.ts'
+
+export interface TopicCreatorDeps {
+  readonly metadata: MetadataLog
+  readonly store: Pick<LogStore, 'room'>
+  readonly ports: Pick<BrokerPorts, 'random'>
+  readonly wallClocks: Pick<WallClocks, 'latest'>
+}
+
+type BrokerStatus = Pick<CoordinatorClient, 'isStopping' | 'diskFull' | 'loadOf'>
+
+interface CreatedTopic {
+  readonly topic: Topic
+  readonly existing: boolean
+}
+
+/** The hint for TOPIC_EXISTS when `ifNotExists` was set but the policies differ. */
+const OTHER_POLICY_HINT =
+  'use another name, request the existing policy, or change it with alter-topic'
+
+export class TopicCreator {
+  private readonly options: BrokerOptions
+  private readonly parts: TopicCreatorDeps
+  private readonly brokers: BrokerStatus
+  private readonly pending = new PendingPlacements()
+
+  constructor(options: BrokerOptions, parts: TopicCreatorDeps, brokers: BrokerStatus) {
+    this.options = options
+    this.brokers = brokers
+    this.parts = parts
+  }
+
+  async create(request: CreateTopicRequest, system: boolean = false): Promise<CreatedTopic> {
+    checkTopicName(request.name)
+    // An existing topic needs no space, so a retry gets its usual result on a full disk.
+    if (!this.parts.metadata.state.topicsByName.has(request.name)) this.checkSpace(system)
+    const policy = this.policyOf(request.policy)
+    const random = this.parts.ports.random.bytes(TOPIC_ID_RANDOM_BYTES)
+    const topicId = newTopicId(request.name, random)
+    const placement = this.placements(topicId, policy.ranges, policy)
+    const proposal = this.parts.metadata.propose({
+      kind: 'CreateTopic',
+      name: request.name,
+      topicId,
+      policy,
+      placement,
+      creationToken: request.creationToken,
+      ifNotExists: request.ifNotExists,
+      system,
+      timeMs: this.parts.wallClocks.latest(),
+    })
+    const result = await this.pending.track(placement, proposal)
+    if (!result.ok) {
+      const hasOtherPolicy = request.ifNotExists && result.code === 'TOPIC_EXISTS'
+      throw refused(result, hasOtherPolicy ? OTHER_POLICY_HINT : undefined)
+    }
+    return { topic: result.answer.topic, existing: result.answer.outcome === 'existing' }
+  }
+
+  /** Creates a system topic, or returns the one that another broker created first. */
+  async createSystem(name: string, policy: Partial<TopicPolicy>): Promise<Topic> {
+    try {
+      await this.create({ name, policy, creationToken: '', ifNotExists: true }, true)
+    } catch (error) {
+      if (!(error instanceof EastGuardError) || error.code !== 'TOPIC_EXISTS') throw error
+    }
+    return findFresh(this.parts.metadata, { name })
+  }
+
+  policyOf(given: Partial<TopicPolicy>): TopicPolicy {
+    const asked = given.replicationFactor ?? 0
+    const replicationFactor = asked > 0 ? asked : this.replicasByDefault()
+    this.checkBrokers(replicationFactor)
+    const ranges = given.ranges ?? 1
+    const defaults = this.options.defaultPolicy(replicationFactor)
+    // With fewer replicas than the default, lower min ISR so that one failure need not stop writes.
+    const fewer = replicationFactor < this.options.defaultReplicationFactor
+    const minInsyncMost = fewer ? minInsyncDefault(replicationFactor) : replicationFactor
+    const policy: TopicPolicy = {
+      ...defaults,
+      producerIdExpiryMs: this.options.producerIdExpiryMs,
+      ...withoutDefaultLag(given, undefined),
+      replicationFactor,
+      minInsyncReplicas:
+        given.minInsyncReplicas ?? Math.min(defaults.minInsyncReplicas, minInsyncMost),
+      ranges,
+      rangeMode: given.rangeMode ?? (ranges > 1 ? 'fixed' : 'auto'),
+    }
+    checkPolicy(policy)
+    return policy
+  }
+
+  private replicasByDefault(): number {
+    return Math.max(1, Math.min(this.options.defaultReplicationFactor, this.members()))
+  }
+
+  /**
+   * Counts offline members too, so that a topic created during a restart gets the usual replication
+   * factor.
+   */
+  private members(): number {
+    const members = new Set(this.places().map(({ node }) => node))
+    for (const [node, { role }] of this.parts.metadata.state.nodes) {
+      if (role === 'member') members.add(node)
+    }
+    return members.size
+  }
+
+  private places(): readonly Place[] {
+    return usablePlaces(this.options, this.parts.metadata.state.nodes)
+  }
+
+  /**
+   * Excludes stopping brokers and full disks if enough others remain; missing replicas are added
+   * later. Otherwise new topics could delay a graceful shutdown indefinitely.
+   */
+  private fitPlaces(leastReplicas: number): readonly Place[] {
+    const fit = usablePlaces(this.options, this.parts.metadata.state.nodes, this.brokers)
+    return fit.length >= leastReplicas ? fit : this.places()
+  }
+
+  checkBrokers(asked: number): void {
+    const brokers = this.members()
+    if (asked <= brokers) return
+    const there = brokers === 1 ? '1 broker' : `${brokers} brokers`
+    const message = `${asked} replicas were requested, but the cluster has ${there} to hold them`
+    throw new EastGuardError('NOT_ENOUGH_BROKERS', message, { detail: { asked, brokers } })
+  }
+
+  placements(topicId: TopicId, ranges: number, policy: TopicPolicy): readonly Placement[] {
+    const places = this.fitPlaces(policy.minInsyncReplicas)
+    // Every broker sees the same loads and may be making the same choice, so a pending range counts
+    // once per broker.
+    const load = (node: NodeId): NodeLoad =>
+      this.pending.addTo(node, this.brokers.loadOf(node), places.length)
+    const nodes = placeRanges(ranges, policy.replicationFactor, places, load, topicId)
+    return nodes.map((chosen) => ({ replicas: chosen, token: '', stateDigest: '' }))
+  }
+
+  /** Rejects growth on a full disk, keeping the remaining space for deletions. */
+  checkSpace(mayUseReserve: boolean = false): void {
+    if (this.parts.store.room(0, mayUseReserve) !== 'full') return
+    throw new EastGuardError('STORAGE_FULL', 'the disk of the broker is full')
+  }
+}
+
+/** Tools write every default back, which must also work below the key's feature level. */
+export function withoutDefaultLag(
+  changes: Partial<TopicPolicy>,
+  current: TopicPolicy | undefined,
+): Partial<TopicPolicy> {
+  const { maxCompactionLagMs, ...others } = changes
+  return maxCompactionLagMs === -1 && current?.maxCompactionLagMs === undefined ? others : changes
+}
