@@ -8,8 +8,6 @@ import type {
   GroupOffsets,
   GroupSummary,
   ResetRequest,
-  SaveGroupRequest,
-  StoredGroup,
   TopicPartition,
 } from '../../model/group/offsets.ts'
 import type { RedirectBroker } from '../../model/topic/redirect.ts'
@@ -17,13 +15,10 @@ import type { RequestContext } from './request-context.ts'
 
 /**
  * A group's coordinator is the leader of its partition of the offsets topic. Calls are forwarded
- * to it unless marked local. A write takes effect entirely or not at all; after a retriable error
- * its outcome is unknown.
+ * to it. A write takes effect entirely or not at all; after a retriable error its outcome is unknown.
  */
 export interface OffsetsApi {
   findCoordinator(context: RequestContext, group: string): Promise<RedirectBroker>
-  /** Whether local metadata names this broker as the coordinator. */
-  isCoordinator(context: RequestContext, group: string): boolean
   /** Fences earlier owners in a native group, then reads. Rejects with STALE_EPOCH or GROUP_ACTIVE. */
   claim(context: RequestContext, request: ClaimRequest): Promise<ClaimResult>
   /** Rejects with STALE_EPOCH, PARTITION_NOT_OWNED, UNKNOWN_TOPIC or UNKNOWN_PARTITION. */
@@ -48,13 +43,4 @@ export interface OffsetsApi {
   ): Promise<void>
   /** All groups of the cluster, sorted by name. */
   list(context: RequestContext): Promise<readonly GroupSummary[]>
-  /** Local: the groups that this broker coordinates. */
-  listLocal(context: RequestContext): Promise<readonly StoredGroup[]>
-  /** Local: rejects with NOT_LEADER on other brokers. */
-  loadGroup(context: RequestContext, group: string): Promise<StoredGroup | undefined>
-  /**
-   * Local: stores a Kafka group's state. Rejects with NOT_LEADER, STALE_EPOCH if the version has
-   * changed, or GROUP_ACTIVE if a group of another kind is using the name.
-   */
-  saveGroup(context: RequestContext, request: SaveGroupRequest): Promise<StoredGroup>
 }

@@ -6,7 +6,7 @@ import type { KafkaGroupsApi } from '../api/kafka-groups.ts'
 import type { OffsetsApi } from '../api/offsets.ts'
 import type { RequestContext } from '../api/request-context.ts'
 import type { Guard, Permission } from './guard.ts'
-import { audited, filtered, onGroup, onTopic, type Rules, requires, requiresSync } from './rule.ts'
+import { audited, filtered, onGroup, onTopic, type Rules, requires } from './rule.ts'
 
 function consuming(group: string, partitions: readonly TopicPartition[]): Permission[] {
   const topicIds = new Set(partitions.map(({ topicId }) => topicId))
@@ -39,7 +39,6 @@ function describing<Result extends GroupOffsets | undefined>(
 
 export const OFFSET_RULES: Rules<OffsetsApi> = {
   findCoordinator: requires(([group]) => [onGroup('describe', group)]),
-  isCoordinator: requiresSync(([group]) => [onGroup('describe', group)]),
   claim: requires(([{ group, partitions }]) => consuming(group, partitions)),
   commit: requires(([{ group, offsets }]) => consuming(group, offsets)),
   reset: audited(
@@ -56,9 +55,6 @@ export const OFFSET_RULES: Rules<OffsetsApi> = {
     ([group, partitions]) => ({ group, partitions: partitions.length }),
   ),
   list: filtered(({ group }) => onGroup('describe', group)),
-  listLocal: filtered(({ group }) => onGroup('describe', group)),
-  loadGroup: requires(([group]) => [onGroup('describe', group)]),
-  saveGroup: requires(([{ group }]) => [onGroup('consume', group)]),
 }
 
 export const GROUP_RULES: Rules<GroupsApi> = {

@@ -146,6 +146,10 @@ export class OffsetCoordinator {
     }
   }
 
+  /**
+   * Stores a Kafka group's state. Rejects with STALE_EPOCH if the version has changed, or
+   * GROUP_ACTIVE if a group of another kind is using the name.
+   */
   async save(request: SaveGroupRequest): Promise<StoredGroup> {
     const { group } = request
     if ((await this.load(group))?.kind !== 'kafka') await this.inactiveVersion(group)

@@ -56,7 +56,6 @@ export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): Offs
       checkGroupName(group)
       return await findLeader(systemTopics, OFFSETS_TOPIC, groupPartition(group))
     },
-    isCoordinator: (_context, group) => systemTopics.leads(OFFSETS_TOPIC, groupPartition(group)),
     claim: forwarded(deps, 'claim', (request: ClaimRequest) => local.claim(request)),
     commit: forwarded(deps, 'commit', (request: CommitRequest) => local.commit(request)),
     reset: forwarded(deps, 'reset', (request: ResetRequest) => local.reset(request)),
@@ -74,9 +73,6 @@ export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): Offs
     delete: (context, group) => remove(context, { group }),
     deleteOffsets: (context, group, partitions) => removeOffsets(context, { group, partitions }),
     list: groupLister(deps, local),
-    listLocal: async () => (await local.localGroups()).map(({ header }) => header),
-    loadGroup: (_context, group) => local.load(group),
-    saveGroup: (_context, request) => local.save(request),
   }
 }
 

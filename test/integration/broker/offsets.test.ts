@@ -3,12 +3,15 @@
 import assert from 'node:assert/strict'
 import { afterEach, beforeEach, test } from 'node:test'
 import { type OffsetsApi, requestContext } from '../../../src/broker/api.ts'
+import type { Broker } from '../../../src/broker/broker.ts'
 import type { TopicPartition } from '../../../src/model/group/offsets.ts'
 import { Rig } from './replication/rig.ts'
 
 const context = requestContext()
 const group = 'g'
 let rig: Rig
+let leader: Broker
+let follower: Broker
 let coordinator: OffsetsApi
 let other: OffsetsApi
 let at: TopicPartition
@@ -16,10 +19,14 @@ let at: TopicPartition
 beforeEach(async () => {
   rig = await Rig.make()
   at = { topicId: rig.topic.topicId, partition: 0 }
-  const apis = [...rig.nodes.values()].map(({ broker }) => broker.api.offsets)
-  await Promise.all(apis.map((api) => api.findCoordinator(context, group)))
-  coordinator = apis.find((api) => api.isCoordinator(context, group)) ?? assert.fail()
-  other = apis.find((api) => api !== coordinator) ?? assert.fail()
+  const brokers = [...rig.nodes.values()].map(({ broker }) => broker)
+  const [found] = await Promise.all(
+    brokers.map(({ api }) => api.offsets.findCoordinator(context, group)),
+  )
+  leader = brokers.find(({ options }) => options.nodeId === found?.nodeId) ?? assert.fail()
+  follower = brokers.find((broker) => broker !== leader) ?? assert.fail()
+  coordinator = leader.api.offsets
+  other = follower.api.offsets
 })
 afterEach(() => rig[Symbol.asyncDispose]())
 
@@ -40,9 +47,9 @@ test('a claim returns a commit that was still being replicated', async () => {
 test('a Kafka group is fenced by generation and changes kind only when empty', async () => {
   const members = [{ memberId: 'm', clientId: 'c', assignment: [{ topic: 't', partitions: [0] }] }]
   const request = { group, version: 0, generation: 4, members, record: Uint8Array.of(1, 2) }
-  await assert.rejects(other.saveGroup(context, request), { code: 'NOT_LEADER' })
-  const saved = await coordinator.saveGroup(context, request)
-  await assert.rejects(coordinator.saveGroup(context, request), { code: 'STALE_EPOCH' })
+  await assert.rejects(follower.offsets.save(request), { code: 'NOT_LEADER' })
+  const saved = await leader.offsets.save(request)
+  await assert.rejects(leader.offsets.save(request), { code: 'STALE_EPOCH' })
   assert.deepEqual(await other.describe(context, group), {
     ...saved,
     ...request,
@@ -57,7 +64,7 @@ test('a Kafka group is fenced by generation and changes kind only when empty', a
   await assert.rejects(other.reset(context, { group, kind: 'kafka', offsets: [] }), active)
   await assert.rejects(other.delete(context, group), active)
   await assert.rejects(other.deleteOffsets(context, group, [at]), active)
-  await coordinator.saveGroup(context, { ...saved, members: [] })
+  await leader.offsets.save({ ...saved, members: [] })
   assert.equal((await other.claim(context, claim)).offsets[0]?.offset, 7)
   await assert.rejects(commit(saved.incarnation, 4, 9), { code: 'STALE_EPOCH' })
   await other.deleteOffsets(context, group, [at])
