@@ -10,11 +10,17 @@ import { SegmentFollower } from '../../core/segment/follower.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { ENVELOPE_BYTES, type Entry, type SegmentPlace } from '../../model/segment/entry.ts'
 import { placeOfKey } from '../../model/segment/key.ts'
+import type { Clock } from '../../ports/clock.ts'
+import type { LogStore } from '../../storage/types.ts'
 import { ACKS_NONE } from '../common/sinks.ts'
-import type { RangeContext } from './context.ts'
 import type { RangeReplica, RangeRole } from './range-replica.ts'
 
-export type FollowerDeps = Pick<RangeContext, 'clock' | 'parked' | 'store'>
+export interface FollowerDeps {
+  readonly clock: Clock
+  readonly store: LogStore
+  /** Followers with entries that wait for capacity in the log store. */
+  readonly parked: Set<RangeFollower>
+}
 
 /** The connection on which the leader's stream is open. */
 export interface LeaderConnection {
@@ -28,7 +34,7 @@ export interface LeaderConnection {
 
 export class RangeFollower implements RangeRole {
   readonly copy: RangeReplica
-  readonly context: FollowerDeps
+  private readonly context: FollowerDeps
   segment: SegmentFollower
   /** Identifies the open segment in entry envelopes. */
   place: SegmentPlace

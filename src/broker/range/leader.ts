@@ -20,35 +20,34 @@ import { isPipelineBatch } from '../../model/group/source-span.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { IN_FLIGHT_BYTES_MAX } from '../../model/limits.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../model/segment/entry.ts'
+import type { SegmentKey } from '../../model/segment/key.ts'
 import type { Timer } from '../../ports/clock.ts'
-import type { SegmentLog } from '../../storage/types.ts'
+import type { Counter } from '../../ports/metrics.ts'
+import type { LogStore, SegmentLog } from '../../storage/types.ts'
 import { ACKS_ALL, type ProduceRequest, type ProduceSink } from '../common/sinks.ts'
-import type { RangeContext } from './context.ts'
 import { DuplicateBatchWaiters } from './duplicate-batch-waiters.ts'
 import { idempotenceFault } from './idempotence-check.ts'
-import { PendingRoll } from './pending-roll.ts'
-import { ProduceQueue } from './produce-queue.ts'
+import type { PartitionMeter } from './partition-meter.ts'
+import { PendingRoll, type RollDeps } from './pending-roll.ts'
+import { type BlockedLeaders, ProduceQueue, type ProduceQueueBudget } from './produce-queue.ts'
 import type { Fault, RangeReplica, RangeRole } from './range-replica.ts'
-import type { Replicator } from './replicator.ts'
+import type { ReplicaIndex } from './replica-index.ts'
+import type { Replicator, ReplicatorFactory } from './replicator.ts'
 import { EarlyRollBudget, type SegmentLimits, segmentLimits } from './segment-limits.ts'
 
-export type LeaderDeps = Pick<
-  RangeContext,
-  | 'clock'
-  | 'counters'
-  | 'produceBudget'
-  | 'blockedLeaders'
-  | 'hooks'
-  | 'leased'
-  | 'log'
-  | 'metadata'
-  | 'partitionMeter'
-  | 'replicators'
-  | 'store'
-  | 'ticker'
-  | 'timing'
-  | 'totals'
->
+export interface LeaderDeps extends RollDeps {
+  readonly store: LogStore
+  readonly produceBudget: ProduceQueueBudget
+  readonly blockedLeaders: BlockedLeaders
+  readonly replicators: ReplicatorFactory
+  readonly partitionMeter: PartitionMeter
+  readonly replicaIndex: Pick<ReplicaIndex, 'writes'>
+  /** Plain counters for the hot path, read when metrics are collected. */
+  readonly totals: { batches: number; bytes: number }
+  readonly counters: RollDeps['counters'] & { readonly heldTimeouts: Counter }
+  /** True if this broker holds a valid leader lease for the segment. */
+  leased(key: SegmentKey): boolean
+}
 
 /** How long a rejected roll makes requests fail fast. The coordinator repeats the rejection. */
 const REFUSED_FOR_MS = 1000
@@ -61,9 +60,9 @@ const ROLL_BACKOFF_MIN_MS = 1000
 
 export class RangeLeader implements RangeRole {
   readonly copy: RangeReplica
-  readonly context: LeaderDeps
   /** Undefined if the segment predates this boot. Such a segment is never appended to. */
   segment: SegmentLeader | undefined
+  private readonly context: LeaderDeps
   private readonly queue: ProduceQueue
   private readonly retries = new DuplicateBatchWaiters()
   private readonly pendingRoll: PendingRoll
@@ -85,7 +84,7 @@ export class RangeLeader implements RangeRole {
     this.context = context
     this.limits = segmentLimits(copy.topic)
     this.queue = new ProduceQueue(this.context.produceBudget)
-    this.pendingRoll = new PendingRoll(this)
+    this.pendingRoll = new PendingRoll(context, this)
     this.replicator = this.context.replicators.create(this)
     this.onSegmentOpened()
     if (copy.state !== undefined) this.onLoaded()
@@ -187,7 +186,7 @@ export class RangeLeader implements RangeRole {
     context.totals.batches++
     context.totals.bytes += batch.length
     context.partitionMeter.record(copy, partition, batch.length)
-    copy.context.replicaIndex.writes.record(copy.key, batch.length)
+    context.replicaIndex.writes.record(copy.key, batch.length)
     if (this.isFull(log, now) || this.reachesRecordLimit(entry, now)) this.roll('full')
     else if (log.end === 1) this.startAgeTimer()
     return true

@@ -4,7 +4,7 @@
 
 import { Deque } from '../../base/deque.ts'
 import type { ProduceRequest } from '../common/sinks.ts'
-import type { RangeLeader } from './leader.ts'
+import type { RangeReplica } from './range-replica.ts'
 
 /** Byte budget shared by all produce queues of a broker. */
 export class ProduceQueueBudget {
@@ -16,9 +16,15 @@ export class ProduceQueueBudget {
   }
 }
 
-/** Leaders with queued produce requests. */
+interface BlockedLeader {
+  readonly copy: RangeReplica
+  resumeQueued(): void
+  expireQueued(now: number): void
+}
+
+/** Leaders with queued requests, so that resuming or expiring them needs no full scan. */
 export class BlockedLeaders {
-  private readonly leaders = new Set<RangeLeader>()
+  private readonly leaders = new Set<BlockedLeader>()
   /** Called when the set becomes non-empty, to start the deadline timer. */
   onFirst: () => void = () => {}
 
@@ -26,17 +32,17 @@ export class BlockedLeaders {
     return this.leaders.size
   }
 
-  add(leader: RangeLeader): void {
+  add(leader: BlockedLeader): void {
     this.leaders.add(leader)
     if (this.leaders.size === 1) this.onFirst()
   }
 
-  delete(leader: RangeLeader): void {
+  delete(leader: BlockedLeader): void {
     this.leaders.delete(leader)
   }
 
   /** Returns a copy, because callers change the set while iterating. */
-  all(): readonly RangeLeader[] {
+  all(): readonly BlockedLeader[] {
     return [...this.leaders]
   }
 }

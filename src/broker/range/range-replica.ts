@@ -15,31 +15,36 @@ import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import { segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { RangeState } from '../../core/producers/range-state.ts'
+import type { NodeId } from '../../model/ids.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
-import type { Redirect } from '../../model/topic/redirect.ts'
+import type { Redirect, RedirectBroker } from '../../model/topic/redirect.ts'
+import { DiskError } from '../../ports/disk.ts'
+import type { Log } from '../../ports/log.ts'
 import type { SegmentListener, SegmentLog } from '../../storage/types.ts'
 import type { ProduceSink } from '../common/sinks.ts'
-import type { RangeContext } from './context.ts'
-import { load } from './load.ts'
+import { type LoadDeps, replay, stagedState } from './load.ts'
 import { PendingRing } from './pending.ts'
+import type { SegmentSealer } from './segment-sealer.ts'
 import { Watchers } from './watchers.ts'
 
-export type ReplicaDeps = Pick<
-  RangeContext,
-  | 'replicaIndex'
-  | 'clock'
-  | 'hwStaleMs'
-  | 'log'
-  | 'onSegmentClosed'
-  | 'producerIdExpiryMs'
-  | 'reachable'
-  | 'seals'
-  | 'staged'
-  | 'store'
-  | 'watched'
->
+/** Read errors may be transient. After this many attempts the replica counts as damaged. */
+const LOAD_TRIES = 5
+
+export interface ReplicaDeps extends LoadDeps {
+  readonly log: Log
+  readonly seals: SegmentSealer
+  /** A follower redirects readers after this long without contact with its leader. */
+  readonly hwStaleMs: number
+  /** Replicas that have, or recently had, readers waiting for new records. */
+  readonly watched: Set<RangeReplica>
+  readonly replicaIndex: { update(copy: RangeReplica, leads: boolean): void }
+  /** The known client addresses of these brokers. */
+  reachable(nodes: readonly NodeId[]): readonly RedirectBroker[]
+  /** Called when a segment is no longer open here: it rolled or its replica was closed. */
+  onSegmentClosed(key: SegmentKey): void
+}
 
 /** An error returned to waiting requests. */
 export interface Fault {
@@ -84,7 +89,7 @@ export class RangeReplica implements SegmentListener {
   /** The error that requests get while `status` is not 'live'. */
   fault: Fault | undefined
   /** Number of range state loads that failed with a read error. */
-  loadFailures = 0
+  private loadFailures = 0
   private loading: Promise<void> | undefined
 
   /** Pass `fenced` if the open segment may predate this boot. */
@@ -124,18 +129,53 @@ export class RangeReplica implements SegmentListener {
    */
   ensureLoaded(): Promise<void> | undefined {
     if (this.state !== undefined || this.status !== 'live') return undefined
-    this.loading ??= load(this).finally(() => {
+    this.loading ??= this.load().finally(() => {
       this.loading = undefined
     })
     return this.loading
   }
 
-  /** Installs the loaded range state and the recovered log, if any. */
-  begin(state: RangeState, log: SegmentLog | undefined): void {
-    this.state = state
-    this.log = log
-    this.context.staged.forget(this.key)
-    this.role.onLoaded()
+  /** Rejects and marks the replica broken on damage. After a disk error the call may be retried. */
+  private async load(): Promise<void> {
+    const { key } = this
+    try {
+      await this.replayOpenSegment()
+    } catch (error) {
+      // A broker that has left the range's replicas has no snapshot of the new segment.
+      if (this.status === 'gone') throw this.goneError()
+      const damaged = error instanceof EastGuardError && error.code === 'DAMAGED'
+      if (!damaged || this.fault !== undefined) throw error
+      const unreadable = error.cause instanceof DiskError
+      if (unreadable && ++this.loadFailures < LOAD_TRIES) throw error
+      // The damaged segment was sealed meanwhile. Load its successor.
+      if (this.key !== key) return await this.load()
+      // Fail waiting requests now instead of letting them time out.
+      throw this.markDamaged(error.message)
+    }
+  }
+
+  private async replayOpenSegment(): Promise<void> {
+    const { store, staged } = this.context
+    for (;;) {
+      const { key } = this
+      const log = store.find(key)
+      if (log?.damage !== undefined) throw this.markDamaged(log.damage)
+      const state = await stagedState(this.context, this)
+      if (log !== undefined) await replay(state, log)
+      if (this.status === 'gone') throw this.goneError()
+      // The segment may have rolled during the scan.
+      if (this.key !== key) continue
+      this.state = state
+      // A fence may have created an empty log during the load.
+      this.log = log ?? store.find(key)
+      staged.forget(key)
+      return this.role.onLoaded()
+    }
+  }
+
+  private goneError(): EastGuardError {
+    const { fault } = this
+    return new EastGuardError(fault?.code ?? 'INTERNAL', fault?.message ?? 'the range is closed')
   }
 
   /**

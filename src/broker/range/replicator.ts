@@ -1,7 +1,8 @@
 // The interface through which a leader replicates entries. Implemented in ../replication.
 
 import type { SegmentLeader } from '../../core/segment/leader.ts'
-import type { RangeLeader } from './leader.ts'
+import type { NodeId } from '../../model/ids.ts'
+import type { RangeReplica } from './range-replica.ts'
 
 /** Replicates one range that this broker leads. */
 export interface Replicator {
@@ -14,6 +15,15 @@ export interface Replicator {
   close(): void
 }
 
+/** What a replicator reads from its leader and reports to it. */
+export interface ReplicatedLeader {
+  readonly copy: RangeReplica
+  readonly followers: readonly NodeId[]
+  unleasedForMs(now: number): number
+  onFollowerAck(node: NodeId, end: number): void
+  onFollowerFailed(node: NodeId, why: string): void
+}
+
 export interface ReplicatorFactory {
-  create(leader: RangeLeader): Replicator
+  create(leader: ReplicatedLeader): Replicator
 }

@@ -4,14 +4,20 @@
 import { fromHex } from '../../base/bytes.ts'
 import { activeRange, openOf, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
+import type { NodeId } from '../../model/ids.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
+import type { Counter } from '../../ports/metrics.ts'
 import type { ProduceSink } from '../common/sinks.ts'
-import type { RangeContext } from './context.ts'
 import { type FollowerDeps, RangeFollower } from './follower.ts'
 import { type LeaderDeps, RangeLeader } from './leader.ts'
 import { type Fault, RangeReplica, type ReplicaDeps } from './range-replica.ts'
 
-type RuntimeDeps = ReplicaDeps & LeaderDeps & FollowerDeps & Pick<RangeContext, 'nodeId'>
+export type RuntimeDeps = ReplicaDeps &
+  LeaderDeps &
+  FollowerDeps & {
+    readonly nodeId: NodeId
+    readonly counters: { readonly rolls: Counter }
+  }
 
 export class TopicRuntime {
   topic: Topic

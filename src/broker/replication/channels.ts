@@ -6,10 +6,13 @@ import type { NodeId } from '../../model/ids.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Acks, Opened, Refuse } from '../../wire/data/types.ts'
 import { msUntilAlignedTick } from '../common/aligned-tick.ts'
-import type { RangeLeader } from '../range/leader.ts'
-import type { Replicator, ReplicatorFactory } from '../range/replicator.ts'
+import type { ReplicatedLeader, Replicator, ReplicatorFactory } from '../range/replicator.ts'
 import type { DataLinks } from '../transport/data/types.ts'
-import { type FollowerStream, ReplicationSender } from './replication-sender.ts'
+import {
+  type FollowerStream,
+  ReplicationSender,
+  type StreamRegistry,
+} from './replication-sender.ts'
 
 /** Long enough for the next append of a steady producer to carry the update. */
 const WATERMARK_DELAY_MS = 9
@@ -18,9 +21,9 @@ const HEARTBEATS_PER_STALE_PERIOD = 4
 /** Maximum number of high watermarks in one message. */
 const WATERMARKS_PER_MESSAGE_MAX = 4096
 
-export class Channels implements ReplicatorFactory {
+export class Channels implements ReplicatorFactory, StreamRegistry {
   readonly links: DataLinks
-  private readonly clock: Clock
+  readonly clock: Clock
   private readonly heartbeatMs: number
   private readonly streams = new Map<number, FollowerStream>()
   private readonly byNode = new Map<NodeId, Set<FollowerStream>>()
@@ -37,7 +40,7 @@ export class Channels implements ReplicatorFactory {
     this.heartbeatMs = hwStaleMs / HEARTBEATS_PER_STALE_PERIOD
   }
 
-  create(leader: RangeLeader): Replicator {
+  create(leader: ReplicatedLeader): Replicator {
     return new ReplicationSender(leader, this)
   }
 

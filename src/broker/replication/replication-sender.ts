@@ -10,26 +10,37 @@
 import type { SegmentLeader } from '../../core/segment/leader.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
+import type { Clock } from '../../ports/clock.ts'
 import { DATA_FRAME_BYTES_TARGET } from '../../wire/data/frame.ts'
 import { appendFrame } from '../../wire/data/payload-messages.ts'
 import type { OpenedResult } from '../../wire/data/types.ts'
-import type { RangeLeader } from '../range/leader.ts'
-import type { Replicator } from '../range/replicator.ts'
-import type { Flow } from '../transport/data/types.ts'
-import type { Channels } from './channels.ts'
+import type { ReplicatedLeader, Replicator } from '../range/replicator.ts'
+import type { DataLinks, Flow } from '../transport/data/types.ts'
 import { EntrySource } from './entry-source.ts'
 
 const REOPEN_MS_MIN = 5
 const REOPEN_MS_MAX = 100
 const NO_FRAMES: readonly Uint8Array[] = []
 
+/** What the streams of a broker share. See channels.ts. */
+export interface StreamRegistry {
+  readonly clock: Clock
+  readonly links: DataLinks
+  bootOf(node: NodeId): number | undefined
+  /** Returns the stream's channel number. */
+  add(stream: FollowerStream): number
+  delete(stream: FollowerStream): void
+  queueWatermark(stream: FollowerStream): void
+  flushWatermarks(node: NodeId): void
+}
+
 export class ReplicationSender implements Replicator {
-  readonly leader: RangeLeader
-  private readonly channels: Channels
+  readonly leader: ReplicatedLeader
+  private readonly channels: StreamRegistry
   private streams: FollowerStream[] = []
   private source: EntrySource | undefined
 
-  constructor(leader: RangeLeader, channels: Channels) {
+  constructor(leader: ReplicatedLeader, channels: StreamRegistry) {
     this.leader = leader
     this.channels = channels
   }
@@ -67,10 +78,10 @@ type StreamState = 'down' | 'opening' | 'streaming' | 'over'
 export class FollowerStream {
   readonly node: NodeId
   readonly channel: number
-  private readonly leader: RangeLeader
+  private readonly leader: ReplicatedLeader
   private readonly key: SegmentKey
   private readonly source: EntrySource
-  private readonly channels: Channels
+  private readonly channels: StreamRegistry
   private readonly flow: Flow
   private state: StreamState = 'down'
   /** The follower's boot count when the stream was first opened. */
@@ -81,11 +92,11 @@ export class FollowerStream {
   private reopenMs = REOPEN_MS_MIN
 
   constructor(
-    leader: RangeLeader,
+    leader: ReplicatedLeader,
     node: NodeId,
     key: SegmentKey,
     source: EntrySource,
-    channels: Channels,
+    channels: StreamRegistry,
   ) {
     this.leader = leader
     this.node = node
@@ -112,7 +123,7 @@ export class FollowerStream {
   /** Polled on each heartbeat, which also keeps an idle leader's lease timestamp current. */
   get hasLease(): boolean {
     const { leader } = this
-    return leader.unleasedForMs(leader.context.clock.monotonic()) === 0
+    return leader.unleasedForMs(this.channels.clock.monotonic()) === 0
   }
 
   /** True if the current high watermark has not been sent to the follower. */
@@ -148,7 +159,7 @@ export class FollowerStream {
     this.state = 'down'
     const ms = this.reopenMs
     this.reopenMs = Math.min(REOPEN_MS_MAX, 2 * ms)
-    this.leader.context.clock.after(ms, () => {
+    this.channels.clock.after(ms, () => {
       if (this.state === 'down' && this.channels.bootOf(this.node) !== undefined) this.linkUp()
     })
   }

@@ -227,7 +227,7 @@ export class Stager {
   /** Rebuilds the state from a damaged copy, after an operator has forced the segment's end. */
   private async salvageState(copy: RangeReplica, end: number): Promise<RangeState> {
     const { key } = copy
-    const state = await stagedState(copy)
+    const state = await stagedState(copy.context, copy)
     const log = this.context.store.find(key)
     let next = 0
     if (log !== undefined && end > 0) {
