@@ -7,7 +7,7 @@
 // Every batch completes exactly once, even with acks=0, so that the listener can limit the requests
 // in flight.
 
-import type { ErrorCode } from '../../base/errors.ts'
+import type { EastGuardError, ErrorCode } from '../../base/errors.ts'
 import type { Redirect } from '../../model/topic/redirect.ts'
 
 /**
@@ -36,7 +36,8 @@ export interface ProduceRequest {
 export const KEY_HASH_MAX = 0xffffffff
 
 export interface ProduceSink {
-  produced(slot: number, baseOffset: number, logTimeMs: number): void
+  /** Only on a system topic, `rejection` says why the stored record had no effect. */
+  produced(slot: number, baseOffset: number, logTimeMs: number, rejection?: EastGuardError): void
   /** With NOT_LEADER, `redirect` names the leader. */
   refused(slot: number, code: ErrorCode, message: string, redirect?: Redirect): void
   /** Asked at append time: whether an unknown producer may start at a sequence other than 0. */

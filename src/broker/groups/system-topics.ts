@@ -1,7 +1,6 @@
 // Creates system topics on demand, appends to them and reads their range state. Appends and reads
 // work only on the partition's leader and reject with NOT_LEADER, with a redirect, elsewhere.
 
-import { assert } from '../../base/assert.ts'
 import { fromHex } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
 import { EastGuardError } from '../../base/errors.ts'
@@ -119,10 +118,7 @@ export class SystemTopics {
     const hash = xxh32(key)
     return new Promise((resolve, reject) => {
       const sink: ProduceSink = {
-        produced: (_slot, offset) => {
-          const { state } = leader.copy
-          assert(state !== undefined, 'the range state is loaded when an entry commits')
-          const rejection = state.sections.rejectionOf(batch)
+        produced: (_slot, offset, _logTimeMs, rejection) => {
           if (rejection === undefined) resolve(offset)
           else reject(rejection)
         },

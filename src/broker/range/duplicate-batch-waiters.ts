@@ -4,7 +4,7 @@
 
 import { unreachable } from '../../base/assert.ts'
 import { ERRORS } from '../../base/errors.ts'
-import type { RangeState } from '../../core/producers/range-state.ts'
+import type { Verdict } from '../../core/producers/types.ts'
 import type { ProduceSink } from '../common/sinks.ts'
 
 interface Retry {
@@ -17,22 +17,19 @@ interface Retry {
 export class DuplicateBatchWaiters {
   private waiting: Retry[] = []
 
-  /** Call directly after `state.check`, which leaves the original offset and entry in `state`. */
   answer(
-    verdict: Exclude<ReturnType<RangeState['check']>, 'accept'>,
-    state: RangeState,
+    verdict: Exclude<Verdict, 'accept'>,
     logTimeMs: number,
     sink: ProduceSink,
     slot: number,
   ): void {
-    const { verdictOffset: baseOffset, verdictEntry: entryNumber } = state
+    if (typeof verdict !== 'string') {
+      const { baseOffset, pendingEntry } = verdict
+      if (pendingEntry === undefined) sink.produced(slot, baseOffset, logTimeMs)
+      else this.waiting.push({ entryNumber: pendingEntry, baseOffset, sink, slot })
+      return
+    }
     switch (verdict) {
-      case 'seen':
-        sink.produced(slot, baseOffset, logTimeMs)
-        return
-      case 'pending':
-        this.waiting.push({ entryNumber, baseOffset, sink, slot })
-        return
       case 'DUPLICATE_SEQUENCE':
         sink.refused(
           slot,

@@ -150,10 +150,10 @@ export class RangeLeader implements RangeRole {
     }
     if (!context.leased(copy.key)) return false
     const verdict = isPipelineBatch(batch)
-      ? state.sources.check(partition, batch, copy.topic.policy.partitions, state)
+      ? state.sources.check(partition, batch, copy.topic.policy.partitions)
       : state.check(partition, batch, sink.allowsAnyFirstSequence?.(slot))
     if (verdict !== 'accept') {
-      this.retries.answer(verdict, state, this.logTime(), sink, slot)
+      this.retries.answer(verdict, this.logTime(), sink, slot)
       return true
     }
     if (copy.pending.bytes > IN_FLIGHT_BYTES_MAX) return false

@@ -8,6 +8,7 @@
 // once its entry is durable locally, but keeps its slot until the entry commits.
 
 import { assert } from '../../base/assert.ts'
+import type { EastGuardError } from '../../base/errors.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../model/segment/entry.ts'
 import { ACKS_LEADER, type ProduceSink } from '../common/sinks.ts'
 
@@ -42,14 +43,14 @@ export class PendingRing {
   }
 
   /** Removes the oldest entry and answers its request if that is still waiting. */
-  commitFirst(): void {
+  commitFirst(rejection: EastGuardError | undefined): void {
     const at = this.take()
     const entry = this.entries[at]
     const sink = this.sinks[at]
     this.entries[at] = undefined
     this.sinks[at] = undefined
     assert(entry !== undefined, 'a pending slot holds an entry')
-    sink?.produced(this.slots[at] as number, entry.baseOffset, entry.logTimeMs)
+    sink?.produced(this.slots[at] as number, entry.baseOffset, entry.logTimeMs, rejection)
   }
 
   /** Answers acks=1 for all entries below `durableEnd`. */

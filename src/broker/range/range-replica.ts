@@ -218,13 +218,13 @@ export class RangeReplica implements SegmentListener {
   /** Answers producers in entry order and wakes the readers of each affected partition once. */
   private settle(end: number): void {
     assert(this.state !== undefined, 'the range state is loaded before a commit')
-    this.state.commit(end)
+    const rejections = this.state.commit(end)
     const watched = !this.watchers.none
     for (;;) {
       const entry = this.pending.first()
       if (entry === undefined || entry.entryNumber >= end) break
       if (watched) this.watchers.touch(entry.partition)
-      this.pending.commitFirst()
+      this.pending.commitFirst(rejections?.get(entry.entryNumber))
     }
     if (watched) this.watchers.wakeTouched()
   }

@@ -15,7 +15,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { PRODUCER_WINDOW, RANGE_PRODUCERS_MAX } from '../../model/limits.ts'
-import type { Verdict } from './types.ts'
+import type { Duplicate, Verdict } from './types.ts'
 
 const SEQUENCE_MASK = 0x7fffffff
 /** Half the sequence space. After a wrap, sequences up to this far back are duplicates. */
@@ -47,12 +47,6 @@ export interface Producer {
   newer: Producer | undefined
 }
 
-/** Output fields of `check`, reused to avoid allocation. */
-export interface VerdictFacts {
-  verdictOffset: number
-  verdictEntry: number
-}
-
 export class ProducerTable {
   private readonly byId: (Map<number, Producer> | undefined)[]
   private readonly most: number
@@ -73,10 +67,7 @@ export class ProducerTable {
     return this.committed
   }
 
-  /**
-   * Checks a batch's sequence. `greatestExpired` is the last result of `expire`. Fills `facts` for
-   * the verdicts `seen` and `pending`.
-   */
+  /** Checks a batch's sequence. `greatestExpired` is the last result of `expire`. */
   check(
     partition: number,
     id: number,
@@ -84,7 +75,6 @@ export class ProducerTable {
     firstSequence: number,
     count: number,
     greatestExpired: number,
-    facts: VerdictFacts,
   ): Verdict {
     if (epoch < 0 || firstSequence < 0) return 'OUT_OF_ORDER_SEQUENCE'
     const producer = this.byId[partition]?.get(id)
@@ -100,9 +90,11 @@ export class ProducerTable {
         : committedNext(producer)
     if (firstSequence === next) return 'accept'
     const lastSequence = lastOf(firstSequence, count)
-    if (findPending(producer, epoch, firstSequence, lastSequence, facts)) return 'pending'
+    const uncommitted = findPending(producer, epoch, firstSequence, lastSequence)
+    if (uncommitted !== undefined) return uncommitted
     if (producer.epoch !== epoch) return 'OUT_OF_ORDER_SEQUENCE'
-    if (findSeen(producer, firstSequence, lastSequence, facts)) return 'seen'
+    const committed = findSeen(producer, firstSequence, lastSequence)
+    if (committed !== undefined) return committed
     return isStored(producer, firstSequence, lastSequence)
       ? 'DUPLICATE_SEQUENCE'
       : 'OUT_OF_ORDER_SEQUENCE'
@@ -295,26 +287,22 @@ function findPending(
   epoch: number,
   first: number,
   last: number,
-  facts: VerdictFacts,
-): boolean {
+): Duplicate | undefined {
   const { pending, pendingCount } = producer
   for (let i = 0; i < pendingCount * PENDING_STRIDE; i += PENDING_STRIDE) {
     if (pending[i] !== first || pending[i + 1] !== last || pending[i + 3] !== epoch) continue
-    facts.verdictOffset = pending[i + 2] as number
-    facts.verdictEntry = pending[i + 4] as number
-    return true
+    return { baseOffset: pending[i + 2] as number, pendingEntry: pending[i + 4] }
   }
-  return false
+  return undefined
 }
 
-function findSeen(producer: Producer, first: number, last: number, facts: VerdictFacts): boolean {
+function findSeen(producer: Producer, first: number, last: number): Duplicate | undefined {
   const { window, windowCount } = producer
   for (let i = 0; i < windowCount * WINDOW_STRIDE; i += WINDOW_STRIDE) {
     if (window[i] !== first || window[i + 1] !== last) continue
-    facts.verdictOffset = window[i + 2] as number
-    return true
+    return { baseOffset: window[i + 2] as number, pendingEntry: undefined }
   }
-  return false
+  return undefined
 }
 
 /**

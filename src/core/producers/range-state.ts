@@ -16,6 +16,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
+import type { EastGuardError } from '../../base/errors.ts'
 import { runStepsSync, type Steps } from '../../base/steps.ts'
 import {
   baseSequence,
@@ -85,8 +86,6 @@ export class RangeState {
   private waiting = 0
   /** The number of the oldest pending entry, or of the next one when none is. */
   private commitEntry = 0
-  verdictOffset = 0
-  verdictEntry = 0
 
   /** `expiryMs` is the producer idle limit in log time. It must match on all replicas. */
   constructor(
@@ -138,7 +137,7 @@ export class RangeState {
     return Array.from(this.committed)
   }
 
-  /** Checks a batch without allocating. The verdict fields are valid until the next call. */
+  /** Checks a batch. Allocates only for a duplicate. */
   check(partition: number, batch: Uint8Array, anyFirstSequence: boolean = false): Verdict {
     const id = producerId(batch)
     if (id < 0) return 'accept'
@@ -148,7 +147,7 @@ export class RangeState {
     const { producers, greatestExpired } = this
     const isWellFormed = epoch >= 0 && baseSequence(batch) >= 0
     if (anyFirstSequence && isWellFormed && !producers.has(at, id)) return 'accept'
-    return producers.check(at, id, epoch, baseSequence(batch), count, greatestExpired, this)
+    return producers.check(at, id, epoch, baseSequence(batch), count, greatestExpired)
   }
 
   /** Adds an uncommitted entry. Its number must be `nextEntry`. */
@@ -177,15 +176,21 @@ export class RangeState {
     if (entry.logTimeMs > this.greatestTime) this.greatestTime = entry.logTimeMs
   }
 
-  /** Commits the entries below `endEntry`, updating the producer table. */
-  commit(endEntry: number): void {
+  /**
+   * Commits the entries below `endEntry`, updating the producer table and the sections. If sections
+   * ignored any of them, returns the reasons by entry number.
+   */
+  commit(endEntry: number): ReadonlyMap<number, EastGuardError> | undefined {
     assert(endEntry <= this.commitEntry + this.waiting, 'only appended entries are committed')
+    let rejections: Map<number, EastGuardError> | undefined
     while (this.commitEntry < endEntry) {
-      this.settle(this.queue[this.head] as Pending)
+      const rejection = this.settle(this.queue[this.head] as Pending)
+      if (rejection !== undefined) (rejections ??= new Map()).set(this.commitEntry, rejection)
       this.head = (this.head + 1) & (this.queue.length - 1)
       this.waiting--
       this.commitEntry++
     }
+    return rejections
   }
 
   /** Appends and commits one entry. Used by recovery and followers. */
@@ -208,7 +213,7 @@ export class RangeState {
     return partition - this.firstPartition
   }
 
-  private settle(entry: Pending): void {
+  private settle(entry: Pending): EastGuardError | undefined {
     const at = entry.partition - this.firstPartition
     this.committed[at] = (this.committed[at] as number) + entry.records
     const time = Math.max(this.committedTime, entry.timeMs)
@@ -216,12 +221,14 @@ export class RangeState {
     const { producers } = this
     if (entry.producer !== undefined) producers.commit(entry.producer, time)
     entry.producer = undefined
+    let rejection: EastGuardError | undefined
     if (entry.source !== undefined) {
-      this.sections.apply(entry.source)
+      rejection = this.sections.apply(entry.source)
       this.sources.onCommitted(entry.source)
     }
     entry.source = undefined
     this.greatestExpired = producers.expire(time - this.expiryMs, this.greatestExpired)
+    return rejection
   }
 
   /** The next free place in the queue. */

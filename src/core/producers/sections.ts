@@ -15,7 +15,6 @@ const HEADER_BYTES = 12
 export class Sections {
   readonly types: readonly SectionType[]
   private readonly byType = new Map<SectionType, Map<number, StateSection>>()
-  private readonly rejections = new WeakMap<Uint8Array, EastGuardError>()
 
   constructor(types: readonly SectionType[]) {
     this.types = types
@@ -36,19 +35,16 @@ export class Sections {
     return false
   }
 
-  apply(entry: Entry): void {
+  /** Returns the reason why a section ignored the committed entry, if one did. */
+  apply(entry: Entry): EastGuardError | undefined {
+    let rejection: EastGuardError | undefined
     for (const [type, sections] of this.byType) {
       if (type.appliesTo?.(entry.batch) === false) continue
       const section = sections.get(entry.partition) ?? type.create()
       sections.set(entry.partition, section)
-      const rejection = section.apply(entry)
-      if (rejection !== undefined) this.rejections.set(entry.batch, rejection)
+      rejection = section.apply(entry) ?? rejection
     }
-  }
-
-  /** Why a section ignored this committed batch, if it did. */
-  rejectionOf(batch: Uint8Array): EastGuardError | undefined {
-    return this.rejections.get(batch)
+    return rejection
   }
 
   /** Returns `seed` unchanged if there are no sections. */

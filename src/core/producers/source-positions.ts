@@ -17,7 +17,7 @@ import {
 import type { Entry } from '../../model/segment/entry.ts'
 import type { SectionType, StateSection } from '../../model/segment/state-section.ts'
 import { MIB } from '../../model/topic/policy.ts'
-import { mix, type VerdictFacts } from './producer-table.ts'
+import { mix } from './producer-table.ts'
 import type { Sections } from './sections.ts'
 import type { Verdict } from './types.ts'
 
@@ -86,12 +86,7 @@ export class SourceChecker {
     this.sections = sections
   }
 
-  check(
-    partition: number,
-    batch: Uint8Array,
-    topicPartitions: number,
-    facts: VerdictFacts,
-  ): Verdict {
+  check(partition: number, batch: Uint8Array, topicPartitions: number): Verdict {
     const span = spanOf(batch)
     if (span === undefined) return 'CORRUPT_BATCH'
     const committed = this.sections.get(SOURCES_SECTION, partition)
@@ -105,10 +100,7 @@ export class SourceChecker {
     }
     if (isAfter(span.first, stored)) return 'accept'
     if (isAfter(span.last, stored)) return 'PARTIAL_DUPLICATE'
-    facts.verdictOffset = -1
-    if (pending === undefined) return 'seen'
-    facts.verdictEntry = pending.entry
-    return 'pending'
+    return { baseOffset: -1, pendingEntry: pending?.entry }
   }
 
   onAppended({ batch, partition, entryNumber }: Entry): void {

@@ -4,15 +4,18 @@
 
 import type { ErrorCode } from '../../base/errors.ts'
 
-/**
- * Result of the idempotence check. `accept`: append the batch. `seen`: it is committed at
- * `verdictOffset`. `pending`: it is in the uncommitted entry `verdictEntry` at `verdictOffset`, so
- * the retry must wait. Other values are error codes.
- */
+/** A batch that is already in the log. */
+export interface Duplicate {
+  /** -1 for a pipeline batch, whose offset is not kept. */
+  readonly baseOffset: number
+  /** The original's entry if it is uncommitted, in which case the retry must wait for it. */
+  readonly pendingEntry: number | undefined
+}
+
+/** Result of the idempotence check: append the batch, answer it as a duplicate, or refuse it. */
 export type Verdict =
   | 'accept'
-  | 'seen'
-  | 'pending'
+  | Duplicate
   | Extract<
       ErrorCode,
       | 'DUPLICATE_SEQUENCE'

@@ -19,7 +19,7 @@ class Log {
   state = new RangeState(0, [0, 0], 1000, TYPES)
 
   /** Appends a record without committing it. */
-  append(command: OffsetCommand | Uint8Array, partition: number = 0): Uint8Array {
+  append(command: OffsetCommand | Uint8Array, partition: number = 0): void {
     const { state } = this
     const baseOffset = state.nextOffset(partition)
     const builder = new BatchBuilder()
@@ -37,13 +37,12 @@ class Log {
       recordCount: 1,
       batch,
     })
-    return batch
   }
 
   run(command: OffsetCommand | Uint8Array, partition: number = 0): string {
-    const batch = this.append(command, partition)
-    this.state.commit(this.state.nextEntry)
-    return this.state.sections.rejectionOf(batch)?.code ?? 'ok'
+    const { nextEntry } = this.state
+    this.append(command, partition)
+    return this.state.commit(nextEntry + 1)?.get(nextEntry)?.code ?? 'ok'
   }
 
   get group(): GroupState | undefined {

@@ -30,7 +30,8 @@ test('producers keep their idle time when ranges with unrelated log clocks merge
     for (let laterMs = 0; laterMs <= EXPIRY_MS; laterMs += 100) {
       write(joined, 0, -1, mergedMs + laterMs)
       for (const { made, idleMs } of producers) {
-        const known = joined.check(made.partition, batchOf(made)) === 'seen'
+        const verdict = joined.check(made.partition, batchOf(made))
+        const known = typeof verdict !== 'string' && verdict.pendingEntry === undefined
         assert.equal(known, idleMs + laterMs < EXPIRY_MS, `seed ${seed}, ${laterMs} ms later`)
       }
     }

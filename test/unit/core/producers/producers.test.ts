@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ProducerTable } from '../../../../src/core/producers/producer-table.ts'
 import { RangeState } from '../../../../src/core/producers/range-state.ts'
+import type { Verdict } from '../../../../src/core/producers/types.ts'
 import { batchOf, entryOf, type Made } from './support.ts'
 
 const EXPIRY_MS = 1000
@@ -18,12 +19,16 @@ function leader(state: RangeState = new RangeState(4, [0], EXPIRY_MS)) {
       const made: Made = { partition: 4, id, epoch, first, count }
       state.append(entryOf(made, entry++, state.nextOffset(4), timeMs))
     },
-    commit: (): void => state.commit(entry),
+    commit: (): void => void state.commit(entry),
     store(id: number, epoch: number, first: number, count = 1, timeMs = 0): void {
       this.append(id, epoch, first, count, timeMs)
       state.commit(entry)
     },
   }
+}
+
+function seenAt(baseOffset: number): Verdict {
+  return { baseOffset, pendingEntry: undefined }
 }
 
 test('a batch without a producer id is always accepted', () => {
@@ -52,8 +57,7 @@ test('the last five batches answer with their offsets, older ones without', () =
   for (let i = 0; i < 6; i++) one.store(7, 0, 2 * i, 2)
   assert.equal(one.check(7, 0, 0, 2), 'DUPLICATE_SEQUENCE')
   for (let i = 1; i < 6; i++) {
-    assert.equal(one.check(7, 0, 2 * i, 2), 'seen')
-    assert.equal(one.state.verdictOffset, 2 * i)
+    assert.deepEqual(one.check(7, 0, 2 * i, 2), seenAt(2 * i))
   }
 })
 
@@ -68,16 +72,15 @@ test('a pending batch is neither new nor stored: its retry gets its entry, and t
   const one = leader()
   one.append(7, 0, 0, 2)
   one.append(7, 0, 2, 2)
-  assert.equal(one.check(7, 0, 2, 2), 'pending')
-  assert.deepEqual([one.state.verdictEntry, one.state.verdictOffset], [1, 2])
+  assert.deepEqual(one.check(7, 0, 2, 2), { baseOffset: 2, pendingEntry: 1 })
   assert.equal(one.check(7, 0, 4), 'accept')
   // Other bounds than the pending batch's: whether its records will be stored is not known yet.
   assert.equal(one.check(7, 0, 3), 'OUT_OF_ORDER_SEQUENCE')
   one.state.commit(1)
-  assert.equal(one.check(7, 0, 0, 2), 'seen')
-  assert.equal(one.check(7, 0, 2, 2), 'pending')
+  assert.deepEqual(one.check(7, 0, 0, 2), seenAt(0))
+  assert.deepEqual(one.check(7, 0, 2, 2), { baseOffset: 2, pendingEntry: 1 })
   one.commit()
-  assert.equal(one.check(7, 0, 2, 2), 'seen')
+  assert.deepEqual(one.check(7, 0, 2, 2), seenAt(2))
 })
 
 test('the table moves at commit, never at append', () => {
@@ -111,12 +114,12 @@ test('sequences wrap after 2^31 - 1', () => {
   one.store(7, 0, MOST - 1, 2)
   assert.equal(one.check(7, 0, 0), 'accept')
   one.store(7, 0, 0, 2)
-  assert.equal(one.check(7, 0, MOST - 1, 2), 'seen')
+  assert.deepEqual(one.check(7, 0, MOST - 1, 2), seenAt(MOST - 1))
   assert.equal(one.check(7, 0, MOST - 9), 'DUPLICATE_SEQUENCE')
   const across = leader()
   across.store(8, 0, 0, MOST - 1)
   across.store(8, 0, MOST - 1, 4)
-  assert.equal(across.check(8, 0, MOST - 1, 4), 'seen')
+  assert.deepEqual(across.check(8, 0, MOST - 1, 4), seenAt(MOST - 1))
   assert.equal(across.check(8, 0, 2), 'accept')
 })
 
@@ -178,7 +181,7 @@ test('a producer that expires with a batch pending comes back when that commits'
   one.state.commit(2)
   assert.equal(one.check(7, 0, 2), 'accept')
   one.commit()
-  assert.equal(one.check(7, 0, 1), 'seen')
+  assert.deepEqual(one.check(7, 0, 1), seenAt(2))
   assert.equal(one.check(7, 0, 2), 'accept')
 })
 

@@ -5,6 +5,7 @@ import { Truncated } from '../../../../src/base/cursor.ts'
 import { type Prng, prng } from '../../../../src/base/prng.ts'
 import { runStepsSync } from '../../../../src/base/steps.ts'
 import { RangeState } from '../../../../src/core/producers/range-state.ts'
+import type { Verdict } from '../../../../src/core/producers/types.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import { batchOf, entryOf, type Made } from './support.ts'
 
@@ -98,7 +99,7 @@ function drive(seed: number, steps: number, compare: boolean): Run {
     const old = chance.below(3) === 0 ? run.entries[chance.below(run.entries.length)] : undefined
     const made = next(run, old ?? randomBatch(chance), chance)
     const verdict = state.check(made.partition, batchOf(made))
-    if (compare) assert.equal(spelt(verdict, state), run.naive.judge(made, run.entries, committed))
+    if (compare) assert.equal(spelt(verdict), run.naive.judge(made, run.entries, committed))
     if (verdict === 'accept') {
       const offset = state.nextOffset(made.partition)
       state.append(entryOf(made, run.entries.length, offset, now))
@@ -118,10 +119,10 @@ function next(run: Run, made: Made, chance: Prng): Made {
   return { ...made, epoch: newest.epoch, first: newest.first + newest.count }
 }
 
-function spelt(verdict: string, state: RangeState): string {
-  if (verdict === 'seen') return `seen ${state.verdictOffset}`
-  if (verdict === 'pending') return `pending ${state.verdictEntry} ${state.verdictOffset}`
-  return verdict
+function spelt(verdict: Verdict): string {
+  if (typeof verdict === 'string') return verdict
+  const { baseOffset, pendingEntry } = verdict
+  return pendingEntry === undefined ? `seen ${baseOffset}` : `pending ${pendingEntry} ${baseOffset}`
 }
 
 /** The producers of all partitions, as the bytes that are staged. */
@@ -181,8 +182,8 @@ test('split then join is the identity, and each part gives the same verdicts as 
         const made = randomBatch(chance)
         const part = made.partition < FIRST + cut ? left : right
         const batch = batchOf(made)
-        const whole = spelt(state.check(made.partition, batch), state)
-        assert.equal(spelt(part.check(made.partition, batch), part), whole)
+        const whole = spelt(state.check(made.partition, batch))
+        assert.equal(spelt(part.check(made.partition, batch)), whole)
         assert.equal(part.nextOffset(made.partition), state.nextOffset(made.partition))
       }
     }),

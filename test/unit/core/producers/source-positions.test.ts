@@ -3,6 +3,7 @@ import { test } from 'node:test'
 import { utf8 } from '../../../../src/base/bytes.ts'
 import { RangeState } from '../../../../src/core/producers/range-state.ts'
 import { SOURCES_SECTION } from '../../../../src/core/producers/source-positions.ts'
+import type { Verdict } from '../../../../src/core/producers/types.ts'
 import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
 import { PIPELINE_EPOCH, SOURCE_HEADER } from '../../../../src/model/group/source-span.ts'
 
@@ -27,21 +28,30 @@ function stateWith(...batches: Uint8Array[]): RangeState {
   return state
 }
 
-function verdicts(state: RangeState, spans: readonly string[]): string[] {
-  return spans.map((span) => state.sources.check(0, batchOf(span), 4096, state))
+function verdicts(state: RangeState, spans: readonly string[]): Verdict[] {
+  return spans.map((span) => state.sources.check(0, batchOf(span), 4096))
 }
 
 test('positions count while uncommitted, and survive a snapshot', () => {
   const state = stateWith(batchOf('0.0-2.0 a'), batchOf('3.0-5.1 a'))
   const spans = ['3.0-5.1 a', '5.1-6.0 a', '5.2-6.0 a', '0.0-0.0 b']
   state.commit(1)
-  assert.deepEqual(verdicts(state, spans), ['pending', 'PARTIAL_DUPLICATE', 'accept', 'accept'])
-  assert.equal(state.verdictEntry, 1)
+  assert.deepEqual(verdicts(state, spans), [
+    { baseOffset: -1, pendingEntry: 1 },
+    'PARTIAL_DUPLICATE',
+    'accept',
+    'accept',
+  ])
   state.commit(2)
   const restored = RangeState.decode(state.encode(), 1000, [SOURCES_SECTION])
   assert.equal(restored.digest(), state.digest())
   for (const each of [state, restored])
-    assert.deepEqual(verdicts(each, spans), ['seen', 'PARTIAL_DUPLICATE', 'accept', 'accept'])
+    assert.deepEqual(verdicts(each, spans), [
+      { baseOffset: -1, pendingEntry: undefined },
+      'PARTIAL_DUPLICATE',
+      'accept',
+      'accept',
+    ])
 })
 
 test('malformed positions and sources over the limit are refused', () => {
