@@ -7,12 +7,15 @@ import { assert } from '../base/assert.ts'
 import type { Broker } from '../broker/broker.ts'
 import { WallClocks } from '../broker/common/wall-clocks.ts'
 import { finishDeletions } from '../broker/maintenance/recovery.ts'
+import type { ShardedLog } from '../broker/metadata/sharded-log.ts'
 import { serveAdmin } from '../listeners/admin/admin.ts'
 import { HttpApi } from '../listeners/http/http-api.ts'
+import { segmentsHeld } from '../model/cluster/segments-held.ts'
 import type { Address } from '../ports/streams.ts'
 import { type DataDir, openDataDir } from '../storage/datadir/data-dir.ts'
 import { JOURNAL_DIR, openJournal } from '../storage/journal/journal.ts'
 import { WAL_DIR } from '../storage/log-store.ts'
+import { DecommissionWatcher } from './lifecycle/decommission-watcher.ts'
 import { FatalErrorHandler } from './lifecycle/fatal-error-handler.ts'
 import { ShutdownStack } from './lifecycle/shutdown-stack.ts'
 import { reportStalls } from './lifecycle/stall-watchdog.ts'
@@ -27,7 +30,6 @@ import {
   type OpenedMetadata,
   openMetadata,
 } from './startup/metadata.ts'
-import { watchRemoval } from './startup/removal.ts'
 import type { Startup } from './startup/state.ts'
 import type { RunningBroker, ServerOptions } from './types.ts'
 
@@ -208,4 +210,23 @@ async function whileLeaving(discovery: Discovery, work: () => Promise<void>): Pr
   const left = discovery.leave()
   await work()
   await left
+}
+
+/** Watches for this broker's removal from the cluster. Undefined without an `onRemoved` hook. */
+function watchRemoval(
+  { ports, hooks }: ServerOptions,
+  { nodeId }: DataDir,
+  { state, shards, deferred }: ShardedLog,
+): DecommissionWatcher | undefined {
+  if (hooks.onRemoved === undefined) return undefined
+  return new DecommissionWatcher({
+    clock: ports.clock,
+    log: ports.log,
+    removed: () => state.nodes.get(nodeId)?.role === 'removed',
+    held: () => {
+      const kept = shards.places().filter(({ members }) => members.includes(nodeId))
+      return deferred.size + kept.length + segmentsHeld(state.topics.values(), nodeId)
+    },
+    onEmpty: () => hooks.onRemoved?.(),
+  })
 }

@@ -1,6 +1,9 @@
 // Periodic tasks: produce request time-outs, segment rolls by age, and retention. A pass covers
 // the topics of which this broker leads a range, and yields to the event loop between batches.
 
+import { redundantSegments } from '../../core/metadata/empty-segments.ts'
+import { lastSegment } from '../../core/metadata/topic.ts'
+import type { Topic } from '../../core/metadata/types.ts'
 import { retentionLimits } from '../../model/topic/policy.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { BrokerOptions } from '../common/options.ts'
@@ -8,9 +11,11 @@ import type { ClusterTime, WallClocks } from '../common/wall-clocks.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
-import { dropEmptySegments } from './empty-segments.ts'
 import { applyRetention } from './retention.ts'
 import { segmentTimes } from './segment-times.ts'
+
+/** Empty segments are dropped in batches of at least this many. */
+const EMPTY_SEGMENTS_MIN = 7
 
 type SchedulerDeps = Pick<
   RangeContext,
@@ -163,4 +168,22 @@ export function isAlone(metadata: SchedulerDeps['metadata'], options: SchedulerO
   }
   // The node table is empty or stale while the cluster's shard is deferred.
   return options.others().every((peer) => metadata.state.nodes.has(peer.nodeId))
+}
+
+/**
+ * Drops the empty segments that restarts and rebalancing leave in the idle ranges that this broker
+ * leads. `allBrokersUp` guards a segment that was force-ended at zero: an absent broker may have
+ * entries of it, which it quarantines only if the segment exists.
+ */
+async function dropEmptySegments(
+  { metadata, nodeId }: Pick<RangeContext, 'metadata' | 'nodeId'>,
+  { topicId, active }: Topic,
+  allBrokersUp: () => boolean,
+): Promise<void> {
+  for (const range of active) {
+    const { replicas, segment: belowSegment } = lastSegment(range)
+    if (replicas[0] !== nodeId) continue
+    if (redundantSegments(range).length < EMPTY_SEGMENTS_MIN || !allBrokersUp()) continue
+    await metadata.propose({ kind: 'DropEmptySegments', topicId, range: range.range, belowSegment })
+  }
 }

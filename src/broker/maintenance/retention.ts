@@ -16,7 +16,6 @@ import { retentionLimits, type TopicPolicy } from '../../model/topic/policy.ts'
 import type { ClusterTime } from '../common/wall-clocks.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { TopicRuntime } from '../range/topic-runtime.ts'
-import { deletedSegments } from './deleted-segments.ts'
 import { relatives, type SegmentTimes, segmentTimes } from './segment-times.ts'
 
 interface Drop {
@@ -159,4 +158,36 @@ function basisOf(policy: TopicPolicy, range: Range | undefined, belowSegment: nu
 function leadsRange(topic: Topic, range: Range, nodeId: NodeId): boolean {
   const ranges = range.state === 'active' ? [range] : topic.active
   return ranges.some(({ segments }) => segments.at(-1)?.replicas[0] === nodeId)
+}
+
+/**
+ * Finds the sealed segments that delete-records has left without readable records. For each range
+ * that has some, returns the number of the first segment to keep.
+ */
+function deletedSegments(topic: Topic): Map<number, number> {
+  const below = new Map<number, number>()
+  let hadRecords = false
+  for (const range of topic.ranges) {
+    const startOf = (i: number): number => topic.logStartOffsets[range.firstPartition + i] ?? 0
+    for (const [index, { segment, state, firstOffsets }] of range.segments.entries()) {
+      if (state === 'open') break
+      const ends = range.segments[index + 1]?.firstOffsets
+      const endOf = (i: number): number =>
+        ends?.[i] ?? childStart(topic, range, range.firstPartition + i)
+      if (firstOffsets.some((_, i) => endOf(i) > startOf(i))) break
+      hadRecords ||= firstOffsets.some((first, i) => first < endOf(i))
+      below.set(range.range, segment + 1)
+    }
+  }
+  // Segments that were always empty are dropped only along with deleted ones.
+  return hadRecords ? below : new Map()
+}
+
+function childStart(topic: Topic, { children }: Range, partition: number): number {
+  for (const number of children) {
+    const child = rangeByNumber(topic, number)
+    const start = child?.segments[0]?.firstOffsets[partition - child.firstPartition]
+    if (start !== undefined) return start
+  }
+  return Number.POSITIVE_INFINITY
 }

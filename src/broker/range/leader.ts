@@ -14,19 +14,19 @@
 import { backoffDelayMs } from '../../core/segment/broker-backoff.ts'
 import { SegmentLeader } from '../../core/segment/leader.ts'
 import type { EndReason } from '../../core/segment/types.ts'
-import { placeBatch, recordCount } from '../../model/batch/header.ts'
+import { type BatchFault, placeBatch, producerId, recordCount } from '../../model/batch/header.ts'
 import { setLogAppendTime, validateProducedBatch } from '../../model/batch/validate.ts'
 import { isPipelineBatch } from '../../model/group/source-span.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { IN_FLIGHT_BYTES_MAX } from '../../model/limits.ts'
 import { ENVELOPE_BYTES, type Entry } from '../../model/segment/entry.ts'
 import type { SegmentKey } from '../../model/segment/key.ts'
+import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { LogStore, SegmentLog } from '../../storage/types.ts'
 import { ACKS_ALL, type ProduceRequest, type ProduceSink } from '../common/sinks.ts'
 import { DuplicateBatchWaiters } from './duplicate-batch-waiters.ts'
-import { idempotenceFault } from './idempotence-check.ts'
 import type { PartitionMeter } from './partition-meter.ts'
 import { PendingRoll, type RollDeps } from './pending-roll.ts'
 import { type BlockedLeaders, ProduceQueue, type ProduceQueueBudget } from './produce-queue.ts'
@@ -453,5 +453,19 @@ export class RangeLeader implements RangeRole {
     // Entry numbers restart in the next segment, so the remaining waiters cannot carry over.
     const message = `${this.copy.name} was sealed before the batch had been replicated`
     this.retries.clear((sink, slot) => sink.refused(slot, 'NOT_LEADER', message))
+  }
+}
+
+/** Enforces the topic policy `idempotence: required`. */
+function idempotenceFault(
+  policy: TopicPolicy,
+  batch: Uint8Array,
+  acksAll: boolean,
+): BatchFault | undefined {
+  if (policy.idempotence !== 'required') return undefined
+  if (acksAll && (producerId(batch) >= 0 || isPipelineBatch(batch))) return undefined
+  return {
+    code: 'IDEMPOTENCE_REQUIRED',
+    message: "the topic accepts only idempotent writes with acks 'all'",
   }
 }

@@ -18,6 +18,7 @@ import type { NodeId } from '../../model/ids.ts'
 import type { FailedReplica, StageOutcome } from '../../model/segment/ends.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { keyText, type SegmentKey } from '../../model/segment/key.ts'
+import type { ChildTarget } from '../../model/topic/resize.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { entriesBytes } from '../../wire/data/entries.ts'
 import type { StageOrder as StageOrderMessage } from '../../wire/peer/segments.ts'
@@ -25,7 +26,7 @@ import type { RangeContext } from '../range/context.ts'
 import { RangeLeader } from '../range/leader.ts'
 import { stagedState } from '../range/load.ts'
 import type { RangeReplica } from '../range/range-replica.ts'
-import { childState } from './child-state.ts'
+import { sectionTypesOf } from '../range/section-types.ts'
 import { SnapshotMemoryBudget } from './snapshot-memory-budget.ts'
 
 export type SnapshotStoreDeps = Pick<RangeContext, 'store' | 'staged' | 'stored'>
@@ -291,4 +292,30 @@ export async function storeSnapshot(
     // Even a failed write may leave files for the garbage collector.
     context.stored(key, token)
   }
+}
+
+/**
+ * Derives the range state of a split's or merge's child from the state at a parent's end. Works on
+ * a copy, because the parent resumes its appends if the resize is aborted.
+ */
+async function childState(
+  parent: RangeReplica,
+  encodedState: Uint8Array,
+  child: ChildTarget,
+): Promise<RangeState> {
+  const { clock, staged, store, producerIdExpiryMs } = parent.context
+  const { topicId, policy } = parent.topic
+  const expiryMs = policy.producerIdExpiryMs ?? producerIdExpiryMs
+  const decode = (bytes: Uint8Array): Promise<RangeState> =>
+    runStepsYielding(RangeState.decoding(bytes, expiryMs, sectionTypesOf(parent.topic)), clock)
+  const own = await decode(encodedState)
+  const { range, segment, firstPartition, endPartition, joinToken } = child
+  if (joinToken === '')
+    return await runStepsYielding(own.slicing(firstPartition, endPartition), clock)
+  const key = { topicId, range, segment }
+  const right = staged.recall(key, joinToken) ?? (await store.loadState(key, joinToken))
+  if (right === undefined) {
+    throw new EastGuardError('METADATA_CONFLICT', 'the state of the other parent is missing')
+  }
+  return await runStepsYielding(RangeState.joining(own, await decode(right)), clock)
 }

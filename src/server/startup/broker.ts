@@ -6,6 +6,9 @@ import { settleRecovered } from '../../broker/maintenance/recovery.ts'
 import { catalogOf } from '../../broker/metadata/catalog.ts'
 import type { ShardedLog } from '../../broker/metadata/sharded-log.ts'
 import type { BrokerParts } from '../../broker/parts.ts'
+import { DataTransport } from '../../broker/transport/data/data-transport.ts'
+import { DATA_SETTINGS } from '../../broker/transport/data/settings.ts'
+import type { DataReceiver } from '../../broker/transport/data/types.ts'
 import { CLUSTER_SHARD } from '../../model/cluster/shards.ts'
 import type { DataDir } from '../../storage/datadir/data-dir.ts'
 import { openLogStore } from '../../storage/log-store.ts'
@@ -13,8 +16,7 @@ import type { LogStore } from '../../storage/types.ts'
 import type { ListenerAddresses } from '../types.ts'
 import { advertisedAddress, advertisedKafkaAddress } from './advertised.ts'
 import { openControl } from './control.ts'
-import { dataLinks } from './data.ts'
-import type { MetadataOptions, OpenedMetadata } from './metadata.ts'
+import { type MetadataOptions, memoryOf, type OpenedMetadata } from './metadata.ts'
 import type { Startup } from './state.ts'
 
 export interface StartedBroker {
@@ -137,5 +139,22 @@ function openStore(
     },
     listener,
     options: settings,
+  })
+}
+
+/** Undefined for a stand-alone broker. Call its `listen` only once the Broker exists. */
+function dataLinks(options: MetadataOptions, receive: DataReceiver): DataTransport | undefined {
+  const { ports, discovery, cluster, dataDir } = options
+  const { data } = discovery
+  if (data === undefined) return undefined
+  return new DataTransport({
+    ports: { ...ports, streams: data.streams },
+    identity: { clusterId: cluster.id, nodeId: dataDir.nodeId, starts: dataDir.starts },
+    directory: { addressOf: (node) => discovery.dataAddressOf(node) },
+    settings: DATA_SETTINGS,
+    memory: memoryOf(options),
+    versions: options.settings.capabilities?.dataVersions,
+    receive,
+    onRefusedAsOld: (by) => options.onRefusedAsOld(by),
   })
 }

@@ -1,8 +1,8 @@
 // Connects the segment control plane to the metadata, peer discovery and the log store.
 
 import { ControlPlane } from '../../broker/control/control-plane.ts'
-import { diskUsageOf } from '../../broker/coordinator/placement/disk-usage.ts'
 import { seenBroker } from '../../broker/coordinator/placement/eligibility.ts'
+import { diskUsageOf } from '../../broker/coordinator/placement/load-reports.ts'
 import type { SeenBroker } from '../../broker/coordinator/types.ts'
 import type { Replicas } from '../../broker/range/types.ts'
 import type { LogStore } from '../../storage/types.ts'

@@ -3,7 +3,9 @@
 
 import type { LoadTable } from '../../../core/placement/load-table.ts'
 import type { NodeId } from '../../../model/ids.ts'
-import type { LoadReport } from '../../../wire/peer/segments.ts'
+import type { Clock } from '../../../ports/clock.ts'
+import type { LogStore } from '../../../storage/types.ts'
+import type { DiskUsage, LoadReport } from '../../../wire/peer/segments.ts'
 import { rangeId } from '../../metadata/segment-load.ts'
 import type { ControlOptions } from '../types.ts'
 
@@ -70,5 +72,23 @@ export class LoadReports {
     if (options.oldestSyncMs() >= options.timing.replicaAckTimeoutMs) return
     const report: LoadReport = { kind: 'load-report', ...options.diskUsage(), rates }
     for (const { node, alive } of options.brokers()) if (alive) this.send(node, report)
+  }
+}
+
+/** Summing visits every segment, so a broker with more segments does it less often. */
+const RECOUNT_MS_PER_SEGMENT = 5
+
+/** This broker's disk usage, for its own reports. */
+export function diskUsageOf(store: LogStore, clock: Clock): () => DiskUsage {
+  let storedBytes = 0
+  let recountAtMs = Number.NEGATIVE_INFINITY
+  return () => {
+    if (clock.monotonic() >= recountAtMs) {
+      const keys = store.keys()
+      storedBytes = keys.reduce((sum, key) => sum + (store.find(key)?.bytes ?? 0), 0)
+      recountAtMs = clock.monotonic() + keys.length * RECOUNT_MS_PER_SEGMENT
+    }
+    const freeBytes = Math.min(Number.MAX_SAFE_INTEGER, Math.max(0, Math.floor(store.freeBytes)))
+    return { freeBytes, storedBytes }
   }
 }
