@@ -12,7 +12,7 @@ import type { TopicRef } from '../metadata/types.ts'
 import type { TopicRuntimes } from '../range/topic-runtimes.ts'
 import type { AuditLog } from './audit.ts'
 import { type AuthDependencies, catchUp } from './options.ts'
-import { credentialEnded, Session } from './sessions.ts'
+import { credentialEnded, LoginSession } from './sessions.ts'
 
 /** An action that a call needs, where a topic may be given by id. */
 export type Permission = Action | { readonly operation: AccessOperation; readonly topicId: TopicId }
@@ -20,8 +20,8 @@ export type Permission = Action | { readonly operation: AccessOperation; readonl
 /** Longer than any topic or group name. Bounds the size of a denial and its audit record. */
 const NAME_SHOWN_MAX = 300
 
-export function sessionOf({ principal }: RequestContext): Session | undefined {
-  return principal instanceof Session ? principal : undefined
+export function sessionOf({ principal }: RequestContext): LoginSession | undefined {
+  return principal instanceof LoginSession ? principal : undefined
 }
 
 export class Guard {

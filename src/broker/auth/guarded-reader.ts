@@ -9,14 +9,14 @@ import type { Entry } from '../../model/segment/entry.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
 import type { Watcher } from '../common/sinks.ts'
 import type { PartitionReader } from '../read/partition-reader.ts'
-import type { Session } from './sessions.ts'
+import type { LoginSession } from './sessions.ts'
 
 /** A throttled reader checks its grant and quota at least this often. */
 const RECHECK_MS = 1000
 
 export class GuardedReader implements PartitionReader {
   private readonly reader: PartitionReader
-  private readonly session: Session
+  private readonly session: LoginSession
   private readonly clock: Clock
   private readonly authorize: () => User
   /** Set when the last read was skipped: the time to wait before the next. */
@@ -26,7 +26,7 @@ export class GuardedReader implements PartitionReader {
   private timer: Timer | undefined
 
   /** `authorize` throws if the caller may no longer read. */
-  constructor(reader: PartitionReader, session: Session, clock: Clock, authorize: () => User) {
+  constructor(reader: PartitionReader, session: LoginSession, clock: Clock, authorize: () => User) {
     this.reader = reader
     this.session = session
     this.clock = clock

@@ -9,7 +9,7 @@ import type { RequestContext } from '../api/request-context.ts'
 import type { AuditLog } from './audit.ts'
 import { Authenticator, type ScramExchange } from './authenticator.ts'
 import type { AuthDependencies } from './options.ts'
-import { type Account, credentialEnded, type Session, Sessions } from './sessions.ts'
+import { type Account, credentialEnded, type LoginSession, LoginSessions } from './sessions.ts'
 
 const MESSAGE_BYTES_MAX = 4096
 const LOOPBACK = /^((::ffff:)?127\.\d+\.\d+\.\d+|::1)$/
@@ -18,7 +18,7 @@ const decoder = new TextDecoder()
 interface Services extends AuthDependencies {
   readonly audit: AuditLog
   readonly authenticator: Authenticator
-  readonly sessions: Sessions
+  readonly sessions: LoginSessions
 }
 
 export function loginApi(deps: AuthDependencies, audit: AuditLog): LoginApi {
@@ -26,7 +26,7 @@ export function loginApi(deps: AuthDependencies, audit: AuditLog): LoginApi {
     ...deps,
     audit,
     authenticator: new Authenticator(deps),
-    sessions: new Sessions(deps),
+    sessions: new LoginSessions(deps),
   }
   return {
     mode: deps.auth.mode,
@@ -45,7 +45,7 @@ class ConnectionLogin implements Login {
   private readonly context: RequestContext
   private readonly transport: LoginTransport
   private readonly host: string
-  private session: Session | undefined
+  private session: LoginSession | undefined
   private exchange: (ScramExchange & { readonly mechanism: string }) | undefined
   /** The user name of the current attempt, for the audit log. */
   private claimed = ''

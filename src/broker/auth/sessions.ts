@@ -27,7 +27,7 @@ interface Usage {
   readonly consumed: ByteRate
 }
 
-export class Session implements Principal {
+export class LoginSession implements Principal {
   readonly name: string
   readonly method: string
   readonly tokenId: string | undefined
@@ -76,9 +76,9 @@ export function credentialEnded(name: string): EastGuardError {
   return new EastGuardError('AUTHENTICATION_FAILED', message)
 }
 
-export class Sessions {
+export class LoginSessions {
   private readonly deps: AuthDependencies
-  private readonly open = new Map<Session, { swept: User; readonly onRevoked: () => void }>()
+  private readonly open = new Map<LoginSession, { swept: User; readonly onRevoked: () => void }>()
   private readonly usage = new Map<string, Usage>()
   private timer: Timer | undefined
 
@@ -87,14 +87,14 @@ export class Sessions {
   }
 
   /** Throws CONNECTION_QUOTA, or AUTHENTICATION_FAILED if the credential is no longer valid. */
-  add(account: Account, method: string, onRevoked: () => void): Session {
+  add(account: Account, method: string, onRevoked: () => void): LoginSession {
     const { name } = account.user
     const usage = this.usage.get(name) ?? {
       connections: 0,
       produced: new ByteRate(),
       consumed: new ByteRate(),
     }
-    const session = new Session(this.deps, account, method, usage)
+    const session = new LoginSession(this.deps, account, method, usage)
     const user = session.currentUser()
     if (user === undefined) throw credentialEnded(name)
     const limit = user.quota.connections
@@ -109,7 +109,7 @@ export class Sessions {
     return session
   }
 
-  remove(session: Session): void {
+  remove(session: LoginSession): void {
     if (this.open.delete(session)) session.usage.connections--
   }
 
