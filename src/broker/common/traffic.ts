@@ -1,5 +1,7 @@
 // Records and bytes that clients produce and consume through this broker, by topic.
 
+import { isSystemTopic } from '../../model/topic/name.ts'
+
 /** Topics, and groups, that get their own series. The rest share the label OTHER. */
 export const NAMED_SERIES_MAX = 500
 /** Not a valid topic or group name. */
@@ -18,7 +20,6 @@ function noTraffic(): Traffic {
 
 export interface MeteredTopic {
   readonly topic: { readonly name: string }
-  readonly system: boolean
   readonly deleted: boolean
 }
 
@@ -36,7 +37,7 @@ export class TrafficMeter {
   }
 
   onConsumed(topic: MeteredTopic, records: number, bytes: number): void {
-    if (topic.system) return
+    if (isSystemTopic(topic.topic.name)) return
     const traffic = this.of(topic)
     traffic.consumedRecords += records
     traffic.consumedBytes += bytes

@@ -4,6 +4,7 @@
 import { redundantSegments } from '../../core/metadata/empty-segments.ts'
 import { lastSegment } from '../../core/metadata/topic.ts'
 import type { Topic } from '../../core/metadata/types.ts'
+import { isSystemTopic } from '../../model/topic/name.ts'
 import { retentionLimits } from '../../model/topic/policy.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { BrokerOptions } from '../common/options.ts'
@@ -147,12 +148,12 @@ export class MaintenanceScheduler {
 
 /** Retention deletes only sealed segments, and counts their age from a plausible sealing time. */
 function rollOldSegments(runtime: TopicRuntime, { latestMs }: ClusterTime): void {
-  const { topic, system } = runtime
+  const { topic } = runtime
   const { retentionMs } = retentionLimits(topic.policy)
   const timeOf = segmentTimes(topic, latestMs)
   for (const leader of runtime.allLeaders()) {
-    // The retention of a system topic only trims what its snapshots have made redundant.
-    leader.rollWhenOld(system || retentionMs < 0 ? undefined : retentionMs)
+    // The retention of a isSystemTopic(topic.name) topic only trims what its snapshots have made redundant.
+    leader.rollWhenOld(isSystemTopic(topic.name) || retentionMs < 0 ? undefined : retentionMs)
     const { segment, copy } = leader
     const { isPlausible } = timeOf(copy.range, copy.range.segments.length - 1)
     if (segment?.mayAppend === true && !isPlausible) leader.roll('old')

@@ -5,7 +5,6 @@ import { fromHex } from '../../base/bytes.ts'
 import { activeRange, openOf, rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { isSystemTopic } from '../../model/topic/name.ts'
 import type { Counter } from '../../ports/metrics.ts'
 import type { ProduceSink } from '../common/sinks.ts'
 import { type FollowerDeps, RangeFollower } from './follower.ts'
@@ -22,8 +21,6 @@ export type RuntimeDeps = ReplicaDeps &
 export class TopicRuntime {
   topic: Topic
   readonly idBytes: Uint8Array
-  /** True for internal topics, to which clients may not produce. */
-  readonly system: boolean
   deleted = false
   private readonly copies = new Map<number, RangeReplica>()
   private readonly context: RuntimeDeps
@@ -36,7 +33,6 @@ export class TopicRuntime {
     this.context = context
     this.topic = topic
     this.idBytes = fromHex(topic.topicId)
-    this.system = isSystemTopic(topic.name)
     this.reconcile(restarted)
   }
 
@@ -150,7 +146,7 @@ export class TopicRuntime {
       role.onSealed(end)
       for (const queued of role.takeQueued()) {
         // A system topic's writer reads its result from the state of the range it wrote to.
-        const child = this.system ? undefined : this.leaderOf(queued.partition)
+        const child = copy.isSystem ? undefined : this.leaderOf(queued.partition)
         if (child === undefined) redirect(queued.sink, queued.slot, queued.partition)
         else child.enqueue(queued)
       }

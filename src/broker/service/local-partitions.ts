@@ -4,6 +4,7 @@ import { toHex } from '../../base/bytes.ts'
 import { DecompressionBudget } from '../../base/compression/budget.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { TopicId } from '../../model/ids.ts'
+import { isSystemTopic } from '../../model/topic/name.ts'
 import { redirectError, redirectIn } from '../../model/topic/redirect.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
@@ -50,7 +51,7 @@ export class LocalPartitions {
       sink.refused(slot, code, message)
       return
     }
-    if (runtime.system) {
+    if (isSystemTopic(runtime.topic.name)) {
       const message = `the topic ${runtime.topic.name} is written by the cluster itself`
       sink.refused(slot, 'TOPIC_PROTECTED', message)
       return

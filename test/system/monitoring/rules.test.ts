@@ -77,7 +77,7 @@ test('a drain fires once after five minutes without progress, and progress clear
 test('topics beyond the limit share one series', () => {
   const meter = new TrafficMeter()
   for (let i = 0; i < NAMED_SERIES_MAX + 7; i++) {
-    meter.onProduced({ topic: { name: `t${i}` }, system: false, deleted: false }, 1, 10)
+    meter.onProduced({ topic: { name: `t${i}` }, deleted: false }, 1, 10)
   }
   const series = new Map(meter.byTopic())
   assert.equal(series.size, NAMED_SERIES_MAX + 1)
