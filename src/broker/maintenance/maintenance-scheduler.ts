@@ -152,7 +152,7 @@ function rollOldSegments(runtime: TopicRuntime, { latestMs }: ClusterTime): void
   const { retentionMs } = retentionLimits(topic.policy)
   const timeOf = segmentTimes(topic, latestMs)
   for (const leader of runtime.allLeaders()) {
-    // The retention of a isSystemTopic(topic.name) topic only trims what its snapshots have made redundant.
+    // The retention of a system topic only trims what its snapshots have made redundant.
     leader.rollWhenOld(isSystemTopic(topic.name) || retentionMs < 0 ? undefined : retentionMs)
     const { segment, copy } = leader
     const { isPlausible } = timeOf(copy.range, copy.range.segments.length - 1)
