@@ -14,6 +14,7 @@ import { FrameReader } from '../../model/frame-reader.ts'
 import type { Connection } from '../../ports/streams.ts'
 import { PRODUCE } from '../../wire/kafka/messages/produce.ts'
 import { totalBytes } from '../../wire/kafka/primitives.ts'
+import { ClientConnection } from '../common/client-connection.ts'
 import type { Services, Session } from './handler.ts'
 import { dispatch } from './requests.ts'
 import { SaslState } from './sasl.ts'
@@ -37,8 +38,7 @@ interface ConnectionEvents {
   onClosed(): void
 }
 
-export class KafkaConnection {
-  private readonly socket: Connection
+export class KafkaConnection extends ClientConnection {
   private readonly events: ConnectionEvents
   private readonly session: Session
   private readonly reader: FrameReader
@@ -48,17 +48,12 @@ export class KafkaConnection {
   private backlogBytes = 0
   private inFlightBytes = 0
   private delayed: Parameters<Session['delay']>[0] | undefined
-  private phase: 'open' | 'draining' | 'ended' | 'closed' = 'open'
-  private paused = false
   /** The socket's send buffer is full. */
   private blocked = false
-  private lastQueuedBytes = 0
-  /** When the client last made progress, on the monotonic clock. */
-  private activeAt: number
   private readonly loginDeadline: number
 
   constructor(services: Services, socket: Connection, events: ConnectionEvents) {
-    this.socket = socket
+    super(socket, services.ports.clock)
     this.events = events
     this.reader = new FrameReader(FRAME_BYTES_BEFORE_LOGIN)
     const context: RequestContext = { ...requestContext(socket.remote), routing: 'remote-reads' }
@@ -79,13 +74,12 @@ export class KafkaConnection {
       },
       close: (reason) => this.reject(reason),
     }
-    this.activeAt = services.ports.clock.monotonic()
     this.loginDeadline = this.activeAt + services.settings.helloTimeoutMs
     socket.handle({
       onData: (chunk) => this.onData(chunk),
       onDrain: () => {
         this.blocked = false
-        this.markActive()
+        this.activeAt = this.now()
         this.advance()
       },
       onClose: () => {
@@ -95,10 +89,6 @@ export class KafkaConnection {
         events.onClosed()
       },
     })
-  }
-
-  private markActive(): void {
-    this.activeAt = this.session.ports.clock.monotonic()
   }
 
   private onData(chunk: Uint8Array): void {
@@ -117,7 +107,8 @@ export class KafkaConnection {
       const hint = needsLogin ? ' before the login; check' : '; check kafka_max_request_bytes and'
       this.reject(`${error.message}${hint} the client's security.protocol`)
     }
-    if (!this.blocked && (startsFrame || this.backlogBytes > backlogBytes)) this.markActive()
+    if (!this.blocked && (startsFrame || this.backlogBytes > backlogBytes))
+      this.activeAt = this.now()
     this.advance()
   }
 
@@ -135,16 +126,8 @@ export class KafkaConnection {
       produced ||= isProduce
     }
     if (produced) this.session.broker.records.commit()
-    if (this.phase === 'draining' && this.inFlight.size === 0) {
-      this.phase = 'ended'
-      this.markActive()
-      this.socket.end()
-    }
-    const pause = this.phase === 'open' && this.backlogBytes > BACKLOG_BYTES_MAX
-    if (pause === this.paused) return
-    this.paused = pause
-    if (pause) this.socket.pause()
-    else this.socket.resume()
+    if (this.phase === 'draining' && this.inFlight.size === 0) this.end()
+    this.setPaused(this.phase === 'open' && this.backlogBytes > BACKLOG_BYTES_MAX)
   }
 
   private mayOverlap(): boolean {
@@ -184,7 +167,7 @@ export class KafkaConnection {
       this.inFlightBytes -= first.bytes
       if (first.response.length > 0 && !this.socket.write(first.response)) this.blocked = true
     }
-    this.markActive()
+    this.activeAt = this.now()
     this.advance()
   }
 
@@ -206,13 +189,11 @@ export class KafkaConnection {
     this.drain()
   }
 
-  /** Called periodically by the listener. */
   checkTimeouts(now: number): void {
     const { frameTimeoutMs, answerTimeoutMs } = this.session.settings
-    if (this.socket.queuedBytes !== this.lastQueuedBytes) this.markActive()
-    this.lastQueuedBytes = this.socket.queuedBytes
+    const inactiveMs = this.inactiveMs(now)
     const expire = (limitMs: number, reason?: string): void => {
-      if (now - this.activeAt < limitMs) return
+      if (inactiveMs < limitMs) return
       if (reason !== undefined) this.events.onRejected(reason)
       this.destroy()
     }
@@ -226,16 +207,8 @@ export class KafkaConnection {
     else if (this.inFlight.size === 0) expire(IDLE_MS_MAX)
   }
 
-  /** Stops accepting requests and closes once those in flight have been answered. */
-  drain(): void {
-    if (this.phase !== 'open') return
-    this.phase = 'draining'
+  protected onDraining(): void {
     this.delayed?.finish()
     this.advance()
-  }
-
-  destroy(): void {
-    this.phase = 'closed'
-    this.socket.destroy()
   }
 }

@@ -9,7 +9,7 @@ import type { Random } from '../../ports/random.ts'
 import { decodeRequest, encodeResponse, type RequestHeader } from '../../wire/kafka/frame.ts'
 import type { ApiSchema, RequestOf, ResponseOf } from '../../wire/kafka/schema.ts'
 import type { SaslState } from './sasl.ts'
-import type { ConnectionLimits, KafkaSettings } from './settings.ts'
+import type { KafkaSettings, RequestLimits } from './settings.ts'
 
 export interface KafkaPorts {
   readonly clock: Clock
@@ -22,7 +22,7 @@ export interface KafkaPorts {
 export interface Services {
   readonly broker: BrokerApi
   readonly ports: KafkaPorts
-  readonly settings: KafkaSettings & ConnectionLimits
+  readonly settings: KafkaSettings & RequestLimits
   readonly decompression: DecompressionBudget
 }
 

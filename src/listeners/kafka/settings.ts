@@ -1,5 +1,7 @@
 // Settings of the Kafka listener, named after the keys in docs/reference/config.md.
 
+import type { ConnectionLimits } from '../common/tcp-listener.ts'
+
 export interface KafkaSettings {
   readonly port: number
   readonly advertiseHost: string
@@ -12,11 +14,7 @@ export interface KafkaSettings {
 }
 
 /** The limits that the listener has in common with the native one. */
-export interface ConnectionLimits {
-  readonly connectionsMax: number
+export interface RequestLimits extends ConnectionLimits {
   readonly requestsInFlightMax: number
   readonly connectionBytesMax: number
-  readonly helloTimeoutMs: number
-  readonly frameTimeoutMs: number
-  readonly answerTimeoutMs: number
 }

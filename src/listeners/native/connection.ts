@@ -1,7 +1,5 @@
 // One native client connection: handshake, request dispatch, back-pressure and timeouts.
 //
-//   connected ── hello ──> ready ── drain or fatal frame ──> closing ── responses sent ──> closed
-//
 //   no hello or login within hello_timeout_ms  closed
 //   request before a required login            AUTHENTICATION_REQUIRED, closed
 //   failed login, revoked credential           AUTHENTICATION_FAILED, closed
@@ -52,6 +50,7 @@ import {
   VERSION_MAX,
   VERSION_MIN,
 } from '../../wire/native/operations.ts'
+import { ClientConnection } from '../common/client-connection.ts'
 import { FetchHandler } from './fetch-handler.ts'
 import { ProduceHandler } from './produce-handler.ts'
 import { handlerOf } from './requests.ts'
@@ -67,14 +66,11 @@ interface ConnectionPorts {
   readonly log: Log
 }
 
-type Phase = 'connected' | 'ready' | 'closing' | 'closed'
-
-export class NativeConnection {
+export class NativeConnection extends ClientConnection {
   private readonly broker: BrokerApi
   private readonly ports: ConnectionPorts
   private readonly settings: NativeListenerSettings
-  private readonly connection: Connection
-  private readonly onClosed: (self: NativeConnection) => void
+  private readonly onClosed: () => void
   private readonly reader = new FrameReader(HELLO_BYTES_MAX)
   private readonly writer: ResponseWriter
   private readonly produces: ProduceHandler
@@ -87,16 +83,14 @@ export class NativeConnection {
   /** Frames received after the in-flight limits were reached, in arrival order. */
   private held: Uint8Array[] = []
   private takesHeld = false
-  private phase: Phase = 'connected'
+  private awaitsHello = true
   private version = 0
   private inFlight = 0
   private inFlightBytes = 0
-  private paused = false
   /** The hello deadline, then the start times of the other timeouts, on the monotonic clock. */
   private helloDeadline: number
   private frameBegunAt: number | undefined
   private blockedSince: number | undefined
-  private endedAt: number | undefined
   private lastSentBytes = 0
   private framesSeen = 0
 
@@ -104,16 +98,16 @@ export class NativeConnection {
     broker: BrokerApi,
     ports: ConnectionPorts,
     settings: NativeListenerSettings,
-    connection: Connection,
-    onClosed: (self: NativeConnection) => void,
+    socket: Connection,
+    onClosed: () => void,
   ) {
+    super(socket, ports.clock)
     this.broker = broker
     this.ports = ports
-    this.context = requestContext(connection.remote)
+    this.context = requestContext(socket.remote)
     this.settings = settings
-    this.connection = connection
     this.onClosed = onClosed
-    this.writer = new ResponseWriter(connection, () => this.onBlocked())
+    this.writer = new ResponseWriter(socket, () => this.onBlocked())
     const taken = (requests: number, bytes: number): void => {
       this.inFlight += requests
       this.inFlightBytes += bytes
@@ -125,24 +119,20 @@ export class NativeConnection {
     this.streams = new StreamHandler(broker, this.writer, this.context)
     this.login = broker.login.open(this.context, {
       listener: 'native',
-      encrypted: connection.tls !== undefined,
-      certificateName: connection.tls?.clientCertificate?.commonName,
+      encrypted: socket.tls !== undefined,
+      certificateName: socket.tls?.clientCertificate?.commonName,
       disconnect: (error) => this.fatal(0, 0, error),
     })
     this.helloDeadline = this.now() + settings.helloTimeoutMs
-    connection.handle({
+    socket.handle({
       onData: (chunk) => this.onData(chunk),
       onDrain: () => this.onDrain(),
       onClose: () => this.onClose(),
     })
   }
 
-  private now(): number {
-    return this.ports.clock.monotonic()
-  }
-
   private onData(chunk: Uint8Array): void {
-    if (this.phase === 'closing' || this.phase === 'closed') return
+    if (this.phase !== 'open') return
     const seen = this.framesSeen
     try {
       this.reader.push(chunk, this.onFrame)
@@ -170,7 +160,7 @@ export class NativeConnection {
     const operation = operationOf(frame)
     const requestId = requestIdOf(frame)
     try {
-      if (this.phase === 'connected') this.handleHello(operation, requestId, frame)
+      if (this.awaitsHello) this.handleHello(operation, requestId, frame)
       else if (operation === OPERATION.AUTHENTICATE) this.handleLogin(requestId, frame)
       else if (this.login.isRequired) this.fatal(operation, requestId, this.login.reject())
       else if (operation === OPERATION.PRODUCE && versionOf(frame) === this.version) {
@@ -178,10 +168,10 @@ export class NativeConnection {
       } else this.dispatch(operation, requestId, frame)
     } catch (error) {
       if (!(error instanceof EastGuardError)) throw error
-      if (this.phase === 'connected') this.fatal(operation, requestId, error)
+      if (this.awaitsHello) this.fatal(operation, requestId, error)
       else this.writer.push(errorFrame(operation, requestId, error))
     }
-    return this.phase === 'ready'
+    return this.phase === 'open'
   }
 
   private handleHello(operation: number, requestId: number, frame: Uint8Array): void {
@@ -206,7 +196,7 @@ export class NativeConnection {
       )
     }
     this.version = version
-    this.phase = 'ready'
+    this.awaitsHello = false
     if (!this.login.isRequired) this.reader.frameBytesMax = this.settings.frameBytesMax
     this.writer.push(
       responseFrame(hello, requestId, {
@@ -308,33 +298,25 @@ export class NativeConnection {
   private onResponded(bytes: number): void {
     this.inFlight--
     this.inFlightBytes -= bytes
-    if (this.paused || this.phase === 'closing') this.updateFlowControl()
+    if (this.paused || this.phase === 'draining') this.updateFlowControl()
   }
 
-  /** Pauses or resumes reading, and ends a closing connection after its last response. */
+  /** Pauses or resumes reading, and ends a draining connection after its last response. */
   private updateFlowControl(): void {
-    if (this.phase === 'closed') return
-    if (this.phase === 'closing') {
-      if (this.inFlight === 0 && this.endedAt === undefined) {
-        this.endedAt = this.now()
-        this.writer.flush()
-        this.connection.end()
-      }
-      return
+    if (this.phase === 'draining' && this.inFlight === 0) {
+      this.writer.flush()
+      this.end()
     }
+    if (this.phase !== 'open') return
     const { isFull: full } = this
     if (!full && this.held.length > 0) {
       this.handleHeldFrames()
       return
     }
     if (full === this.paused) return
-    this.paused = full
-    if (full) this.connection.pause()
-    else {
-      // Time spent paused does not count towards the frame timeout.
-      if (this.frameBegunAt !== undefined) this.frameBegunAt = this.now()
-      this.connection.resume()
-    }
+    // Time spent paused does not count towards the frame timeout.
+    if (!full && this.frameBegunAt !== undefined) this.frameBegunAt = this.now()
+    this.setPaused(full)
   }
 
   /** Whether a limit is reached, so that further requests must wait. */
@@ -355,7 +337,7 @@ export class NativeConnection {
     queueMicrotask(() => {
       this.takesHeld = false
       let at = 0
-      while (at < this.held.length && this.phase === 'ready' && !this.isFull) {
+      while (at < this.held.length && this.phase === 'open' && !this.isFull) {
         this.handleFrame(this.held[at++] as Uint8Array)
       }
       this.held = this.held.slice(at)
@@ -374,7 +356,7 @@ export class NativeConnection {
   }
 
   private sentBytes(): number {
-    return this.writer.writtenBytes - this.connection.queuedBytes
+    return this.writer.writtenBytes - this.socket.queuedBytes
   }
 
   private onDrain(): void {
@@ -385,13 +367,12 @@ export class NativeConnection {
     this.updateFlowControl()
   }
 
-  /** Disconnects the client if a timeout has expired. Called periodically by the listener. */
   checkTimeouts(now: number): void {
     const { frameTimeoutMs, answerTimeoutMs } = this.settings
-    if (this.phase === 'connected' && now >= this.helloDeadline)
+    if (this.phase === 'open' && this.awaitsHello && now >= this.helloDeadline)
       this.disconnect('did not send a hello')
     else if (this.login.isRequired && now >= this.helloDeadline) this.disconnect('did not log in')
-    else if (this.endedAt !== undefined && now - this.endedAt >= answerTimeoutMs) {
+    else if (this.phase === 'ended' && now - this.activeAt >= answerTimeoutMs) {
       this.disconnect('did not close its end')
     } else if (
       !this.paused &&
@@ -410,11 +391,11 @@ export class NativeConnection {
   }
 
   private disconnect(why: string): void {
-    const { host, port } = this.connection.remote
+    const { host, port } = this.socket.remote
     this.ports.log.info(`a client ${why} in time and was disconnected`, {
       client: `${host}:${port}`,
     })
-    this.connection.destroy()
+    this.socket.destroy()
   }
 
   /** Sends the error and closes the connection. */
@@ -423,18 +404,11 @@ export class NativeConnection {
     this.drain()
   }
 
-  /** Stops accepting requests and closes once those in flight have completed. */
-  drain(): void {
-    if (this.phase === 'closing' || this.phase === 'closed') return
-    this.phase = 'closing'
+  protected onDraining(): void {
     this.streams.closeAll()
     this.held = []
     this.fetches.finish()
     this.updateFlowControl()
-  }
-
-  destroy(): void {
-    this.connection.destroy()
   }
 
   private onClose(): void {
@@ -444,6 +418,6 @@ export class NativeConnection {
     this.held = []
     this.fetches.cancel()
     this.broker.records.setReadsPaused(this.context, true)
-    this.onClosed(this)
+    this.onClosed()
   }
 }

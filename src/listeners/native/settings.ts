@@ -1,16 +1,14 @@
 // Limits of the native listener. connection.ts lists what happens when each is reached.
 
-export interface NativeListenerSettings {
+import type { ConnectionLimits } from '../common/tcp-listener.ts'
+
+export interface NativeListenerSettings extends ConnectionLimits {
   readonly frameBytesMax: number
-  readonly connectionsMax: number
   readonly requestsInFlightMax: number
   /** Limit on bytes of requests in flight, per connection. */
   readonly connectionBytesMax: number
   /** Limit on response bytes that the client has not read, per connection. */
   readonly answerBytesMax: number
-  readonly helloTimeoutMs: number
-  readonly frameTimeoutMs: number
-  readonly answerTimeoutMs: number
 }
 
 /** Limit on open consume streams per connection. */

@@ -6,6 +6,7 @@ import { EastGuardError, messageOf } from '../../base/errors.ts'
 import { encodeFrames, REQUEST_BYTES_MAX, WalrusFrameReader } from '../../model/walrus-frame.ts'
 import type { Connection } from '../../ports/streams.ts'
 import { parseRequest, type WalrusRequest } from '../../wire/walrus/request.ts'
+import { ClientConnection } from '../common/client-connection.ts'
 import { errorResponse, execute, isError } from './commands.ts'
 import type { Cursors } from './cursors.ts'
 import { Deadline, REQUEST_TIMEOUT_MS } from './deadline.ts'
@@ -38,38 +39,31 @@ interface ConnectionHost {
   readonly ports: WalrusPorts
   readonly settings: ListenerSettings
   readonly cursors: Cursors
-  onClosed(connection: WalrusConnection): void
+  onClosed(): void
 }
 
-export class WalrusConnection {
+export class WalrusConnection extends ClientConnection {
   private readonly host: ConnectionHost
-  private readonly socket: Connection
   private readonly reader = new WalrusFrameReader(REQUEST_BYTES_MAX)
   /** Bounded by pausing the socket. */
   private readonly queue: Pending[] = []
   private queuedBytes = 0
   private session: Session | undefined
   private loginError: string | undefined
-  private phase: 'open' | 'draining' | 'ended' | 'closed' = 'open'
   private running = false
-  private paused = false
   /** The socket's send buffer is full. */
   private blocked = false
-  private lastUnsentBytes = 0
-  /** When the client last made progress, on the monotonic clock. */
-  private activeAt: number
   /** Time in the queue counts against a request only while the requests before it are stalled. */
   private progressAt = 0
 
   constructor(host: ConnectionHost, socket: Connection) {
+    super(socket, host.ports.clock)
     this.host = host
-    this.socket = socket
-    this.activeAt = this.now
     socket.handle({
       onData: (chunk) => this.onData(chunk),
       onDrain: () => {
         this.blocked = false
-        this.progressAt = this.now
+        this.progressAt = this.now()
         this.advance()
       },
       onEnd: () => this.drain(),
@@ -77,13 +71,9 @@ export class WalrusConnection {
         this.phase = 'closed'
         if (this.session !== undefined) this.session.disconnected = true
         this.session?.logOut()
-        host.onClosed(this)
+        host.onClosed()
       },
     })
-  }
-
-  private get now(): number {
-    return this.host.ports.clock.monotonic()
   }
 
   /** Starts executing requests. Called once the broker is ready. */
@@ -98,7 +88,7 @@ export class WalrusConnection {
 
   private onData(chunk: Uint8Array): void {
     if (this.phase !== 'open') return
-    const receivedAt = this.now
+    const receivedAt = this.now()
     let progressed = !this.reader.midFrame
     // The chunk is borrowed, and payloads are views of it.
     this.reader.push(new Uint8Array(chunk), (body) => {
@@ -119,18 +109,11 @@ export class WalrusConnection {
     }
     this.flush()
     const [first] = this.queue
-    if (first === undefined && this.phase === 'draining') {
-      this.phase = 'ended'
-      this.activeAt = this.now
-      this.socket.end()
-    } else if (first && this.session && !this.running && !this.blocked) {
+    if (first === undefined && this.phase === 'draining') this.end()
+    else if (first && this.session && !this.running && !this.blocked) {
       void this.run(this.session, first)
     }
-    const pause = this.queuedBytes > QUEUED_BYTES_MAX
-    if (pause === this.paused) return
-    this.paused = pause
-    if (pause) this.socket.pause()
-    else this.socket.resume()
+    this.setPaused(this.queuedBytes > QUEUED_BYTES_MAX)
   }
 
   private flush(): void {
@@ -145,7 +128,7 @@ export class WalrusConnection {
     if (responses.length === 0) return
     this.queue.splice(0, responses.length)
     this.blocked = !this.socket.write([encodeFrames(responses)])
-    this.activeAt = this.now
+    this.activeAt = this.now()
   }
 
   private async run(session: Session, first: Pending): Promise<void> {
@@ -154,7 +137,7 @@ export class WalrusConnection {
     const deadline = new Deadline(session.ports.clock, startAt + REQUEST_TIMEOUT_MS)
     await Promise.all(this.nextRun(startAt).map((group) => this.runGroup(session, group, deadline)))
     const stalled = isError(first.response) && deadline.remainingMs < REQUEST_TIMEOUT_MS / 2
-    if (!stalled) this.progressAt = this.now
+    if (!stalled) this.progressAt = this.now()
     this.running = false
     this.advance()
   }
@@ -197,32 +180,21 @@ export class WalrusConnection {
     for (const pending of this.queue) pending.response = response
   }
 
-  /** Called periodically. Idle connections stay open, because Walrus clients do not reconnect. */
-  checkTimeouts(): void {
-    const { now, socket } = this
+  /** Idle connections stay open, because Walrus clients do not reconnect. */
+  checkTimeouts(now: number): void {
     const { answerTimeoutMs, frameTimeoutMs, helloTimeoutMs } = this.host.settings
     if (this.session === undefined && now - (this.queue[0]?.receivedAt ?? now) > STARTUP_WAIT_MS) {
       this.rejectQueued('the node is starting or waiting for a quorum')
       this.advance()
     }
-    if (socket.queuedBytes !== this.lastUnsentBytes) this.activeAt = now
-    this.lastUnsentBytes = socket.queuedBytes
     let limitMs = Infinity
     if (this.loginError !== undefined) limitMs = helloTimeoutMs
     else if (this.blocked || this.phase === 'ended') limitMs = answerTimeoutMs
     else if (this.reader.midFrame && !this.paused) limitMs = frameTimeoutMs
-    if (now - this.activeAt >= limitMs) this.destroy()
+    if (this.inactiveMs(now) >= limitMs) this.destroy()
   }
 
-  /** Stops accepting requests and closes once those received have been answered. */
-  drain(): void {
-    if (this.phase !== 'open') return
-    this.phase = 'draining'
+  protected onDraining(): void {
     this.advance()
-  }
-
-  destroy(): void {
-    this.phase = 'closed'
-    this.socket.destroy()
   }
 }

@@ -2,50 +2,30 @@
 // during start-up wait instead of being refused.
 
 import { DecompressionBudget } from '../../base/compression/budget.ts'
-import { ConnectionSet } from '../../base/connection-set.ts'
 import { messageOf } from '../../base/errors.ts'
-import { type BrokerApi, msUntilAlignedTick } from '../../broker/api.ts'
-import type { Timer } from '../../ports/clock.ts'
-import type { Metrics } from '../../ports/metrics.ts'
-import type { Address, Connection, Listener, Streams } from '../../ports/streams.ts'
+import type { BrokerApi } from '../../broker/api.ts'
+import type { Address, Connection } from '../../ports/streams.ts'
+import { type ListenerPorts, TcpListener } from '../common/tcp-listener.ts'
 import { register } from './commands.ts'
 import { WalrusConnection } from './connection.ts'
 import { Cursors } from './cursors.ts'
 import { Deadline, REQUEST_TIMEOUT_MS } from './deadline.ts'
 import { type ListenerSettings, openSession, type Services, type WalrusPorts } from './session.ts'
 
-const TIMEOUT_CHECK_MS = 1000
+type Ports = ListenerPorts & WalrusPorts
 
-interface ListenerPorts extends WalrusPorts {
-  readonly streams: Streams
-  readonly metrics: Metrics
-}
-
-export class WalrusListener {
-  readonly ports: ListenerPorts
-  readonly settings: ListenerSettings
-  readonly cursors: Cursors = new Cursors()
-  private readonly connections = new ConnectionSet<WalrusConnection>()
+export class WalrusListener extends TcpListener<WalrusConnection, Ports, ListenerSettings> {
+  private readonly cursors = new Cursors()
   private services: Services | undefined
-  private listener: Listener | undefined
-  private timer: Timer | undefined
-  private stopped = false
 
-  constructor(ports: ListenerPorts, settings: ListenerSettings) {
-    this.ports = ports
-    this.settings = settings
-    ports.metrics.gauge(
-      'eastguard_walrus_connections',
-      'Clients connected to the Walrus listener',
-      () => this.connections.size,
-    )
+  constructor(ports: Ports, settings: ListenerSettings) {
+    super('Walrus', ports, settings)
   }
 
-  async listen({ host, port }: Address): Promise<Address> {
-    const address = { host: this.settings.host || host, port }
-    this.listener = await this.ports.streams.listen(address, (socket) => this.accept(socket))
-    this.checkTimeouts()
-    return this.listener.address
+  override async listen({ host, port }: Address): Promise<Address> {
+    const bound = await super.listen({ host: this.settings.host || host, port })
+    this.scheduleTimeoutChecks()
+    return bound
   }
 
   open(broker: BrokerApi): void {
@@ -71,36 +51,10 @@ export class WalrusListener {
     }
   }
 
-  private accept(socket: Connection): void {
-    if (this.stopped || this.connections.size >= this.settings.connectionsMax) {
-      socket.handle({ onData: () => {}, onClose: () => {} })
-      socket.destroy()
-      return
-    }
-    const connection = new WalrusConnection(this, socket)
-    this.connections.add(connection)
+  protected connect(socket: Connection, onClosed: () => void): WalrusConnection {
+    const { ports, settings, cursors } = this
+    const connection = new WalrusConnection({ ports, settings, cursors, onClosed }, socket)
     if (this.services !== undefined) connection.open(this.services)
-  }
-
-  onClosed(connection: WalrusConnection): void {
-    this.connections.delete(connection)
-  }
-
-  private checkTimeouts(): void {
-    const { clock } = this.ports
-    for (const connection of this.connections) connection.checkTimeouts()
-    this.timer = clock.after(msUntilAlignedTick(clock, TIMEOUT_CHECK_MS), () =>
-      this.checkTimeouts(),
-    )
-  }
-
-  /** Answers the requests received, and destroys the connections that remain after `withinMs`. */
-  async stop(withinMs: number): Promise<void> {
-    const { listener, connections } = this
-    this.stopped = true
-    this.listener = undefined
-    this.timer?.cancel()
-    await listener?.close()
-    await connections.drain(this.ports.clock, withinMs)
+    return connection
   }
 }

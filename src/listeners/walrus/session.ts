@@ -8,6 +8,7 @@ import type { Compute } from '../../ports/compute.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Random } from '../../ports/random.ts'
 import type { Connection } from '../../ports/streams.ts'
+import type { ConnectionLimits } from '../common/tcp-listener.ts'
 
 /** Named after the walrus_ keys in docs/reference/config.md. Empty text means not set. */
 export interface WalrusSettings {
@@ -18,12 +19,7 @@ export interface WalrusSettings {
   readonly maxSegmentEntries: number
 }
 
-export interface ListenerSettings extends WalrusSettings {
-  readonly connectionsMax: number
-  readonly helloTimeoutMs: number
-  readonly frameTimeoutMs: number
-  readonly answerTimeoutMs: number
-}
+export type ListenerSettings = WalrusSettings & ConnectionLimits
 
 export interface WalrusPorts {
   readonly clock: Clock

@@ -3,7 +3,7 @@
 // Ports are bound before the broker founds or joins a cluster, so that a port conflict leaves no
 // new cluster behind. Clients are served only after recovery.
 
-import type { BrokerApi } from '../../broker/api.ts'
+import type { TcpListener } from '../../listeners/common/tcp-listener.ts'
 import { KafkaListener } from '../../listeners/kafka/listener.ts'
 import { NativeListener } from '../../listeners/native/listener.ts'
 import { WalrusListener } from '../../listeners/walrus/listener.ts'
@@ -11,15 +11,7 @@ import type { Address } from '../../ports/streams.ts'
 import type { ShutdownStack } from '../lifecycle/shutdown-stack.ts'
 import type { ListenerAddresses, ServerOptions } from '../types.ts'
 
-interface ProtocolListener {
-  /** Binds the port and returns the bound address. Clients are rejected until `open`. */
-  listen(address: Address): Promise<Address>
-  open(api: BrokerApi): void
-  /** Gives requests in flight `withinMs` to finish. Must be safe to call twice or unbound. */
-  stop(withinMs: number): Promise<void>
-}
-
-export interface Listeners extends Omit<ProtocolListener, 'listen'> {
+export interface Listeners extends Pick<TcpListener, 'open' | 'stop'> {
   readonly addresses: ListenerAddresses
 }
 
@@ -29,8 +21,8 @@ export async function bindListeners(
 ): Promise<Listeners> {
   // With TLS configured, every listener gets it through these ports.
   const ports = { ...serverPorts, streams: serverPorts.clientStreams ?? serverPorts.streams }
-  const listeners: ProtocolListener[] = []
-  const bind = (listener: ProtocolListener, port: number): Promise<Address> => {
+  const listeners: TcpListener[] = []
+  const bind = (listener: TcpListener, port: number): Promise<Address> => {
     listeners.push(listener)
     shutdown.add(() => listener.stop(0))
     return listener.listen({ host: settings.host, port })

@@ -1,0 +1,109 @@
+// What the listeners of every TCP protocol share: the port, the connection limit, periodic timeout
+// checks and draining.
+//
+//   listen ──> port bound ── open ──> clients served ── stop ──> closed
+
+import { type BrokerApi, msUntilAlignedTick } from '../../broker/api.ts'
+import type { Clock, Timer } from '../../ports/clock.ts'
+import type { Log } from '../../ports/log.ts'
+import type { Metrics } from '../../ports/metrics.ts'
+import type { Address, Connection, Listener, Streams } from '../../ports/streams.ts'
+import type { ClientConnection } from './client-connection.ts'
+
+export interface ListenerPorts {
+  readonly streams: Streams
+  readonly clock: Clock
+  readonly log: Log
+  readonly metrics: Metrics
+}
+
+/** Named after the keys in docs/reference/config.md. */
+export interface ConnectionLimits {
+  readonly connectionsMax: number
+  readonly helloTimeoutMs: number
+  readonly frameTimeoutMs: number
+  readonly answerTimeoutMs: number
+}
+
+export abstract class TcpListener<
+  Client extends ClientConnection = ClientConnection,
+  Ports extends ListenerPorts = ListenerPorts,
+  Settings extends ConnectionLimits = ConnectionLimits,
+> {
+  protected readonly ports: Ports
+  protected readonly settings: Settings
+  protected readonly connections = new Set<Client>()
+  protected stopped = false
+  /** Whether timeouts still disconnect clients while `stop` waits for them. */
+  protected readonly timesOutWhileDraining: boolean = false
+  private listener: Listener | undefined
+  private timer: Timer | undefined
+  private onEmpty: (() => void) | undefined
+
+  constructor(protocol: string, ports: Ports, settings: Settings) {
+    this.ports = ports
+    this.settings = settings
+    ports.metrics.gauge(
+      `eastguard_${protocol.toLowerCase()}_connections`,
+      `Clients connected to the ${protocol} listener`,
+      () => this.connections.size,
+    )
+  }
+
+  /** Starts serving clients. */
+  abstract open(broker: BrokerApi): void
+
+  /** Returns undefined to reject the client. */
+  protected abstract connect(socket: Connection, onClosed: () => void): Client | undefined
+
+  /** Returns the bound address; port 0 picks a free port. Errors name the address. */
+  async listen(address: Address): Promise<Address> {
+    this.listener = await this.ports.streams.listen(address, (socket) => this.accept(socket))
+    return this.listener.address
+  }
+
+  private accept(socket: Connection): void {
+    const onClosed = (): void => {
+      if (client !== undefined) this.connections.delete(client)
+      if (this.connections.size === 0) this.onEmpty?.()
+    }
+    const hasRoom = !this.stopped && this.connections.size < this.settings.connectionsMax
+    const client = hasRoom ? this.connect(socket, onClosed) : undefined
+    if (client === undefined) {
+      socket.handle({ onData: () => {}, onClose: () => {} })
+      socket.destroy()
+    } else this.connections.add(client)
+  }
+
+  protected scheduleTimeoutChecks(periodMs: number = 1000): void {
+    const { clock } = this.ports
+    this.timer = clock.after(msUntilAlignedTick(clock, periodMs), () => {
+      const now = clock.monotonic()
+      for (const connection of this.connections) connection.checkTimeouts(now)
+      this.scheduleTimeoutChecks(periodMs)
+    })
+  }
+
+  /**
+   * Answers the requests in flight, and destroys the connections that remain after `withinMs`.
+   * Safe to call twice or before `listen`.
+   */
+  async stop(withinMs: number): Promise<void> {
+    const { listener, connections } = this
+    this.stopped = true
+    this.listener = undefined
+    if (!this.timesOutWhileDraining) this.timer?.cancel()
+    await listener?.close()
+    for (const connection of connections) connection.drain()
+    if (connections.size > 0) {
+      const deadline = this.ports.clock.after(withinMs, () => {
+        for (const connection of connections) connection.destroy()
+      })
+      await new Promise<void>((resolve) => {
+        this.onEmpty = resolve
+      })
+      deadline.cancel()
+    }
+    this.timer?.cancel()
+  }
+}

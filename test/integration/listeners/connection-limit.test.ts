@@ -1,0 +1,32 @@
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { type RawClient, withKafkaCluster } from './kafka/client.ts'
+
+const walrus = { host: '', port: 9091, user: '', initialTopic: '', maxSegmentEntries: 1000 }
+
+for (const listener of ['client', 'kafka', 'walrus'] as const) {
+  test(`the ${listener} port rejects clients above connections_max and closes the rest at stop`, () =>
+    withKafkaCluster(
+      async ({ brokers: [broker], connect, sleep }) => {
+        const port = broker?.[listener]?.port
+        assert.ok(broker && port)
+        const join = (): Promise<RawClient> => connect({ host: broker.client.host, port })
+        const isClosed = (client: RawClient): Promise<boolean> =>
+          Promise.race([client.closed.then(() => true), sleep(100).then(() => false)])
+
+        const [first, second] = [await join(), await join()]
+        assert.deepEqual([await isClosed(first), await isClosed(second)], [false, false])
+        assert.equal(await isClosed(await join()), true)
+
+        first.socket.end()
+        await sleep(100)
+        const third = await join()
+        assert.equal(await isClosed(third), false)
+
+        await broker.stop()
+        assert.deepEqual([await isClosed(second), await isClosed(third)], [true, true])
+      },
+      1,
+      { connectionsMax: 2, walrus },
+    ))
+}
