@@ -16,7 +16,7 @@ import { OFFSETS_SECTION } from '../../src/core/offsets/offset-store.ts'
 import { RangeState } from '../../src/core/producers/range-state.ts'
 import { BatchBuilder } from '../../src/model/batch/encode.ts'
 import type { GroupMessage } from '../../src/model/group/membership.ts'
-import { writeGroupMessage } from '../../src/model/group/membership-codec.ts'
+import { GROUP_MESSAGE } from '../../src/model/group/membership.ts'
 import { batchLevel, type SectionType } from '../../src/model/segment/state-section.ts'
 import {
   POLICY_PROPERTIES,
@@ -86,7 +86,7 @@ function groupRecord(_group: string, offset: number, chance: Prng): Uint8Array {
     { kind: 'release', memberId, partitions },
   ]
   const w = new ByteWriter()
-  writeGroupMessage(w, all[chance.below(all.length)] as GroupMessage)
+  GROUP_MESSAGE.write(w, all[chance.below(all.length)] as GroupMessage)
   return w.finish()
 }
 

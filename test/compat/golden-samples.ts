@@ -4,7 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 import { ByteReader, ByteWriter } from '../../src/base/cursor.ts'
 import * as metadata from '../../src/core/metadata/command-codec.ts'
 import * as offsets from '../../src/core/offsets/commands.ts'
-import { readDataMessage } from '../../src/wire/data/payload-messages.ts'
+import { readDataMessage } from '../../src/wire/data/codec.ts'
 import {
   readRequest,
   readResponse,

@@ -4,6 +4,10 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { COMMANDS } from '../../src/core/metadata/commands.ts'
+import { DATA_HEADERS } from '../../src/wire/data/types.ts'
+import { SEGMENT_MESSAGES } from '../../src/wire/peer/segments.ts'
+import { HEARTBEAT_MESSAGES, SHARD_MESSAGES } from '../../src/wire/peer/types.ts'
 import { CODECS, fromJson, readSamples, toJson } from './golden-samples.ts'
 
 const SAMPLES = readSamples()
@@ -20,4 +24,22 @@ test('the recorded bytes of every sample are decoded to its value', () => {
   for (const { codec, value, hex } of SAMPLES) {
     assert.deepEqual(toJson(CODECS[codec]?.decode(Buffer.from(hex, 'hex'))), value, codec)
   }
+})
+
+test('every operation, peer message and metadata command has a sample', () => {
+  const kinds = (codec: string, declared: object): string[] =>
+    Object.keys(declared).map((kind) => `${codec} ${kind}`)
+  const sampled = new Set(
+    SAMPLES.flatMap(({ codec, value }) => [codec, `${codec} ${(value as { kind?: string }).kind}`]),
+  )
+  const required = [
+    ...Object.keys(CODECS).filter((codec) => !/^CONSUME_\w+ response$/.test(codec)),
+    ...kinds('metadata command', COMMANDS),
+    ...kinds('cluster port', { ...SHARD_MESSAGES, ...SEGMENT_MESSAGES, ...HEARTBEAT_MESSAGES }),
+    ...kinds('data port', DATA_HEADERS),
+  ]
+  assert.deepEqual(
+    required.filter((name) => !sampled.has(name)),
+    [],
+  )
 })

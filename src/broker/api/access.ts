@@ -1,6 +1,7 @@
 // The user, token and grant calls of BrokerApi.
 
-import type { AccessChange, Action, Identity, UserInfo, Verdict } from '../../model/access/types.ts'
+import type { AccessChange } from '../../model/access/codec.ts'
+import type { Action, Identity, UserInfo, Verdict } from '../../model/access/types.ts'
 import type { RequestContext } from './request-context.ts'
 
 /** `alter`, `requireAdmin` and `listUsers` reject with AUTH_DISABLED if `auth` is off. */

@@ -1,8 +1,9 @@
 // Implements AccessApi and its rules.
 
 import { EastGuardError } from '../../base/errors.ts'
+import type { AccessChange } from '../../model/access/codec.ts'
 import { ADMINISTER, explain, showGrant } from '../../model/access/grants.ts'
-import type { AccessChange, Token, TokenInfo, User, UserInfo } from '../../model/access/types.ts'
+import type { Token, TokenInfo, User, UserInfo } from '../../model/access/types.ts'
 import { changeFault, TOKEN_DAYS_MAX } from '../../model/access/validate.ts'
 import type { AccessApi } from '../api/access.ts'
 import type { RequestContext } from '../api/request-context.ts'

@@ -1,8 +1,8 @@
 // Runs one plan: reserves generation numbers, writes the outputs and commits the switch.
 
 import { EastGuardError } from '../../base/errors.ts'
+import type { CompactedSegment, Replacement } from '../../core/metadata/commands.ts'
 import { checkpointOf, departedReplica, replicasNeeded } from '../../core/metadata/compaction.ts'
-import type { CompactedSegment, Replacement } from '../../core/metadata/compaction-commands.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import { type SegmentOfPartition, segmentsOf } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'

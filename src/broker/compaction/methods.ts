@@ -5,7 +5,7 @@ import type { Entry } from '../../model/segment/entry.ts'
 import { placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
 import type { CompactionProgress } from '../../model/topic/compaction.ts'
 import { decodeEntries, encodeEntries } from '../../wire/data/entries.ts'
-import { readKey, writeKey } from '../../wire/data/fields.ts'
+import { KEY } from '../../wire/data/types.ts'
 import { type BodyCodec, jsonCodec, jsonMethod, type PeerMethod } from '../rpc/method.ts'
 
 /** The unit of reading and writing. Small, because writes share the WAL with producers. */
@@ -33,13 +33,13 @@ export interface CompactionRequest {
 
 const CHUNK: BodyCodec<Chunk> = {
   write(w, { key, entries }) {
-    writeKey(w, key)
+    KEY.write(w, key)
     const { count, bytes, pieces } = encodeEntries(placeOfKey(key), entries)
     w.u32(count).u32(bytes)
     for (const piece of pieces) w.raw(piece)
   },
   read(r) {
-    const key = readKey(r)
+    const key = KEY.read(r)
     const count = r.u32()
     return { key, entries: decodeEntries(r.raw(r.u32()), 0, count).entries }
   },

@@ -1,7 +1,7 @@
 // Writes one compacted segment to all of its replicas and verifies their copies.
 
 import { EastGuardError } from '../../base/errors.ts'
-import type { CompactedSegment } from '../../core/metadata/compaction-commands.ts'
+import type { CompactedSegment } from '../../core/metadata/commands.ts'
 import { batchEndOffset } from '../../model/batch/decode.ts'
 import { baseOffset } from '../../model/batch/header.ts'
 import type { NodeId } from '../../model/ids.ts'

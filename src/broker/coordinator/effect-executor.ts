@@ -2,12 +2,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { LogRateLimiter } from '../../base/log-rate-limiter.ts'
-import type {
-  CancelEnd,
-  ReassignSegment,
-  RollSegment,
-  SettleSegment,
-} from '../../core/metadata/commands.ts'
+import type { CommandOf } from '../../core/metadata/commands.ts'
 import type {
   CancelEffect,
   LogEffect,
@@ -39,7 +34,11 @@ const PLANNED: ReadonlySet<string> = new Set(['full', 'old', 'policy', 'rebalanc
 const SHARED_LOG_INTERVAL_MS = 60_000
 const SHARED_MAX = 64
 
-type SegmentCommand = RollSegment | CancelEnd | SettleSegment | ReassignSegment
+type SegmentCommand =
+  | CommandOf<'RollSegment'>
+  | CommandOf<'CancelEnd'>
+  | CommandOf<'SettleSegment'>
+  | CommandOf<'ReassignSegment'>
 
 /** The shard and topic that an effect came from. */
 interface EffectSource {
@@ -132,7 +131,7 @@ export class EffectExecutor {
     }
   }
 
-  private rollOf(key: SegmentKey, effect: RollEffect): RollSegment {
+  private rollOf(key: SegmentKey, effect: RollEffect): CommandOf<'RollSegment'> {
     const { attempt, end: endEntry, tailFrom, nextOffsets, placement } = effect
     const timeMs = this.options.wallClocks.latest()
     const given = { attempt, endEntry, tailFrom, nextOffsets }

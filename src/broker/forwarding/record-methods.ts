@@ -2,7 +2,7 @@
 
 import { readList, writeList } from '../../base/cursor.ts'
 import type { EastGuardError } from '../../base/errors.ts'
-import { readTopicId } from '../../model/id-bytes.ts'
+import { TOPIC_ID } from '../../model/id-bytes.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import type { OffsetQuery, ReadPosition } from '../api/records.ts'
@@ -77,7 +77,7 @@ export const PRODUCE: PeerMethod<ProduceCall, ProduceReply> = {
       writeList(w.hex(topicId).u32(partition).u8(acks), batches, KEYED_BATCH.write)
     },
     read: (r) => ({
-      topicId: readTopicId(r),
+      topicId: TOPIC_ID.read(r),
       partition: r.u32(),
       acks: r.u8(),
       batches: readList(r, 12, KEYED_BATCH.read),

@@ -8,6 +8,7 @@ import type { GroupState } from '../../core/group/group-state.ts'
 import { GROUPS_SECTION, type GroupTable } from '../../core/group/group-table.ts'
 import { HeartbeatAges, LEADING_CHECK_MS, RECONNECT_MS } from '../../core/group/heartbeat-ages.ts'
 import {
+  GROUP_MESSAGE,
   type GroupMessage,
   type GroupUpdate,
   type PublishRequest,
@@ -15,7 +16,6 @@ import {
   WATCH_MS,
   type WatchRequest,
 } from '../../model/group/membership.ts'
-import { writeGroupMessage } from '../../model/group/membership-codec.ts'
 import { checkGroupName } from '../../model/group/name.ts'
 import type { GroupMember } from '../../model/group/offsets.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
@@ -129,7 +129,7 @@ export class GroupService {
     const ages = this.agesOf(group)
     const startMs = clock.monotonic()
     const w = new ByteWriter()
-    writeGroupMessage(w, message)
+    GROUP_MESSAGE.write(w, message)
     try {
       const timeMs =
         message.kind === 'join'

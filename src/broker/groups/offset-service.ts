@@ -13,7 +13,7 @@ import type {
 } from '../../model/group/offsets.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
 import { groupPartition, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
-import { fetchOffsets } from '../../wire/native/group-offsets.ts'
+import { fetchOffsets } from '../../wire/native/groups.ts'
 import type { OffsetsApi } from '../api/offsets.ts'
 import { type BodyCodec, jsonCodec, jsonMethod } from '../rpc/method.ts'
 import { findLeader, type LeaderCallDeps, leaderCall } from './leader-call.ts'
@@ -27,9 +27,9 @@ interface GroupRequest {
 const FETCH_RESPONSE: BodyCodec<GroupOffsets | undefined> = {
   write(w, found) {
     w.bool(found !== undefined)
-    if (found !== undefined) fetchOffsets.writeResponse(w, found)
+    if (found !== undefined) fetchOffsets.response.write(w, found)
   },
-  read: (r) => (r.bool() ? fetchOffsets.readResponse(r) : undefined),
+  read: (r) => (r.bool() ? fetchOffsets.response.read(r) : undefined),
 }
 
 export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): OffsetsApi {

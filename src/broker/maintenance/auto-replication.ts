@@ -1,8 +1,8 @@
 // Finds the topics whose replication follows the size of the cluster and needs a change. It scans
 // all topics only when the set of brokers changes.
 
-import type { PolicyChanges } from '../../core/metadata/commands.ts'
 import { openOf } from '../../core/metadata/lookup.ts'
+import type { PolicyChanges } from '../../core/metadata/policy-codec.ts'
 import type { MetadataView, Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'

@@ -3,7 +3,7 @@
 // read. Size counts the record batches in one copy of each segment, as recorded in the metadata once
 // the segment is settled and as stored locally before that.
 
-import type { DropBasis, DropSegments } from '../../core/metadata/commands.ts'
+import type { CommandOf, DropBasis } from '../../core/metadata/commands.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
 import { rangeByNumber } from '../../core/metadata/lookup.ts'
 import type { Range, Segment, Topic } from '../../core/metadata/types.ts'
@@ -127,7 +127,7 @@ async function guardedDrop(
   { topicId, policy }: Topic,
   range: Range,
   belowSegment: number,
-): Promise<DropSegments | undefined> {
+): Promise<CommandOf<'DropSegments'> | undefined> {
   const command = { kind: 'DropSegments', topicId, range: range.range, belowSegment } as const
   const seen = basisOf(policy, range, belowSegment)
   if (featureLevel(metadata.state) >= FEATURE_LEVEL_2) return { ...command, seen }

@@ -7,8 +7,8 @@ import type { NodeId } from '../../model/ids.ts'
 import { type Entry, type SegmentPlace, samePlace } from '../../model/segment/entry.ts'
 import { placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
 import type { Timer } from '../../ports/clock.ts'
+import { dataFrame } from '../../wire/data/codec.ts'
 import { encodeEntries, entryBytes, NO_ENTRIES } from '../../wire/data/entries.ts'
-import { fetchedFrame } from '../../wire/data/payload-messages.ts'
 import type { Fetch, Fetched } from '../../wire/data/types.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { Flow, Lane } from '../transport/data/types.ts'
@@ -128,8 +128,8 @@ class RepairResponse {
     this.last = this.at === this.entries.length
     const part = this.entries.slice(from, this.at)
     const { id, key } = this.fetch
-    const frames = fetchedFrame(
-      { id, failed: this.failed, last: this.last },
+    const frames = dataFrame(
+      { kind: 'fetched', id, failed: this.failed, last: this.last },
       part.length === 0 ? NO_ENTRIES : encodeEntries(placeOfKey(key), part),
     )
     if (this.last) {

@@ -6,7 +6,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { MIB } from '../../model/topic/policy.ts'
-import { replyFrame } from '../../wire/data/payload-messages.ts'
+import { dataFrame } from '../../wire/data/codec.ts'
 import type { Call, Reply } from '../../wire/data/types.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { Flow, Lane } from '../transport/data/types.ts'
@@ -107,7 +107,7 @@ function takeReplies(session: Session, budgetBytes: number): Uint8Array[] {
     const reply = session.replies.shift()
     if (reply === undefined) break
     session.replyBytes -= reply.body.length
-    frames.push(...replyFrame(reply))
+    frames.push(...dataFrame(reply))
   }
   return frames
 }

@@ -5,7 +5,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
-import { callFrame } from '../../wire/data/payload-messages.ts'
+import { dataFrame } from '../../wire/data/codec.ts'
 import type { Call, Reply } from '../../wire/data/types.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import type { Flow, Lane } from '../transport/data/types.ts'
@@ -155,7 +155,8 @@ export class PeerCalls {
     let bytes = 0
     for (const call of unsent) {
       unsent.delete(call)
-      frames.push(...callFrame({ ...call, timeoutMs: Math.max(0, Math.ceil(call.deadline - now)) }))
+      const timeoutMs = Math.max(0, Math.ceil(call.deadline - now))
+      frames.push(...dataFrame({ ...call, kind: 'call', timeoutMs }))
       bytes += call.body.length
       if (bytes >= budgetBytes) break
     }

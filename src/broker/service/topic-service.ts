@@ -3,8 +3,9 @@
 
 import { assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import type { AddPartitions, PolicyChanges } from '../../core/metadata/commands.ts'
+import type { CommandOf } from '../../core/metadata/commands.ts'
 import { featureLevel } from '../../core/metadata/features.ts'
+import type { PolicyChanges } from '../../core/metadata/policy-codec.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
 import { storageNumber } from '../../model/segment/key.ts'
@@ -100,7 +101,10 @@ async function addPartitions(
   return await growInTwoSteps(deps, topic, command)
 }
 
-async function proposeGrowth(metadata: MetadataLog, command: AddPartitions): Promise<Topic> {
+async function proposeGrowth(
+  metadata: MetadataLog,
+  command: CommandOf<'AddPartitions'>,
+): Promise<Topic> {
   const result = await metadata.propose(command)
   if (!result.ok) throw refused(result)
   return result.answer.topic
@@ -113,7 +117,7 @@ async function proposeGrowth(metadata: MetadataLog, command: AddPartitions): Pro
 async function growInTwoSteps(
   deps: ServiceDeps,
   { topicId, policy }: Topic,
-  command: AddPartitions,
+  command: CommandOf<'AddPartitions'>,
 ): Promise<Topic> {
   const { metadata } = deps
   const retentionBytes = scaledRetentionBytes(policy, command.partitions)

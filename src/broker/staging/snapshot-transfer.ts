@@ -22,8 +22,8 @@ import {
 import { placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import type { Timer } from '../../ports/clock.ts'
+import { dataFrame } from '../../wire/data/codec.ts'
 import { encodeEntries, entriesBytes, entryBytes, NO_ENTRIES } from '../../wire/data/entries.ts'
-import { stageFrame } from '../../wire/data/payload-messages.ts'
 import type { Stage, StageDropped, StageStored } from '../../wire/data/types.ts'
 import type { RangeContext } from '../range/context.ts'
 import type { DataLinks, Flow } from '../transport/data/types.ts'
@@ -175,8 +175,9 @@ export class SnapshotSender implements SnapshotTransport {
     order.last = order.stateAt === pack.state.length && order.tailAt === pack.tail.length
     this.recordProgress(order, state.length + entriesBytes(entries))
     const { key, token, tailFrom, tail } = pack
-    return stageFrame(
+    return dataFrame(
       {
+        kind: 'stage',
         order: id,
         key,
         token,

@@ -2,10 +2,10 @@
 
 import * as z from 'zod'
 import { EastGuardError } from '../../base/errors.ts'
+import type { AccessChange } from '../../model/access/codec.ts'
 import { newCredentials, newToken } from '../../model/access/credentials.ts'
 import {
   ACCESS_OPERATIONS,
-  type AccessChange,
   type Grant,
   RESOURCE_TYPES,
   type ScramCredential,

@@ -12,19 +12,24 @@ import type { NodeRole, RangeView, TopicView } from '../../model/topic/metadata.
 import { checkTopicName } from '../../model/topic/name.ts'
 import type { ResizeRequest } from '../../model/topic/resize.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
-import { addPartitions } from '../../wire/native/add-partitions.ts'
-import { alterTopic } from '../../wire/native/alter-topic.ts'
-import { createTopic } from '../../wire/native/create-topic.ts'
-import { deleteTopic } from '../../wire/native/delete-topic.ts'
-import { describeCluster } from '../../wire/native/describe-cluster.ts'
+import {
+  describeCluster,
+  describeUsage,
+  forceEnd,
+  listAlerts,
+  setBrokerRole,
+} from '../../wire/native/cluster.ts'
 import { DESCRIBE_TOPICS_MAX, describeTopics } from '../../wire/native/describe-topics.ts'
-import { describeUsage } from '../../wire/native/describe-usage.ts'
-import { forceEnd } from '../../wire/native/force-end.ts'
-import { listGroups } from '../../wire/native/group-offsets.ts'
-import { listAlerts } from '../../wire/native/list-alerts.ts'
-import { LIST_TOPICS_MAX, listTopics } from '../../wire/native/list-topics.ts'
-import { resizeRanges } from '../../wire/native/resize-ranges.ts'
-import { setBrokerRole } from '../../wire/native/set-broker-role.ts'
+import { listGroups } from '../../wire/native/groups.ts'
+import {
+  addPartitions,
+  alterTopic,
+  createTopic,
+  deleteTopic,
+  LIST_TOPICS_MAX,
+  listTopics,
+  resizeRanges,
+} from '../../wire/native/topics.ts'
 import type {
   Admin,
   CallOptions,
@@ -270,7 +275,11 @@ export class ClusterAdmin implements Admin {
     const at = given['at'] === undefined ? undefined : wholeArgument('at', given['at'])
     if (at === 0)
       throw new EastGuardError('INVALID_ARGUMENT', 'a range cannot be split at partition 0')
-    const change = { kind: 'split', range: wholeArgument('range', range), at } as const
+    const change = {
+      kind: 'split',
+      range: wholeArgument('range', range),
+      ...(at && { at }),
+    } as const
     const child = await this.resize(topicArgument(topic), change, this.deadlineOf(given))
     return [child(0), child(1)]
   }

@@ -2,7 +2,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { CompactionProgress } from '../../model/topic/compaction.ts'
-import { compactTopic } from '../../wire/native/compact-topic.ts'
+import { compactTopic } from '../../wire/native/records.ts'
 import type { CompactOptions } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { type Deadline, pause } from '../timing.ts'

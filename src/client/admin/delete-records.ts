@@ -3,7 +3,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
-import { deleteRecords } from '../../wire/native/delete-records.ts'
+import { deleteRecords } from '../../wire/native/records.ts'
 import type { PartitionOffset } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { offsetsAt } from '../offsets/lookup.ts'

@@ -4,7 +4,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { BrokerView, TopicView } from '../../model/topic/metadata.ts'
-import { describeCluster } from '../../wire/native/describe-cluster.ts'
+import { describeCluster } from '../../wire/native/cluster.ts'
 import { describeTopics } from '../../wire/native/describe-topics.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { Deadline } from '../timing.ts'

@@ -5,8 +5,12 @@ import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { ScrubCounts, ScrubStatus } from '../../model/segment/scrub.ts'
 import type { BrokerView, TopicView } from '../../model/topic/metadata.ts'
-import { describeCluster } from '../../wire/native/describe-cluster.ts'
-import { SCRUB_ID_BYTES, type ScrubRequest, scrub } from '../../wire/native/scrub.ts'
+import {
+  describeCluster,
+  SCRUB_ID_BYTES,
+  type ScrubRequest,
+  scrub,
+} from '../../wire/native/cluster.ts'
 import type { BrokerScrub, ScrubOptions, ScrubReport } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { type Deadline, pause } from '../timing.ts'

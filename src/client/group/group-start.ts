@@ -7,11 +7,8 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { GroupState } from '../../core/group/group-state.ts'
-import {
-  type PartitionId,
-  partitionKey,
-  type SubscribedTopic,
-} from '../../model/group/membership.ts'
+import { partitionKey, type SubscribedTopic } from '../../model/group/membership.ts'
+import type { TopicPartition } from '../../model/group/offsets.ts'
 import { type GroupOffsets, NO_OFFSET, NOT_STARTED } from '../../model/group/offsets.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { OffsetAt } from '../api.ts'
@@ -142,7 +139,7 @@ export class GroupStart {
   private async startsOf(
     { name, topicId, partitions }: SubscribedTopic,
     deadline: Deadline,
-  ): Promise<(PartitionId & { readonly offset: number })[]> {
+  ): Promise<(TopicPartition & { readonly offset: number })[]> {
     const all = Array.from({ length: partitions }, (_, partition) => partition)
     const route = await pinnedRoute(this.cluster, name, topicId, all, deadline)
     const starts = await offsetsAt(this.cluster, route, all, this.settings.from, deadline)
@@ -153,7 +150,7 @@ export class GroupStart {
    * Above the epochs of former owners and below that of the current or next one. The write then
    * fences no member, and fails as a whole once any owner has claimed its partition.
    */
-  private epochBeforeOwner(id: PartitionId): number {
+  private epochBeforeOwner(id: TopicPartition): number {
     const { owners, version } = this.session.state
     const owner = owners.get(partitionKey(id))
     return owner === undefined ? version : owner.epoch - 1

@@ -5,7 +5,8 @@
 
 import { assignedTo } from '../../core/group/assignment.ts'
 import type { GroupState } from '../../core/group/group-state.ts'
-import { type PartitionId, partitionKey } from '../../model/group/membership.ts'
+import { partitionKey } from '../../model/group/membership.ts'
+import type { TopicPartition } from '../../model/group/offsets.ts'
 import type { ClientPorts } from '../ports.ts'
 import { withRunningTime } from '../suspension.ts'
 import { type Deadline, deadlineIn, pause, within } from '../timing.ts'
@@ -35,7 +36,7 @@ export class Rebalancer {
   private readonly events: RebalanceEvents
   /** By `partitionKey`. A partition stays here until its release is acknowledged. */
   private readonly owned = new Map<string, OwnedPartition>()
-  private target = new Map<string, PartitionId>()
+  private target = new Map<string, TopicPartition>()
   private targetOf: { readonly state: GroupState; readonly changes: number } | undefined
   /** Partitions that were passed to `onAssigned` and not yet to `onRevoked`. */
   private readonly announced = new Set<OwnedPartition>()
@@ -152,7 +153,7 @@ export class Rebalancer {
     return gained
   }
 
-  private async acquire(partitions: readonly PartitionId[]): Promise<void> {
+  private async acquire(partitions: readonly TopicPartition[]): Promise<void> {
     this.acquiring = true
     await this.session.publish({ kind: 'acquire', partitions })
     this.acquiring = false

@@ -12,7 +12,7 @@ import {
   type PublishResult,
   WATCH_MS,
 } from '../../model/group/membership.ts'
-import { groupPublish, groupWatch } from '../../wire/native/group-log.ts'
+import { groupPublish, groupWatch } from '../../wire/native/groups.ts'
 import type { ClientPorts } from '../ports.ts'
 import { withRunningTime } from '../suspension.ts'
 import { type Deadline, deadlineIn, pause, within } from '../timing.ts'

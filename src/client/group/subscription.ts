@@ -4,7 +4,7 @@ import { EastGuardError } from '../../base/errors.ts'
 import { MEMBER_TOPICS_MAX, type SubscribedTopic } from '../../model/group/membership.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import { describeTopics } from '../../wire/native/describe-topics.ts'
-import { LIST_TOPICS_MAX, listTopics } from '../../wire/native/list-topics.ts'
+import { LIST_TOPICS_MAX, listTopics } from '../../wire/native/topics.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { Deadline } from '../timing.ts'
 

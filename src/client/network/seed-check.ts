@@ -5,7 +5,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { BrokerView } from '../../model/topic/metadata.ts'
 import type { Address } from '../../ports/streams.ts'
-import { describeCluster } from '../../wire/native/describe-cluster.ts'
+import { describeCluster } from '../../wire/native/cluster.ts'
 import { describeTopics } from '../../wire/native/describe-topics.ts'
 import type { ClientPorts } from '../ports.ts'
 import { BrokerConnection, type ConnectionSettings } from './connection.ts'

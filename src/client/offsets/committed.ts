@@ -7,7 +7,7 @@ import type {
   CommitRequest,
   GroupOffsets,
 } from '../../model/group/offsets.ts'
-import * as wire from '../../wire/native/group-offsets.ts'
+import * as wire from '../../wire/native/groups.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { Deadline } from '../timing.ts'
 

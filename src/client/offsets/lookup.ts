@@ -4,8 +4,7 @@ import { Backoff } from '../../base/backoff.ts'
 import { DECOMPRESSION_LIMIT } from '../../base/compression/budget.ts'
 import { EastGuardError, ERRORS, type ErrorCode } from '../../base/errors.ts'
 import type { Address } from '../../ports/streams.ts'
-import { AT_EARLIEST, AT_LATEST, listOffsets } from '../../wire/native/list-offsets.ts'
-import { resumeSearch } from '../../wire/native/resume-search.ts'
+import { AT_EARLIEST, AT_LATEST, listOffsets, resumeSearch } from '../../wire/native/records.ts'
 import type { OffsetAt, PartitionOffset } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { mostInformative } from '../network/failures.ts'
@@ -126,8 +125,9 @@ async function lookUpWithRetries(
           return { topicId, partition, at, fromSegment: redirects.get(partition)?.fromSegment ?? 0 }
         })
         const resumed = at >= 0 && partitions.some(({ fromSegment }) => fromSegment > 0)
-        const message: typeof listOffsets = resumed ? resumeSearch : listOffsets
-        return cluster.call(what, message, { partitions }, deadline, leader)
+        return resumed
+          ? cluster.call(what, resumeSearch, { partitions }, deadline, leader)
+          : cluster.call(what, listOffsets, { partitions }, deadline, leader)
       }),
     )
     let failure: EastGuardError | undefined

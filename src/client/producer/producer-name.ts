@@ -7,7 +7,7 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import type { TopicId } from '../../model/ids.ts'
-import { allocateProducerId } from '../../wire/native/allocate-producer-id.ts'
+import { allocateProducerId } from '../../wire/native/records.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { claimOffsets, commitOffsets, fetchOffsets } from '../offsets/committed.ts'
 import { type Deadline, deadlineIn } from '../timing.ts'

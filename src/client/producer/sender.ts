@@ -8,7 +8,6 @@ import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
 import type { Acks } from '../../model/topic/policy.ts'
 import { redirectError } from '../../model/topic/redirect.ts'
 import type { Timer } from '../../ports/clock.ts'
-import { allocateProducerId } from '../../wire/native/allocate-producer-id.ts'
 import { VERSION_MAX } from '../../wire/native/operations.ts'
 import {
   ACKS_ALL,
@@ -16,6 +15,7 @@ import {
   produceFrame,
   readProduced,
 } from '../../wire/native/produce.ts'
+import { allocateProducerId } from '../../wire/native/records.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { BrokerConnection } from '../network/connection.ts'
 import { unreachableError } from '../network/out-of-reach.ts'

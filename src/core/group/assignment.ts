@@ -3,11 +3,8 @@
 // differ by at most one partition.
 
 import { utf8 } from '../../base/bytes.ts'
-import {
-  GROUP_MEMBERS_MAX,
-  type GroupMember,
-  type PartitionId,
-} from '../../model/group/membership.ts'
+import { GROUP_MEMBERS_MAX, type GroupMember } from '../../model/group/membership.ts'
+import type { TopicPartition } from '../../model/group/offsets.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { murmur2 } from '../../model/topic/partitioner.ts'
 
@@ -17,7 +14,7 @@ const VIRTUAL_NODES = 20
 export function assignedTo(
   memberId: number,
   members: ReadonlyMap<number, GroupMember>,
-): PartitionId[] {
+): TopicPartition[] {
   const topics = new Map<TopicId, { name: string; count: number; subscribers: Set<GroupMember> }>()
   for (const { topicId, name } of members.get(memberId)?.topics ?? [])
     topics.set(topicId, { name, count: 0, subscribers: new Set() })

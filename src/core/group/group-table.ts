@@ -17,11 +17,7 @@ import type {
   MemberProfile,
   SubscribedTopic,
 } from '../../model/group/membership.ts'
-import {
-  readGroupMessage,
-  readGroupSnapshot,
-  writeGroupSnapshot,
-} from '../../model/group/membership-codec.ts'
+import { GROUP_MESSAGE, GROUP_SNAPSHOT } from '../../model/group/membership.ts'
 import { checkGroupName } from '../../model/group/name.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import {
@@ -127,7 +123,7 @@ export class GroupTable implements StateSection {
     // Iterate over a copy: messages applied between steps move their group to the end.
     for (const [name, { timeMs, state }] of Array.from(this.groups)) {
       const before = w.size
-      writeGroupSnapshot(w.text(name).i64(timeMs), state.snapshot())
+      GROUP_SNAPSHOT.write(w.text(name).i64(timeMs), state.snapshot())
       if (endsStep(before, w.size)) yield
     }
   }
@@ -136,7 +132,7 @@ export class GroupTable implements StateSection {
     const table = new GroupTable()
     for (let left = r.u32(); left > 0; left--) {
       const before = r.at
-      const [name, timeMs, state] = [r.text(), r.i64(), new GroupState(readGroupSnapshot(r))]
+      const [name, timeMs, state] = [r.text(), r.i64(), new GroupState(GROUP_SNAPSHOT.read(r))]
       table.add(name, {
         state,
         timeMs,
@@ -203,7 +199,7 @@ function decodeRecord(
     const group = fromUtf8(record.key)
     checkGroupName(group)
     const r = new ByteReader(record.value)
-    const message = readGroupMessage(r)
+    const message = GROUP_MESSAGE.read(r)
     r.done()
     return { group, timeMs: record.timestamp, message }
   } catch (cause) {

@@ -1,9 +1,9 @@
 // Commands for users, tokens and grants. Only shard 0 receives them. Users are immutable values.
 
 import { equalBytes } from '../../base/bytes.ts'
+import type { AccessChange } from '../../model/access/codec.ts'
 import { ADMINISTER, findGrant } from '../../model/access/grants.ts'
 import {
-  type AccessChange,
   GRANTS_PER_USER_MAX,
   type Grant,
   OPERATIONS_OF,
@@ -13,7 +13,7 @@ import {
   type User,
 } from '../../model/access/types.ts'
 import { changeFault } from '../../model/access/validate.ts'
-import type { AlterAccess, BootstrapAdmin, Refusal, ResultOf } from './commands.ts'
+import type { CommandOf, Refusal, ResultOf } from './commands.ts'
 import { refuse } from './topic.ts'
 import type { AccessState } from './types.ts'
 
@@ -38,14 +38,17 @@ export function emptyAccess(): AccessState {
   return { version: 0, decoySeed: '', users: new Map(), tokenOwners: new Map() }
 }
 
-export function bootstrapAdmin(state: AccessState, command: BootstrapAdmin): Outcome {
+export function bootstrapAdmin(state: AccessState, command: CommandOf<'BootstrapAdmin'>): Outcome {
   if (state.users.size > 0 && !command.reset) return UNCHANGED
   state.decoySeed ||= command.decoySeed
   const user = newUser(state, FIRST_USER, command.credentials)
   return replace(state, FIRST_USER, { ...user, grants: FIRST_GRANTS })
 }
 
-export function alterAccess(state: AccessState, { change, timeMs }: AlterAccess): Outcome {
+export function alterAccess(
+  state: AccessState,
+  { change, timeMs }: CommandOf<'AlterAccess'>,
+): Outcome {
   const fault = changeFault(change, timeMs)
   if (fault !== undefined) return refuse('INVALID_ARGUMENT', fault)
   const name = change.user

@@ -1,6 +1,6 @@
 // Cluster-wide commands: founding and the broker registry. Only shard 0 receives them.
 
-import type { AddNode, AddNumberedNode, FoundCluster, ResultOf, SetNodeRole } from './commands.ts'
+import type { CommandOf, ResultOf } from './commands.ts'
 import { raiseFeatureLevel } from './features.ts'
 import { refuse } from './topic.ts'
 import type { MetadataState } from './types.ts'
@@ -10,7 +10,7 @@ export const FIRST_NODE_NUMBER = 1
 
 export function foundCluster(
   state: MetadataState,
-  { clusterId, shards, timeMs }: FoundCluster,
+  { clusterId, shards, timeMs }: CommandOf<'FoundCluster'>,
 ): ResultOf<'FoundCluster'> {
   const { cluster } = state
   if (cluster === undefined) state.cluster = { clusterId, shards, foundedAtMs: timeMs }
@@ -22,7 +22,10 @@ export function foundCluster(
 }
 
 /** Assigns a permanent node number that is never reused. Idempotent. */
-export function addNode(state: MetadataState, { nodeId }: AddNode): ResultOf<'AddNode'> {
+export function addNode(
+  state: MetadataState,
+  { nodeId }: CommandOf<'AddNode'>,
+): ResultOf<'AddNode'> {
   let known = state.nodes.get(nodeId)
   if (known === undefined) {
     known = { number: state.nextNodeNumber++, role: 'member' }
@@ -33,7 +36,7 @@ export function addNode(state: MetadataState, { nodeId }: AddNode): ResultOf<'Ad
 
 export function addNumberedNode(
   state: MetadataState,
-  { nodeId, number }: AddNumberedNode,
+  { nodeId, number }: CommandOf<'AddNumberedNode'>,
 ): ResultOf<'AddNumberedNode'> {
   const known = state.nodes.get(nodeId)
   if (known?.number === number) return { ok: true, answer: {} }
@@ -54,7 +57,7 @@ export function addNumberedNode(
 
 export function setNodeRole(
   state: MetadataState,
-  { nodeId, role }: SetNodeRole,
+  { nodeId, role }: CommandOf<'SetNodeRole'>,
 ): ResultOf<'SetNodeRole'> {
   const known = state.nodes.get(nodeId)
   if (known === undefined) {

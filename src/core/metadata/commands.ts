@@ -2,250 +2,245 @@
 // applying a command is deterministic. Preconditions are checked when it is applied.
 
 import type { ErrorCode } from '../../base/errors.ts'
-import type { AccessChange, ScramCredential } from '../../model/access/types.ts'
-import type { ClusterId, NodeId, TopicId } from '../../model/ids.ts'
+import * as s from '../../base/schema.ts'
+import { ACCESS_CHANGE, CREDENTIAL } from '../../model/access/codec.ts'
+import { BASE_FEATURE_LEVEL as BASE, FEATURE_LEVEL_2 } from '../../model/cluster/versions.ts'
+import { CLUSTER_ID, NODE_ID, NODE_IDS, TOPIC_ID } from '../../model/id-bytes.ts'
+import type { NodeId } from '../../model/ids.ts'
 import type { NodeRole } from '../../model/topic/metadata.ts'
-import type { TopicPolicy } from '../../model/topic/policy.ts'
-import type { AbortCompaction, BeginCompaction, CommitCompaction } from './compaction-commands.ts'
-import type { Placement, Topic } from './types.ts'
+import { type CommandSchema, command } from './command-schema.ts'
+import { CHECKPOINTS, COMPACTION_JOB, NODE_ROLE, OFFSETS } from './fields.ts'
+import { CHANGES, POLICY, readPositionalChanges, readPositionalPolicy } from './policy-codec.ts'
+import type { Topic } from './types.ts'
 
-export interface CreateTopic {
-  readonly kind: 'CreateTopic'
-  readonly name: string
-  readonly topicId: TopicId
-  readonly policy: TopicPolicy
-  /** One per range, in partition order: `policy.ranges` of them. */
-  readonly placement: readonly Placement[]
-  /** A retry with the same token gets the first's result. Empty: no token. */
-  readonly creationToken: string
-  /** An existing topic of equal policy is a success. */
-  readonly ifNotExists: boolean
-  /** Allows a reserved name. Set only when the broker creates a system topic. */
-  readonly system: boolean
-  readonly timeMs: number
-}
+const TOPIC = { topicId: TOPIC_ID }
+const SEGMENT = { ...TOPIC, range: s.u32, segment: s.u53 }
+const PLACEMENT = { replicas: NODE_IDS, token: s.text, stateDigest: s.text }
 
-export interface DeleteTopic {
-  readonly kind: 'DeleteTopic'
-  readonly topicId: TopicId
-}
-
-/** What AlterTopic may change. */
-export type PolicyChanges = Partial<Omit<TopicPolicy, 'partitions' | 'rangeMode' | 'ranges'>>
-
-export interface AlterTopic {
-  readonly kind: 'AlterTopic'
-  readonly topicId: TopicId
-  readonly changes: PolicyChanges
-}
-
-/** The new partitions form a new range. Existing ranges are unchanged. */
-export interface AddPartitions {
-  readonly kind: 'AddPartitions'
-  readonly topicId: TopicId
-  /** The new total. Passing the current total changes nothing. */
-  readonly partitions: number
-  readonly placement: Placement
-  readonly timeMs: number
-  /** Also raises `retention_bytes` in proportion, as Kafka's limit is per partition. Level 2. */
-  readonly scaleRetention?: true
-}
+/** `range` is the number under which the state was staged: `nextRange`, or the one after it. */
+const CHILD = s.struct({ range: s.u32, ...PLACEMENT })
+export type ChildPlacement = s.ValueOf<typeof CHILD>
 
 /** The end at which to seal an open segment. */
-export interface GivenEnd {
-  readonly range: number
+const GIVEN_END = {
+  range: s.u32,
   /** Must equal the open segment's number when applied. */
-  readonly segment: number
+  segment: s.u53,
   /** Must equal the open segment's attempt when applied. */
-  readonly attempt: number
-  readonly endEntry: number
+  attempt: s.u32,
+  endEntry: s.u53,
   /** The next offset of each partition of the range, in order. */
-  readonly nextOffsets: readonly number[]
+  nextOffsets: OFFSETS,
+}
+export type GivenEnd = s.Struct<typeof GIVEN_END>
+
+const CREATE_TOPIC = {
+  ...TOPIC,
+  name: s.text,
+  policy: POLICY,
+  /** One per range, in partition order: `policy.ranges` of them. */
+  placement: s.list(s.struct(PLACEMENT)),
+  /** A retry with the same token gets the first's result. Empty: no token. */
+  creationToken: s.text,
+  /** An existing topic of equal policy is a success. */
+  ifNotExists: s.bool,
+  /** Allows a reserved name. Set only when the broker creates a system topic. */
+  system: s.bool,
+  timeMs: s.u53,
 }
 
-export interface RollSegment extends GivenEnd {
-  readonly kind: 'RollSegment'
-  readonly topicId: TopicId
+const ROLL_SEGMENT = {
+  ...TOPIC,
+  ...GIVEN_END,
   /** First entry of the tail staged on the successor's replicas; `endEntry` if none. */
-  readonly tailFrom: number
-  readonly placement: Placement
-  readonly timeMs: number
+  tailFrom: s.u53,
+  placement: s.struct(PLACEMENT),
+  timeMs: s.u53,
 }
+/** Version 1 predates replication, so its rolls have no tail. */
+const ROLL_WITHOUT_TAIL = s.struct({ ...ROLL_SEGMENT, tailFrom: s.constant(0) })
 
-export interface CancelEnd {
-  readonly kind: 'CancelEnd'
-  readonly topicId: TopicId
-  readonly range: number
-  readonly segment: number
-  readonly attempt: number
-}
-
-export interface ChildPlacement extends Placement {
-  /**
-   * The range number under which the state was staged: the topic's `nextRange`, and the one after
-   * it.
-   */
-  readonly range: number
-}
-
-export interface SplitRange extends GivenEnd {
-  readonly kind: 'SplitRange'
-  readonly topicId: TopicId
-  /** The first partition of the right child. */
-  readonly atPartition: number
-  readonly left: ChildPlacement
-  readonly right: ChildPlacement
-  readonly timeMs: number
-}
-
-export interface MergeRange {
-  readonly kind: 'MergeRange'
-  readonly topicId: TopicId
-  readonly left: GivenEnd
-  readonly right: GivenEnd
-  readonly child: ChildPlacement
-  readonly timeMs: number
-}
-
-/** Records the digest of a fully replicated sealed segment and releases its tail. */
-export interface SettleSegment {
-  readonly kind: 'SettleSegment'
-  readonly topicId: TopicId
-  readonly range: number
-  readonly segment: number
-  readonly digest: string
-  /** Size of the entries including envelopes, if known. */
-  readonly bytes?: number
-}
-
-/**
- * Adds or drops one replica of a sealed segment. It is a compare-and-set on the replica set, so
- * that concurrent changes cannot drop too many copies.
- */
-export interface ReassignSegment {
-  readonly kind: 'ReassignSegment'
-  readonly topicId: TopicId
-  readonly range: number
-  readonly segment: number
-  readonly change: 'add' | 'drop'
-  readonly replica: NodeId
-  /** The expected replica set. Empty, as in version 1, skips the comparison. */
-  readonly seen: readonly NodeId[]
-}
+const REASSIGNMENT = { ...SEGMENT, change: s.choice(['add', 'drop']), replica: NODE_ID }
 
 /** The metadata on which the proposer of a drop decided. */
-export interface DropBasis {
+const DROP_BASIS = s.struct({
   /** The storage numbers of the segments to drop. A compaction output has a new one. */
-  readonly segments: readonly number[]
+  segments: OFFSETS,
   /** The limits in effect; -1 if there is none or the topic is only compacted. */
-  readonly retentionMs: number
-  readonly retentionBytes: number
+  retentionMs: s.i64,
+  retentionBytes: s.i64,
+})
+export type DropBasis = s.ValueOf<typeof DROP_BASIS>
+
+const COMPACTED_SEGMENT = s.struct({
+  segment: s.u53,
+  generation: s.u53,
+  openedAtMs: s.u53,
+  endEntry: s.u53,
+  bytes: s.u53,
+  digest: s.text,
+  replicas: NODE_IDS,
+  firstOffsets: OFFSETS,
+})
+export type CompactedSegment = s.ValueOf<typeof COMPACTED_SEGMENT>
+
+/** Replaces a range's oldest segments, by number. A range left without segments is removed. */
+const REPLACEMENT = s.struct({ range: s.u32, inputs: OFFSETS, outputs: s.list(COMPACTED_SEGMENT) })
+export type Replacement = s.ValueOf<typeof REPLACEMENT>
+
+export const COMMANDS = {
+  CreateTopic: command({
+    number: 1,
+    level: BASE,
+    fields: CREATE_TOPIC,
+    older: [s.struct({ ...CREATE_TOPIC, policy: { ...POLICY, read: readPositionalPolicy } }).read],
+    policyOf: ({ policy }) => policy,
+  }),
+  DeleteTopic: command({ number: 2, level: BASE, fields: TOPIC }),
+  AlterTopic: command({
+    number: 3,
+    level: BASE,
+    fields: { ...TOPIC, changes: CHANGES },
+    older: [(r) => ({ topicId: TOPIC_ID.read(r), changes: readPositionalChanges(r) })],
+    policyOf: ({ changes }) => changes,
+  }),
+  /** `partitions` is the new total. The new partitions form a range; the others are unchanged. */
+  AddPartitions: command({
+    number: 4,
+    level: BASE,
+    fields: { ...TOPIC, partitions: s.u32, placement: s.struct(PLACEMENT), timeMs: s.u53 },
+    // Also raises `retention_bytes` in proportion, as Kafka's limit is per partition.
+    extension: { level: FEATURE_LEVEL_2, fields: { scaleRetention: s.constant(true) } },
+  }),
+  RollSegment: command({
+    number: 5,
+    level: BASE,
+    fields: ROLL_SEGMENT,
+    older: [
+      (r) => {
+        const roll = ROLL_WITHOUT_TAIL.read(r)
+        return { ...roll, tailFrom: roll.endEntry }
+      },
+    ],
+  }),
+  CancelEnd: command({ number: 6, level: BASE, fields: { ...SEGMENT, attempt: s.u32 } }),
+  /** `atPartition` is the first partition of the right child. */
+  SplitRange: command({
+    number: 7,
+    level: BASE,
+    fields: {
+      ...TOPIC,
+      ...GIVEN_END,
+      atPartition: s.u32,
+      left: CHILD,
+      right: CHILD,
+      timeMs: s.u53,
+    },
+  }),
+  MergeRange: command({
+    number: 8,
+    level: BASE,
+    fields: {
+      ...TOPIC,
+      left: s.struct(GIVEN_END),
+      right: s.struct(GIVEN_END),
+      child: CHILD,
+      timeMs: s.u53,
+    },
+  }),
+  /**
+   * Adds or drops one replica of a sealed segment. It is a compare-and-set on the replica set, so
+   * that concurrent changes cannot drop too many copies. An empty `seen` skips the comparison.
+   */
+  ReassignSegment: command({
+    number: 9,
+    level: BASE,
+    fields: { ...REASSIGNMENT, seen: NODE_IDS },
+    older: [s.struct({ ...REASSIGNMENT, seen: s.constant([]) }).read],
+  }),
+  /** Retention: drops sealed segments below `belowSegment` and raises log start offsets. */
+  DropSegments: command({
+    number: 10,
+    level: BASE,
+    fields: { ...TOPIC, range: s.u32, belowSegment: s.u53 },
+    // Restricts the drop to these segments and limits.
+    extension: { level: FEATURE_LEVEL_2, fields: { seen: DROP_BASIS } },
+  }),
+  /** DeleteRecords: raises log start offsets. It never lowers them. */
+  SetLogStart: command({
+    number: 11,
+    level: BASE,
+    fields: { ...TOPIC, starts: s.list(s.struct({ partition: s.u32, offset: s.u53 })) },
+  }),
+  AllocateProducerIds: command({ number: 12, level: BASE, fields: { count: s.u32 } }),
+  /** The first entry of a cluster. The number of metadata shards never changes. */
+  FoundCluster: command({
+    number: 13,
+    level: BASE,
+    fields: { clusterId: CLUSTER_ID, shards: s.u32, timeMs: s.u53 },
+  }),
+  /** Assigns a node number. Idempotent. */
+  AddNode: command({ number: 14, level: BASE, fields: { nodeId: NODE_ID } }),
+  /** Starts or cancels a drain, or removes a broker permanently. */
+  SetNodeRole: command({ number: 15, level: BASE, fields: { nodeId: NODE_ID, role: NODE_ROLE } }),
+  /**
+   * Records the digest of a fully replicated sealed segment and releases its tail. `bytes` is the
+   * size of the entries including envelopes, if known.
+   */
+  SettleSegment: command({
+    number: 16,
+    level: BASE,
+    fields: { ...SEGMENT, digest: s.text, bytes: s.omittable(s.optional(s.u53)) },
+    older: [s.struct({ ...SEGMENT, digest: s.text }).read],
+  }),
+  /** Shortens each run of settled, empty segments below `belowSegment` to its first segment. */
+  DropEmptySegments: command({
+    number: 17,
+    level: BASE,
+    fields: { ...TOPIC, range: s.u32, belowSegment: s.u53 },
+  }),
+  BeginCompaction: command({ number: 24, level: BASE, fields: { ...TOPIC, ...COMPACTION_JOB } }),
+  /** Has one checkpoint for each of the job's partitions. */
+  CommitCompaction: command({
+    number: 25,
+    level: BASE,
+    fields: {
+      ...TOPIC,
+      generation: s.u53,
+      replacements: s.list(REPLACEMENT),
+      checkpoints: CHECKPOINTS,
+    },
+    // Refuses outputs on a broker that has left the topic's replica sets.
+    extension: { level: FEATURE_LEVEL_2, fields: { checkReplicas: s.constant(true) } },
+  }),
+  AbortCompaction: command({ number: 26, level: BASE, fields: { ...TOPIC, generation: s.u53 } }),
+  /** Changes one user, its grants or its tokens. */
+  AlterAccess: command({
+    number: 30,
+    level: BASE,
+    fields: { change: ACCESS_CHANGE, timeMs: s.u53 },
+  }),
+  /** Creates the user `admin` if there are no users. With `reset`, recreates it in any case. */
+  BootstrapAdmin: command({
+    number: 31,
+    level: BASE,
+    fields: { credentials: s.list(CREDENTIAL), decoySeed: s.text, reset: s.bool },
+  }),
+  /** Like AddNode, with a number chosen by the operator. */
+  AddNumberedNode: command({ number: 50, level: BASE, fields: { nodeId: NODE_ID, number: s.u32 } }),
+  /** Records the highest feature level that a broker supports, after an upgrade or a rollback. */
+  SetSupportedLevel: command({
+    number: 60,
+    level: BASE,
+    fields: { nodeId: NODE_ID, level: s.u16 },
+  }),
 }
 
-/** Retention: drops sealed segments below `belowSegment` and raises log start offsets. */
-export interface DropSegments {
-  readonly kind: 'DropSegments'
-  readonly topicId: TopicId
-  readonly range: number
-  readonly belowSegment: number
-  /** Restricts the drop to these segments and limits. Level 2. */
-  readonly seen?: DropBasis
-}
-
-/** Shortens each run of settled, empty segments below `belowSegment` to its first segment. */
-export interface DropEmptySegments extends Omit<DropSegments, 'kind' | 'seen'> {
-  readonly kind: 'DropEmptySegments'
-}
-
-/** DeleteRecords: raises log start offsets. It never lowers them. */
-export interface SetLogStart {
-  readonly kind: 'SetLogStart'
-  readonly topicId: TopicId
-  readonly starts: readonly { readonly partition: number; readonly offset: number }[]
-}
-
-export interface AllocateProducerIds {
-  readonly kind: 'AllocateProducerIds'
-  readonly count: number
-}
-
-/** The first entry of a cluster. */
-export interface FoundCluster {
-  readonly kind: 'FoundCluster'
-  readonly clusterId: ClusterId
-  /** Number of metadata shards. It never changes. */
-  readonly shards: number
-  readonly timeMs: number
-}
-
-/** Assigns a node number. Idempotent. */
-export interface AddNode {
-  readonly kind: 'AddNode'
-  readonly nodeId: NodeId
-}
-
-/** Like AddNode, with a number chosen by the operator. */
-export interface AddNumberedNode {
-  readonly kind: 'AddNumberedNode'
-  readonly nodeId: NodeId
-  readonly number: number
-}
-
-/** Starts or cancels a drain, or removes a broker permanently. */
-export interface SetNodeRole {
-  readonly kind: 'SetNodeRole'
-  readonly nodeId: NodeId
-  readonly role: NodeRole
-}
-
-/** Records the highest feature level that a broker supports, after an upgrade or a rollback. */
-export interface SetSupportedLevel {
-  readonly kind: 'SetSupportedLevel'
-  readonly nodeId: NodeId
-  readonly level: number
-}
-
-/** Changes one user, its grants or its tokens. */
-export interface AlterAccess {
-  readonly kind: 'AlterAccess'
-  readonly change: AccessChange
-  readonly timeMs: number
-}
-
-/** Creates the user `admin` if there are no users. With `reset`, recreates it in any case. */
-export interface BootstrapAdmin {
-  readonly kind: 'BootstrapAdmin'
-  readonly credentials: readonly ScramCredential[]
-  readonly decoySeed: string
-  readonly reset: boolean
-}
-
-export type Command =
-  | CreateTopic
-  | DeleteTopic
-  | AlterTopic
-  | AddPartitions
-  | RollSegment
-  | CancelEnd
-  | SplitRange
-  | MergeRange
-  | SettleSegment
-  | ReassignSegment
-  | DropSegments
-  | DropEmptySegments
-  | SetLogStart
-  | BeginCompaction
-  | CommitCompaction
-  | AbortCompaction
-  | AllocateProducerIds
-  | FoundCluster
-  | AddNode
-  | AddNumberedNode
-  | SetNodeRole
-  | SetSupportedLevel
-  | AlterAccess
-  | BootstrapAdmin
-export type CommandKind = Command['kind']
+export type CommandKind = keyof typeof COMMANDS
+type BodyOf<Schema> = Schema extends CommandSchema<infer Body> ? Body : never
+export type Command = {
+  [K in CommandKind]: { readonly kind: K } & BodyOf<(typeof COMMANDS)[K]>
+}[CommandKind]
 export type CommandOf<K extends CommandKind> = Extract<Command, { kind: K }>
 
 /** The success result of each command. */

@@ -11,14 +11,7 @@ import {
   overlap,
 } from '../../model/topic/compaction.ts'
 import { isCompacted } from '../../model/topic/policy.ts'
-import type { Refusal, ResultOf } from './commands.ts'
-import type {
-  AbortCompaction,
-  BeginCompaction,
-  CommitCompaction,
-  CompactedSegment,
-  Replacement,
-} from './compaction-commands.ts'
+import type { CommandOf, CompactedSegment, Refusal, Replacement, ResultOf } from './commands.ts'
 import { topicFault } from './invariants.ts'
 import type { Step } from './machine.ts'
 import { openSegment, refuse, withRanges } from './topic.ts'
@@ -52,7 +45,7 @@ export function departedReplica(
 
 export function beginCompaction(
   topic: Topic,
-  command: BeginCompaction,
+  command: CommandOf<'BeginCompaction'>,
 ): Step<ResultOf<'BeginCompaction'>> {
   const { nextGeneration: generation, jobs, checkpoints } = topic.compaction ?? INITIAL
   if (jobs.some((job) => overlap(job, command))) return conflict(topic, 'another job is running')
@@ -65,7 +58,7 @@ export function beginCompaction(
 
 export function abortCompaction(
   topic: Topic,
-  { generation }: AbortCompaction,
+  { generation }: CommandOf<'AbortCompaction'>,
 ): Step<ResultOf<'AbortCompaction'>> {
   const state = topic.compaction ?? INITIAL
   const jobs = state.jobs.filter((job) => job.generation !== generation)
@@ -76,7 +69,7 @@ export function abortCompaction(
 
 export function commitCompaction(
   topic: Topic,
-  command: CommitCompaction,
+  command: CommandOf<'CommitCompaction'>,
 ): Step<ResultOf<'CommitCompaction'>> {
   const state = topic.compaction ?? INITIAL
   const job = state.jobs.find(({ generation }) => generation === command.generation)

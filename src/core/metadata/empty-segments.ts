@@ -1,7 +1,7 @@
 // Removes empty segments from anywhere in a range. The first of each run stays, because its opening
 // time is the seal time of the records before it. A range's last segment stays too.
 
-import type { DropEmptySegments, ResultOf } from './commands.ts'
+import type { CommandOf, ResultOf } from './commands.ts'
 import { rangeByNumber } from './lookup.ts'
 import type { Step } from './machine.ts'
 import { withRange } from './topic.ts'
@@ -15,7 +15,7 @@ export function redundantSegments({ segments }: Range): readonly Segment[] {
 
 export function dropEmptySegments(
   topic: Topic,
-  command: DropEmptySegments,
+  command: CommandOf<'DropEmptySegments'>,
 ): Step<ResultOf<'DropEmptySegments'>> {
   const result = { ok: true, answer: {} } as const
   const range = rangeByNumber(topic, command.range)

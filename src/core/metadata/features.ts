@@ -2,7 +2,7 @@
 // falls, so a broker that reads a stale level only uses a new feature later than it could.
 
 import { BASE_FEATURE_LEVEL } from '../../model/cluster/versions.ts'
-import type { ResultOf, SetSupportedLevel } from './commands.ts'
+import type { CommandOf, ResultOf } from './commands.ts'
 import { refuse } from './topic.ts'
 import type { MetadataState, MetadataView, NodeRecord } from './types.ts'
 
@@ -35,7 +35,7 @@ export function levelFault(state: MetadataView, level: number): string | undefin
 
 export function setSupportedLevel(
   state: MetadataState,
-  { nodeId, level }: SetSupportedLevel,
+  { nodeId, level }: CommandOf<'SetSupportedLevel'>,
 ): ResultOf<'SetSupportedLevel'> {
   const node = state.nodes.get(nodeId)
   if (node === undefined) {

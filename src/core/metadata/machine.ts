@@ -12,7 +12,7 @@ import {
   foundCluster,
   setNodeRole,
 } from './cluster.ts'
-import type { AllocateProducerIds, Command, Result } from './commands.ts'
+import type { Command, CommandOf, Result } from './commands.ts'
 import { abortCompaction, beginCompaction, commitCompaction } from './compaction.ts'
 import { dropEmptySegments } from './empty-segments.ts'
 import { setSupportedLevel } from './features.ts'
@@ -130,7 +130,7 @@ function stepOf(state: MetadataState, command: Command): Step {
   }
 }
 
-function allocate(state: MetadataState, command: AllocateProducerIds): Result {
+function allocate(state: MetadataState, command: CommandOf<'AllocateProducerIds'>): Result {
   const { count } = command
   const first = state.nextProducerId
   if (!Number.isSafeInteger(count) || count < 1 || count > PRODUCER_IDS_MAX) {

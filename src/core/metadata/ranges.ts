@@ -5,14 +5,7 @@
 //   [0, 64) segment 7  ──SplitRange at 32──>  [0, 32) segment 8     [0, 32) segment 8  ┐ MergeRange
 //                                             [32, 64) segment 8    [32, 64) segment 11 ┴──> [0, 64) segment 12
 
-import type {
-  ChildPlacement,
-  GivenEnd,
-  MergeRange,
-  Refusal,
-  ResultOf,
-  SplitRange,
-} from './commands.ts'
+import type { ChildPlacement, CommandOf, GivenEnd, Refusal, ResultOf } from './commands.ts'
 import { requireTiles } from './invariants.ts'
 import { rangeByNumber } from './lookup.ts'
 import type { Step } from './machine.ts'
@@ -29,7 +22,10 @@ import {
 } from './topic.ts'
 import type { Range, Topic } from './types.ts'
 
-export function splitRange(topic: Topic, command: SplitRange): Step<ResultOf<'SplitRange'>> {
+export function splitRange(
+  topic: Topic,
+  command: CommandOf<'SplitRange'>,
+): Step<ResultOf<'SplitRange'>> {
   const earlier = childrenSealedBy(topic, command)
   if (earlier !== undefined && earlier.length === 2) {
     const [left = 0, right = 0] = earlier
@@ -57,7 +53,10 @@ export function splitRange(topic: Topic, command: SplitRange): Step<ResultOf<'Sp
   return { result: { ok: true, answer }, topic: changed }
 }
 
-export function mergeRange(topic: Topic, command: MergeRange): Step<ResultOf<'MergeRange'>> {
+export function mergeRange(
+  topic: Topic,
+  command: CommandOf<'MergeRange'>,
+): Step<ResultOf<'MergeRange'>> {
   const earlier = childrenSealedBy(topic, command.left)
   if (earlier?.length === 1 && earlier[0] === childrenSealedBy(topic, command.right)?.[0]) {
     return { result: { ok: true, answer: { topic, child: earlier[0] as number } } }

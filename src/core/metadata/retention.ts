@@ -4,14 +4,17 @@
 
 import { storageNumber } from '../../model/segment/key.ts'
 import { retentionLimits } from '../../model/topic/policy.ts'
-import type { DropBasis, DropSegments, Refusal, ResultOf, SetLogStart } from './commands.ts'
+import type { CommandOf, DropBasis, Refusal, ResultOf } from './commands.ts'
 import { rangeByNumber } from './lookup.ts'
 import type { Step } from './machine.ts'
 import { raised, refuse, withRange, withRanges } from './topic.ts'
 import { protectedFault } from './topics.ts'
 import type { Range, Segment, Topic } from './types.ts'
 
-export function dropSegments(topic: Topic, command: DropSegments): Step<ResultOf<'DropSegments'>> {
+export function dropSegments(
+  topic: Topic,
+  command: CommandOf<'DropSegments'>,
+): Step<ResultOf<'DropSegments'>> {
   const range = rangeByNumber(topic, command.range)
   // The range was already dropped, so this is a retry.
   if (range === undefined) return { result: { ok: true, answer: { topic, dropped: [] } } }
@@ -66,7 +69,10 @@ function without(topic: Topic, range: Range, count: number): Topic {
   return { ...withRanges(topic, ranges), logStartOffsets: starts }
 }
 
-export function setLogStart(topic: Topic, command: SetLogStart): Step<ResultOf<'SetLogStart'>> {
+export function setLogStart(
+  topic: Topic,
+  command: CommandOf<'SetLogStart'>,
+): Step<ResultOf<'SetLogStart'>> {
   const fault = protectedFault(topic, 'trimmed by offset') ?? startsFault(topic, command)
   if (fault !== undefined) return { result: fault }
   let starts = topic.logStartOffsets
@@ -76,7 +82,7 @@ export function setLogStart(topic: Topic, command: SetLogStart): Step<ResultOf<'
   return { result: { ok: true, answer: { topic: changed } }, topic: changed }
 }
 
-function startsFault(topic: Topic, command: SetLogStart): Refusal | undefined {
+function startsFault(topic: Topic, command: CommandOf<'SetLogStart'>): Refusal | undefined {
   for (const { partition, offset } of command.starts) {
     if (!(partition >= 0 && partition < topic.policy.partitions)) {
       const message = `'${topic.name}' has no partition ${partition}`

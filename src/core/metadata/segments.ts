@@ -13,21 +13,16 @@
 //
 //   sealed, tail held by others ──SettleSegment(digest)──> sealed, no tail, every replica provable by the digest
 
-import type {
-  CancelEnd,
-  GivenEnd,
-  ReassignSegment,
-  Refusal,
-  ResultOf,
-  RollSegment,
-  SettleSegment,
-} from './commands.ts'
+import type { CommandOf, GivenEnd, Refusal, ResultOf } from './commands.ts'
 import { openOf, rangeByNumber, segmentByNumber } from './lookup.ts'
 import type { Step } from './machine.ts'
 import { lastSegment, openSegment, placementFault, refuse, sealLast, withRange } from './topic.ts'
 import type { Range, Segment, Tail, Topic } from './types.ts'
 
-export function rollSegment(topic: Topic, command: RollSegment): Step<ResultOf<'RollSegment'>> {
+export function rollSegment(
+  topic: Topic,
+  command: CommandOf<'RollSegment'>,
+): Step<ResultOf<'RollSegment'>> {
   const earlier = earlierRoll(topic, command)
   if (earlier !== undefined) return { result: earlier }
   const range = rangeToSeal(topic, command)
@@ -41,7 +36,11 @@ export function rollSegment(topic: Topic, command: RollSegment): Step<ResultOf<'
   return { result: rolled(changed, successor, endEntry), topic: changed }
 }
 
-function tailFault({ tailFrom, endEntry, placement }: RollSegment): Refusal | undefined {
+function tailFault({
+  tailFrom,
+  endEntry,
+  placement,
+}: CommandOf<'RollSegment'>): Refusal | undefined {
   if (!Number.isSafeInteger(tailFrom) || tailFrom < 0 || tailFrom > endEntry) {
     return refuse('INTERNAL', `invalid tail start ${tailFrom} in a segment of ${endEntry} entries`)
   }
@@ -49,13 +48,16 @@ function tailFault({ tailFrom, endEntry, placement }: RollSegment): Refusal | un
   return unnamed ? refuse('INTERNAL', 'a tail requires a staging token') : undefined
 }
 
-function tailOf({ tailFrom, endEntry, placement }: RollSegment): Tail | undefined {
+function tailOf({ tailFrom, endEntry, placement }: CommandOf<'RollSegment'>): Tail | undefined {
   if (tailFrom === endEntry) return undefined
   return { from: tailFrom, holders: placement.replicas, token: placement.token }
 }
 
 /** The result of the roll that has sealed this segment under this attempt, if one has. */
-function earlierRoll(topic: Topic, command: RollSegment): ResultOf<'RollSegment'> | undefined {
+function earlierRoll(
+  topic: Topic,
+  command: CommandOf<'RollSegment'>,
+): ResultOf<'RollSegment'> | undefined {
   const range = rangeByNumber(topic, command.range)
   if (range === undefined) return undefined
   const segment = segmentByNumber(range, command.segment)
@@ -105,7 +107,10 @@ function conflict(
   return refuse('METADATA_CONFLICT', message, detail)
 }
 
-export function cancelEnd(topic: Topic, command: CancelEnd): Step<ResultOf<'CancelEnd'>> {
+export function cancelEnd(
+  topic: Topic,
+  command: CommandOf<'CancelEnd'>,
+): Step<ResultOf<'CancelEnd'>> {
   const range = rangeByNumber(topic, command.range)
   const open = range === undefined ? undefined : openOf(range)
   if (range === undefined || open === undefined || open.segment !== command.segment) {
@@ -130,7 +135,7 @@ export function withNextAttempt(range: Range): Range {
 
 export function settleSegment(
   topic: Topic,
-  command: SettleSegment,
+  command: CommandOf<'SettleSegment'>,
 ): Step<ResultOf<'SettleSegment'>> {
   const { digest, bytes } = command
   const range = rangeByNumber(topic, command.range)
@@ -168,7 +173,7 @@ function withSegment(range: Range, changed: Segment): Range {
 
 export function reassignSegment(
   topic: Topic,
-  command: ReassignSegment,
+  command: CommandOf<'ReassignSegment'>,
 ): Step<ResultOf<'ReassignSegment'>> {
   const { replica, change, seen } = command
   const range = rangeByNumber(topic, command.range)

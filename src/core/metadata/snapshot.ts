@@ -4,7 +4,7 @@
 //   bool founded, then 16B cluster id, u32 shards, i64 founded at; u32 next node number, u32 nodes, then each:
 //     16B node id, u32 number, u8 role
 //   [from version 5, the cluster and each node end with a u16 feature level; 0: none recorded]
-//   [from version 5: users, see codec/access.ts]
+//   [from version 5: ACCESS]
 //   u32 topics, then each topic:
 //     16B id, text name, policy, i64 created at, i64 version, u32 next range, text creation token,
 //     log start offsets, u32 ranges, then each range:
@@ -12,7 +12,7 @@
 //         i64 number, i64 end entry (-1: open), replicas, first offsets, i64 opened at, u32 attempt, token,
 //         digest of the state, [from version 3: digest of the entries, bool tail, then i64 from, holders, token],
 //         [from version 4: bool size, then i64 bytes], [from version 5: bool, then i64 generation]
-//     [from version 5: bool, then the compaction state, see codec/compaction.ts]
+//     [from version 5: bool, then COMPACTION]
 //
 // Topics are written in creation order, so equal states have equal bytes. Decoding checks the
 // invariants. Older versions are still read: 4 has a positional policy, 3 has no sizes, and 2 has
@@ -22,34 +22,21 @@
 // only for a state that needs it. Such a state comes only from commands of that level, so a
 // snapshot never outruns the cluster's level, which most shards do not know.
 
-import { ByteReader, ByteWriter, readList, writeList } from '../../base/cursor.ts'
+import { ByteReader, ByteWriter, readList, Truncated, writeList } from '../../base/cursor.ts'
+import * as s from '../../base/schema.ts'
+import { CREDENTIAL, GRANT, QUOTA, TOKEN } from '../../model/access/codec.ts'
+import type { User } from '../../model/access/types.ts'
 import { BASE_FEATURE_LEVEL } from '../../model/cluster/versions.ts'
-import {
-  readClusterId,
-  readNodeId,
-  readNodeIds,
-  readTopicId,
-  writeId,
-  writeNodeIds,
-} from '../../model/id-bytes.ts'
+import { CLUSTER_ID, NODE_ID, NODE_IDS, TOPIC_ID } from '../../model/id-bytes.ts'
+import type { CompactionState } from '../../model/topic/compaction.ts'
 import { policyRequirement } from '../../model/topic/policy-keys.ts'
-import { readAccess, writeAccess } from './codec/access.ts'
-import { readNodeRole, writeNodeRole } from './codec/cluster.ts'
-import { readCompactionState, writeCompactionState } from './codec/compaction.ts'
-import { readPolicy, readPositionalPolicy, writePolicy } from './codec/policy.ts'
-import {
-  malformed,
-  readNumbers,
-  readOffsets,
-  readSize,
-  writeNumbers,
-  writeOffsets,
-  writeSize,
-} from './fields.ts'
+import { putUser } from './access.ts'
+import { CHECKPOINTS, COMPACTION_JOB, NODE_ROLE, OFFSETS } from './fields.ts'
 import { stateFault } from './invariants.ts'
 import { emptyState, putTopic } from './machine.ts'
+import { POLICY, readPositionalPolicy } from './policy-codec.ts'
 import { activeOf } from './topic.ts'
-import type { MetadataState, Range, Segment, Tail, Topic } from './types.ts'
+import type { AccessState, MetadataState, Range, Segment, Tail, Topic } from './types.ts'
 
 const VERSION = 6
 const VERSION_OF_BASE_LEVEL = 5
@@ -60,11 +47,33 @@ const TOPIC_BYTES_MIN = 100
 const RANGE_BYTES_MIN = 24
 const SEGMENT_BYTES_MIN = 37
 
+const NUMBERS = s.list(s.u32)
+const OPTIONAL_NUMBER = s.optional(s.u53)
+const TAIL: s.Schema<Tail | undefined> = s.optional(
+  s.struct({ from: s.u53, holders: NODE_IDS, token: s.text }),
+)
+
+const USER: s.Schema<User> = s.struct({
+  name: s.text,
+  generation: s.u53,
+  credentials: s.list(CREDENTIAL),
+  grants: s.list(GRANT),
+  quota: QUOTA,
+  tokens: s.list(TOKEN),
+})
+const ACCESS = s.struct({ version: s.u53, decoySeed: s.text, users: s.list(USER) })
+
+const COMPACTION: s.Schema<CompactionState> = s.struct({
+  nextGeneration: s.u53,
+  jobs: s.list(s.struct({ generation: s.u53, ...COMPACTION_JOB })),
+  checkpoints: CHECKPOINTS,
+})
+
 export function encodeSnapshot(state: MetadataState): Uint8Array {
   const w = new ByteWriter(4096)
   w.u16(versionFor(state)).i64(state.appliedIndex).i64(state.nextProducerId)
   writeCluster(w, state)
-  writeAccess(w, state.access)
+  ACCESS.write(w, { ...state.access, users: [...state.access.users.values()] })
   w.u32(state.topics.size)
   for (const topic of state.topics.values()) writeTopic(w, topic)
   return w.finish()
@@ -82,7 +91,7 @@ export function decodeSnapshot(bytes: Uint8Array): MetadataState {
   const r = new ByteReader(bytes)
   const version = r.u16()
   if (version < VERSION_OLDEST || version > VERSION) {
-    throw malformed(`unsupported metadata snapshot version ${version}`)
+    throw new Truncated(`unsupported metadata snapshot version ${version}`)
   }
   const state = emptyState()
   state.appliedIndex = r.u53()
@@ -93,64 +102,72 @@ export function decodeSnapshot(bytes: Uint8Array): MetadataState {
   for (let i = 0; i < topics; i++) putTopic(state, readTopic(r, version))
   r.done()
   const fault = state.topics.size === topics ? stateFault(state) : 'a topic id occurs twice'
-  if (fault !== undefined) throw malformed(fault)
+  if (fault !== undefined) throw new Truncated(fault)
   return state
+}
+
+function readAccess(r: ByteReader, access: AccessState): void {
+  const { version, decoySeed, users } = ACCESS.read(r)
+  access.version = version
+  access.decoySeed = decoySeed
+  for (const user of users) putUser(access, user)
 }
 
 function writeCluster(w: ByteWriter, { cluster, nodes, nextNodeNumber }: MetadataState): void {
   w.bool(cluster !== undefined)
   if (cluster !== undefined) {
-    writeId(w, cluster.clusterId)
+    w.hex(cluster.clusterId)
     w.u32(cluster.shards)
       .i64(cluster.foundedAtMs)
       .u16(cluster.featureLevel ?? 0)
   }
   w.u32(nextNodeNumber).u32(nodes.size)
   for (const [node, { number, role, supportedLevel }] of nodes) {
-    writeId(w, node)
+    w.hex(node)
     w.u32(number)
-    writeNodeRole(w, role)
+    NODE_ROLE.write(w, role)
     w.u16(supportedLevel ?? 0)
   }
 }
 function readCluster(r: ByteReader, state: MetadataState, snapshot: number): void {
   const readLevel = (): number => (snapshot >= 5 ? r.u16() : 0)
   if (r.bool()) {
-    state.cluster = { clusterId: readClusterId(r), shards: r.u32(), foundedAtMs: r.u53() }
+    state.cluster = { clusterId: CLUSTER_ID.read(r), shards: r.u32(), foundedAtMs: r.u53() }
     const featureLevel = readLevel()
     if (featureLevel > 0) state.cluster = { ...state.cluster, featureLevel }
   }
   state.nextNodeNumber = r.u32()
   for (let left = r.count(NODE_BYTES); left > 0; left--) {
-    const node = readNodeId(r)
+    const node = NODE_ID.read(r)
     const number = r.u32()
-    if (number >= state.nextNodeNumber) throw malformed(`node number ${number} was never assigned`)
-    const role = readNodeRole(r)
+    if (number >= state.nextNodeNumber)
+      throw new Truncated(`node number ${number} was never assigned`)
+    const role = NODE_ROLE.read(r)
     const supportedLevel = readLevel()
     state.nodes.set(node, { number, role, ...(supportedLevel > 0 && { supportedLevel }) })
   }
 }
 
 function writeTopic(w: ByteWriter, topic: Topic): void {
-  writeId(w, topic.topicId)
+  w.hex(topic.topicId)
   w.text(topic.name)
-  writePolicy(w, topic.policy)
+  POLICY.write(w, topic.policy)
   w.i64(topic.createdAtMs).i64(topic.version).u32(topic.nextRange).text(topic.creationToken)
-  writeOffsets(w, topic.logStartOffsets)
+  OFFSETS.write(w, topic.logStartOffsets)
   w.u32(topic.ranges.length)
   for (const range of topic.ranges) writeRange(w, range)
   w.bool(topic.compaction !== undefined)
-  if (topic.compaction !== undefined) writeCompactionState(w, topic.compaction)
+  if (topic.compaction !== undefined) COMPACTION.write(w, topic.compaction)
 }
 function readTopic(r: ByteReader, snapshot: number): Topic {
-  const topicId = readTopicId(r)
+  const topicId = TOPIC_ID.read(r)
   const name = r.text()
-  const policy = snapshot >= 5 ? readPolicy(r) : readPositionalPolicy(r)
+  const policy = snapshot >= 5 ? POLICY.read(r) : readPositionalPolicy(r)
   const createdAtMs = r.u53()
   const version = r.u53()
   const nextRange = r.u32()
   const creationToken = r.text()
-  const logStartOffsets = readOffsets(r)
+  const logStartOffsets = OFFSETS.read(r)
   const ranges = readList(r, RANGE_BYTES_MIN, () => readRange(r, snapshot))
   return {
     name,
@@ -163,22 +180,22 @@ function readTopic(r: ByteReader, snapshot: number): Topic {
     nextRange,
     logStartOffsets,
     creationToken,
-    ...(snapshot >= 5 && r.bool() && { compaction: readCompactionState(r) }),
+    ...(snapshot >= 5 && r.bool() && { compaction: COMPACTION.read(r) }),
   }
 }
 
 function writeRange(w: ByteWriter, range: Range): void {
   w.u32(range.range).u32(range.firstPartition).u32(range.endPartition)
-  writeNumbers(w, range.parents)
-  writeNumbers(w, range.children)
+  NUMBERS.write(w, range.parents)
+  NUMBERS.write(w, range.children)
   writeList(w, range.segments, writeSegment)
 }
 function readRange(r: ByteReader, snapshot: number): Range {
   const range = r.u32()
   const firstPartition = r.u32()
   const endPartition = r.u32()
-  const parents = readNumbers(r)
-  const children = readNumbers(r)
+  const parents = NUMBERS.read(r)
+  const children = NUMBERS.read(r)
   const segments = readList(r, SEGMENT_BYTES_MIN, () => readSegment(r, snapshot))
   const state = children.length === 0 ? 'active' : 'sealed'
   return { range, state, firstPartition, endPartition, segments, parents, children }
@@ -186,40 +203,29 @@ function readRange(r: ByteReader, snapshot: number): Range {
 
 function writeSegment(w: ByteWriter, segment: Segment): void {
   w.i64(segment.segment).i64(segment.endEntry ?? OPEN)
-  writeNodeIds(w, segment.replicas)
-  writeOffsets(w, segment.firstOffsets)
+  NODE_IDS.write(w, segment.replicas)
+  OFFSETS.write(w, segment.firstOffsets)
   w.i64(segment.openedAtMs).u32(segment.attempt).text(segment.token).text(segment.stateDigest)
-  w.text(segment.digest).bool(segment.tail !== undefined)
-  if (segment.tail !== undefined) writeTail(w, segment.tail)
-  writeSize(w, segment.bytes)
-  w.bool(segment.generation !== undefined)
-  if (segment.generation !== undefined) w.i64(segment.generation)
+  TAIL.write(w.text(segment.digest), segment.tail)
+  OPTIONAL_NUMBER.write(w, segment.bytes)
+  OPTIONAL_NUMBER.write(w, segment.generation)
 }
 function readSegment(r: ByteReader, snapshot: number): Segment {
   const segment = r.u53()
   const endEntry = r.i64()
-  if (endEntry < OPEN) throw malformed(`the end of segment ${segment} is ${endEntry}`)
+  if (endEntry < OPEN) throw new Truncated(`the end of segment ${segment} is ${endEntry}`)
   const rest = {
     segment,
-    replicas: readNodeIds(r),
-    firstOffsets: readOffsets(r),
+    replicas: NODE_IDS.read(r),
+    firstOffsets: OFFSETS.read(r),
     openedAtMs: r.u53(),
     attempt: r.u32(),
     token: r.text(),
     stateDigest: r.text(),
     digest: snapshot >= 3 ? r.text() : '',
-    tail: snapshot >= 3 && r.bool() ? readTail(r) : undefined,
-    ...(snapshot >= 4 && readSize(r)),
+    tail: snapshot >= 3 ? TAIL.read(r) : undefined,
+    ...(snapshot >= 4 && r.bool() && { bytes: r.u53() }),
     ...(snapshot >= 5 && r.bool() && { generation: r.u53() }),
   }
   return endEntry === OPEN ? { ...rest, state: 'open' } : { ...rest, state: 'sealed', endEntry }
-}
-
-function writeTail(w: ByteWriter, { from, holders, token }: Tail): void {
-  w.i64(from)
-  writeNodeIds(w, holders)
-  w.text(token)
-}
-function readTail(r: ByteReader): Tail {
-  return { from: r.u53(), holders: readNodeIds(r), token: r.text() }
 }

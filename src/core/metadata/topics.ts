@@ -8,7 +8,7 @@ import { isSystemTopic, topicNameFault } from '../../model/topic/name.ts'
 import { PARTITIONS_MAX, scaledRetentionBytes, type TopicPolicy } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
 import { POLICY_KEYS, policyTexts } from '../../model/topic/policy-keys.ts'
-import type { AddPartitions, AlterTopic, CreateTopic, Refusal, ResultOf } from './commands.ts'
+import type { CommandOf, Refusal, ResultOf } from './commands.ts'
 import { requireTiles } from './invariants.ts'
 import type { Step } from './machine.ts'
 import {
@@ -24,7 +24,7 @@ import type { MetadataView, Placement, Range, Topic } from './types.ts'
 
 export function createTopic(
   state: MetadataView,
-  command: CreateTopic,
+  command: CommandOf<'CreateTopic'>,
 ): Step<ResultOf<'CreateTopic'>> {
   const existing = state.topicsByName.get(command.name)
   if (existing !== undefined) return { result: createExisting(existing, command) }
@@ -47,7 +47,7 @@ export function createTopic(
   return { result: { ok: true, answer: { topic, outcome: 'created' } }, topic }
 }
 
-function createExisting(topic: Topic, command: CreateTopic): ResultOf<'CreateTopic'> {
+function createExisting(topic: Topic, command: CommandOf<'CreateTopic'>): ResultOf<'CreateTopic'> {
   if (command.creationToken !== '' && command.creationToken === topic.creationToken) {
     return { ok: true, answer: { topic, outcome: 'created' } }
   }
@@ -63,7 +63,7 @@ function createExisting(topic: Topic, command: CreateTopic): ResultOf<'CreateTop
   return refuse('TOPIC_EXISTS', `the topic '${name}' exists${differ}`, { name, topicId, policy })
 }
 
-function createFault(state: MetadataView, command: CreateTopic): Refusal | undefined {
+function createFault(state: MetadataView, command: CommandOf<'CreateTopic'>): Refusal | undefined {
   const { name, policy, placement } = command
   const nameFault = topicNameFault(name)
   if (nameFault !== undefined) return refuse('INVALID_TOPIC_NAME', nameFault, { name })
@@ -110,7 +110,10 @@ export function deleteTopic(topic: Topic): Step<ResultOf<'DeleteTopic'>> {
   return { result: { ok: true, answer: { topic } }, deleted: topic.topicId }
 }
 
-export function alterTopic(topic: Topic, command: AlterTopic): Step<ResultOf<'AlterTopic'>> {
+export function alterTopic(
+  topic: Topic,
+  command: CommandOf<'AlterTopic'>,
+): Step<ResultOf<'AlterTopic'>> {
   // AlterTopic cannot change the partition layout, even if the command contains those keys.
   const { partitions, rangeMode, ranges } = topic.policy
   const policy = { ...topic.policy, ...command.changes, partitions, rangeMode, ranges }
@@ -123,7 +126,7 @@ export function alterTopic(topic: Topic, command: AlterTopic): Step<ResultOf<'Al
 
 export function addPartitions(
   topic: Topic,
-  command: AddPartitions,
+  command: CommandOf<'AddPartitions'>,
 ): Step<ResultOf<'AddPartitions'>> {
   const { partitions, rangeMode, ranges } = topic.policy
   const wanted = command.partitions

@@ -6,11 +6,12 @@ import { EMPTY } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
 import { type ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import * as s from '../../base/schema.ts'
 import type { Steps } from '../../base/steps.ts'
 import { RecordReader } from '../../model/batch/decode.ts'
 import { BASE_FEATURE_LEVEL } from '../../model/cluster/versions.ts'
 import type { StoredGroup } from '../../model/group/offsets.ts'
-import { readGroup, readOffset, writeGroup, writeOffset } from '../../model/group/offsets-codec.ts'
+import { OFFSET_COMMIT, STORED_GROUP } from '../../model/group/offsets.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import {
   SECTION_BYTES_MAX,
@@ -25,6 +26,8 @@ import { type Change, decide, type GroupState, type Position, positionKey } from
 export const GROUP_BYTES_MAX: number = 2 * MIB
 /** The last active time and the position count. */
 const GROUP_FIXED_BYTES = 12
+const HEADER = s.struct(STORED_GROUP)
+const POSITION = s.struct({ ...OFFSET_COMMIT, epoch: s.i64 })
 const POSITIONS_PER_STEP = 1000
 
 /** The encoded size and hash of a group, as sums over its header and positions. */
@@ -74,8 +77,8 @@ export class OffsetStore implements StateSection {
     const changes = new Map<string, Position | undefined>()
     for (const position of put) changes.set(positionKey(position), position)
     for (const partition of remove) changes.set(positionKey(partition), undefined)
-    recount<StoredGroup>(group, writeGroup, old?.header, header)
-    for (const [key, next] of changes) recount(group, writePosition, positions.get(key), next)
+    recount(group, HEADER, old?.header, header)
+    for (const [key, next] of changes) recount(group, POSITION, positions.get(key), next)
     const total = this.encodedBytes + group.bytes - (old?.bytes ?? 0)
     checkSize(`group '${header.group}'`, group.bytes, GROUP_BYTES_MAX)
     checkSize(`the offsets partition of group '${header.group}'`, total, SECTION_BYTES_MAX)
@@ -99,9 +102,10 @@ export class OffsetStore implements StateSection {
     let written = 0
     w.u32(this.byName.size)
     for (const { header, activeAtMs, positions } of this.byName.values()) {
-      writeGroup(w, header).i64(activeAtMs).u32(positions.size)
+      HEADER.write(w, header)
+      w.i64(activeAtMs).u32(positions.size)
       for (const position of positions.values()) {
-        writePosition(w, position)
+        POSITION.write(w, position)
         if (++written % POSITIONS_PER_STEP === 0) yield
       }
     }
@@ -111,14 +115,14 @@ export class OffsetStore implements StateSection {
     const store = new OffsetStore()
     let read = 0
     for (let groups = r.count(GROUP_FIXED_BYTES); groups > 0; groups--) {
-      const header = readGroup(r)
+      const header = HEADER.read(r)
       const positions = new Map<string, Position>()
       const group = { header, positions, activeAtMs: r.i64(), bytes: GROUP_FIXED_BYTES, hash: 0 }
-      recount(group, writeGroup, undefined, header)
+      recount(group, HEADER, undefined, header)
       for (let left = r.count(1); left > 0; left--) {
-        const position = { ...readOffset(r), epoch: r.i64() }
+        const position = POSITION.read(r)
         positions.set(positionKey(position), position)
-        recount(group, writePosition, undefined, position)
+        recount(group, POSITION, undefined, position)
         if (++read % POSITIONS_PER_STEP === 0) yield
       }
       store.byName.set(header.group, group)
@@ -143,20 +147,18 @@ export function checkSize(what: string, bytes: number, limit: number): void {
   )
 }
 
-function writePosition(w: ByteWriter, position: Position): ByteWriter {
-  return writeOffset(w, position).i64(position.epoch)
-}
-
 /** Updates the totals for the replacement of one value by another. */
 function recount<T>(
   totals: Totals,
-  write: (w: ByteWriter, value: T) => ByteWriter,
+  schema: s.Schema<T>,
   before: T | undefined,
   after: T | undefined,
 ): void {
   if (before === after) return
   const add = (value: T, sign: number): void => {
-    const bytes = write(new ByteWriter(), value).finish()
+    const w = new ByteWriter()
+    schema.write(w, value)
+    const bytes = w.finish()
     totals.bytes += sign * bytes.length
     totals.hash = (totals.hash + sign * xxh32(bytes)) | 0
   }

@@ -30,8 +30,7 @@ import type { Clock } from '../../ports/clock.ts'
 import type { Log } from '../../ports/log.ts'
 import type { Connection } from '../../ports/streams.ts'
 import { authenticate } from '../../wire/native/access.ts'
-import { consume } from '../../wire/native/consume.ts'
-import { consumeCredit } from '../../wire/native/consume-credit.ts'
+import { consume, consumeCredit } from '../../wire/native/consume.ts'
 import { fetch } from '../../wire/native/fetch.ts'
 import {
   errorFrame,

@@ -98,21 +98,5 @@ export interface Identity {
   readonly method: string
 }
 
-/** Every change is idempotent, so clients can retry it. */
-export type AccessChange = { readonly user: string } & (
-  | { readonly kind: 'createUser'; readonly credentials: readonly ScramCredential[] }
-  | { readonly kind: 'deleteUser' }
-  | {
-      readonly kind: 'setCredentials'
-      /** Each replaces the credential of its mechanism. */
-      readonly credentials: readonly ScramCredential[]
-      readonly remove: readonly ScramMechanism[]
-    }
-  | { readonly kind: 'setQuota'; readonly quota: Partial<Quota> }
-  | { readonly kind: 'grant' | 'revoke'; readonly grants: readonly Grant[] }
-  | { readonly kind: 'createToken'; readonly token: Token }
-  | { readonly kind: 'revokeToken'; readonly id: string }
-)
-
 export const GRANTS_PER_USER_MAX = 1000
 export const USERS_PER_PAGE = 100

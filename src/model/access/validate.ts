@@ -1,14 +1,9 @@
 // Validation of access changes. Messages never contain secrets.
 
 import { topicNameFault } from '../topic/name.ts'
+import type { AccessChange } from './codec.ts'
 import { ITERATIONS_MAX, ITERATIONS_MIN } from './scram.ts'
-import {
-  type AccessChange,
-  type Grant,
-  OPERATIONS_OF,
-  type ScramCredential,
-  type Token,
-} from './types.ts'
+import { type Grant, OPERATIONS_OF, type ScramCredential, type Token } from './types.ts'
 
 const USER_NAME = /^[\p{L}\p{N}_]([\p{L}\p{M}\p{N} ._@+/-]{0,126}[\p{L}\p{M}\p{N}_])?$/u
 const TOKEN_ID = /^[0-9a-f]{16}$/

@@ -2,13 +2,18 @@
 
 import type { NodeId } from '../ids.ts'
 
+// Sent by index: only append to these lists.
+export const ALERT_SEVERITIES = ['warning', 'critical'] as const
+export const ALERT_STATES = ['pending', 'firing'] as const
+export const ALERT_SCOPES = ['cluster', 'broker', 'group'] as const
+
 export interface Alert {
   /** Such as `UnderReplicated`. Each has a runbook in docs/operate/alerts.md. */
   readonly name: string
-  readonly severity: 'warning' | 'critical'
+  readonly severity: (typeof ALERT_SEVERITIES)[number]
   /** Pending: the condition holds, but has not held for long enough to fire. */
-  readonly state: 'pending' | 'firing'
-  readonly scope: 'cluster' | 'broker' | 'group'
+  readonly state: (typeof ALERT_STATES)[number]
+  readonly scope: (typeof ALERT_SCOPES)[number]
   /** The broker's number or the group's name; empty for the cluster. */
   readonly subject: string
   readonly message: string

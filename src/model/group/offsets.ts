@@ -1,6 +1,9 @@
-// Committed offsets: the requests and results shared by clients and brokers.
+// Committed offsets: the requests and results shared by clients and brokers. The offsets log, its
+// snapshots and the native protocol use these encodings, so a change needs a new version of each.
 
-import type { TopicId } from '../ids.ts'
+import * as s from '../../base/schema.ts'
+import { TOPIC_ID } from '../id-bytes.ts'
+import { PARTITIONS_MAX } from '../topic/policy.ts'
 
 /** A `cursor` group has no members and never expires; the broker reads on its behalf. */
 export const GROUP_KINDS = ['native', 'kafka', 'cursor'] as const
@@ -14,21 +17,21 @@ export const NO_OFFSET = -1
 export const NOT_STARTED = 'not started'
 export const COMMIT_METADATA_BYTES_MAX = 4096
 
-export interface TopicPartition {
-  readonly topicId: TopicId
-  readonly partition: number
+export function partitionList<F extends s.Fields>(fields: F): s.Schema<readonly s.Struct<F>[]> {
+  return s.list(s.struct(fields), { max: [PARTITIONS_MAX, 'partitions'] })
 }
 
-export interface OffsetCommit extends TopicPartition {
+export const TOPIC_PARTITION = { topicId: TOPIC_ID, partition: s.u32 }
+export type TopicPartition = s.Struct<typeof TOPIC_PARTITION>
+
+export const OFFSET_COMMIT = {
+  ...TOPIC_PARTITION,
   /** The next offset to read. */
-  readonly offset: number
+  offset: s.i64,
   /** At most 4,096 bytes. */
-  readonly metadata: string
+  metadata: s.text,
 }
-
-export interface CommittedOffset extends OffsetCommit {
-  readonly topic: string
-}
+export type OffsetCommit = s.Struct<typeof OFFSET_COMMIT>
 
 export interface GroupMember {
   readonly memberId: string
@@ -37,65 +40,88 @@ export interface GroupMember {
   readonly assignment: readonly { readonly topic: string; readonly partitions: readonly number[] }[]
 }
 
+const MEMBERS: s.Schema<readonly GroupMember[]> = s.list(
+  s.struct({
+    memberId: s.text,
+    clientId: s.text,
+    assignment: s.list(s.struct({ topic: s.text, partitions: s.list(s.u32) })),
+  }),
+)
+
 export interface GroupSummary {
   readonly group: string
   readonly kind: GroupKind
 }
 
-export interface StoredGroup extends GroupSummary {
+export const GROUP_SUMMARY = { group: s.text, kind: s.choice(GROUP_KINDS) }
+
+export const STORED_GROUP = {
+  ...GROUP_SUMMARY,
   /** Grows when the group is recreated, is reset or changes kind, which fences older members. */
-  readonly incarnation: number
+  incarnation: s.u53,
   /** Grows with every claim and save; 0 before the first. */
-  readonly version: number
+  version: s.u53,
   /** As last saved by a Kafka coordinator. Otherwise 0 and empty. */
-  readonly generation: number
-  readonly members: readonly GroupMember[]
-  readonly record: Uint8Array
+  generation: s.i64,
+  members: MEMBERS,
+  record: s.blobCopy,
 }
+export type StoredGroup = s.Struct<typeof STORED_GROUP>
 
-export interface GroupOffsets extends StoredGroup {
+export const GROUP_OFFSETS = s.struct({
+  ...STORED_GROUP,
   /** Leaves out deleted topics and partitions without a commit. */
-  readonly offsets: readonly CommittedOffset[]
-}
+  offsets: partitionList({ ...OFFSET_COMMIT, topic: s.text }),
+})
+export type GroupOffsets = s.ValueOf<typeof GROUP_OFFSETS>
+export type CommittedOffset = GroupOffsets['offsets'][number]
 
-export interface ClaimRequest {
-  readonly group: string
-  readonly partitions: readonly (TopicPartition & { readonly epoch: number })[]
+export const CLAIM_REQUEST = {
+  group: s.text,
+  partitions: partitionList({ ...TOPIC_PARTITION, epoch: s.u53 }),
 }
+export type ClaimRequest = s.Struct<typeof CLAIM_REQUEST>
 
-export interface ClaimResult {
-  readonly incarnation: number
+export const CLAIM_RESULT = s.struct({
+  incarnation: s.u53,
   /** One per claimed partition, in order; NO_OFFSET without a commit. */
-  readonly offsets: readonly OffsetCommit[]
-}
+  offsets: partitionList(OFFSET_COMMIT),
+})
+export type ClaimResult = s.ValueOf<typeof CLAIM_RESULT>
 
-export interface CommitRequest {
-  readonly group: string
-  readonly incarnation: number
+export const COMMIT_REQUEST = {
+  group: s.text,
+  incarnation: s.u53,
   /** Allows offsets to move back. Otherwise a lower offset is ignored as a delayed retry. */
-  readonly rewind: boolean
+  rewind: s.bool,
   /** `epoch` is the claimed epoch, or a Kafka group's generation. */
-  readonly offsets: readonly (OffsetCommit & { readonly epoch: number })[]
+  offsets: partitionList({ ...OFFSET_COMMIT, epoch: s.u53 }),
 }
+export type CommitRequest = s.Struct<typeof COMMIT_REQUEST>
 
-export interface ResetRequest extends GroupSummary {
+export const RESET_REQUEST = {
+  ...GROUP_SUMMARY,
   /** NO_OFFSET deletes a committed offset. `kind` applies only if the group is new. */
-  readonly offsets: readonly OffsetCommit[]
+  offsets: partitionList(OFFSET_COMMIT),
 }
+export type ResetRequest = s.Struct<typeof RESET_REQUEST>
 
-export interface SaveGroupRequest {
-  readonly group: string
+export const SAVE_GROUP_REQUEST = {
+  group: s.text,
   /** The version last loaded or saved; 0 for a new group. */
-  readonly version: number
-  readonly generation: number
-  /** The group is active while this is not empty. */
-  readonly members: readonly GroupMember[]
+  version: s.u53,
+  generation: s.i64,
   /** Opaque coordinator state. */
-  readonly record: Uint8Array
+  record: s.blobCopy,
+  /** The group is active while this is not empty. */
+  members: MEMBERS,
 }
+export type SaveGroupRequest = s.Struct<typeof SAVE_GROUP_REQUEST>
 
-export interface AdvanceRequest extends OffsetCommit {
-  readonly group: string
+export const ADVANCE_REQUEST = {
+  group: s.text,
   /** The current offset, or NO_OFFSET. */
-  readonly expected: number
+  expected: s.i64,
+  ...OFFSET_COMMIT,
 }
+export type AdvanceRequest = s.Struct<typeof ADVANCE_REQUEST>

@@ -2,6 +2,7 @@
 // range. The text form is used in maps, files and logs; SegmentPlace is the form in envelopes.
 
 import { fromHex } from '../../base/bytes.ts'
+import * as s from '../../base/schema.ts'
 import { type TopicId, topicId } from '../ids.ts'
 import type { SegmentPlace } from './entry.ts'
 
@@ -37,10 +38,10 @@ export function keyText(key: SegmentKey): string {
 
 const TOKEN = /^[\w-]{0,64}$/
 
-/** Validates a staging token, which comes from a peer and becomes part of a file name. */
-export function isToken(text: string): boolean {
-  return TOKEN.test(text)
-}
+/** A token comes from a peer and becomes part of a file name, so it is validated. */
+export const STAGING_TOKEN = s.checked(s.text, (token) =>
+  TOKEN.test(token) ? undefined : 'invalid staging token',
+)
 
 export function placeOfKey({ topicId, range, segment }: SegmentKey): SegmentPlace {
   return { topicIdBytes: fromHex(topicId), range, segment }

@@ -1,9 +1,13 @@
 // Values for splitting and merging ranges. A resize is either operation.
 
-export type ResizeRequest =
+import * as s from '../../base/schema.ts'
+
+export const RESIZE_REQUEST = s.union('kind', {
   /** `at` is the first partition of the right child. Default: the middle of the range. */
-  | { readonly kind: 'split'; readonly range: number; readonly at?: number | undefined }
-  | { readonly kind: 'merge'; readonly left: number; readonly right: number }
+  split: s.variant(0, { range: s.u32, at: s.omittable(s.undefinedAs(0, s.u32)) }),
+  merge: s.variant(1, { left: s.u32, right: s.u32 }),
+})
+export type ResizeRequest = s.ValueOf<typeof RESIZE_REQUEST>
 
 /** The new range for which a parent's leader stages its state. */
 export interface ChildTarget {

@@ -6,8 +6,9 @@ import { isTransient } from '../../client/group/member-offsets.ts'
 import { Cluster } from '../../client/network/cluster.ts'
 import { commitOffsets, fetchOffsets } from '../../client/offsets/committed.ts'
 import { type Deadline, deadlineIn, pause } from '../../client/timing.ts'
-import { type PartitionId, WATCH_MS } from '../../model/group/membership.ts'
-import { groupWatch } from '../../wire/native/group-log.ts'
+import { WATCH_MS } from '../../model/group/membership.ts'
+import type { TopicPartition } from '../../model/group/offsets.ts'
+import { groupWatch } from '../../wire/native/groups.ts'
 import { CLIENT_PORT } from '../cluster/machines.ts'
 import { brokerHost } from '../cluster/step.ts'
 import type { ProcessPorts } from '../process.ts'
@@ -74,7 +75,7 @@ export class Observer {
     }
   }
 
-  private async commitLate(id: PartitionId, newEpoch: number): Promise<void> {
+  private async commitLate(id: TopicPartition, newEpoch: number): Promise<void> {
     const { clock, random } = this.cluster.ports
     const history = this.checker.of(id)
     const { epoch, processed: offset, stored } = history

@@ -3,8 +3,6 @@
 //   u32 length │ u32 CRC32C │ u8 kind │ u32 count of entries │ u32 bytes of the head │ head │ entries
 //              └──────────── covers kind to head ────────────────────────────────────┘
 //
-// Kinds are numbered from 32 in the order of KINDS. Lower kinds are link handshakes and pings.
-//
 // `length` counts the bytes after it. Entries have their own checksums and are not covered again.
 // The CRC covers their count, so a missing entry is detected.
 
@@ -16,30 +14,12 @@ import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { ENVELOPE_BYTES } from '../../model/segment/entry.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import type { EncodedEntries } from './entries.ts'
-import type { DataMessage } from './types.ts'
-
-const KINDS: readonly DataMessage['kind'][] = [
-  'open',
-  'opened',
-  'append',
-  'acks',
-  'watermarks',
-  'refuse',
-  'stage',
-  'stage-stored',
-  'fetch',
-  'fetched',
-  'stage-dropped',
-  'call',
-  'reply',
-]
 
 /** 'EGDL', the data port's magic number. */
 export const DATA_MAGIC = 0x4547444c
 export const DATA_VERSION = 3
 export const DATA_VERSIONS: VersionRange = { min: 3, max: DATA_VERSION }
 
-const FIRST_KIND = 32
 /** Target frame size, to limit head-of-line blocking. A larger entry gets its own frame. */
 export const DATA_FRAME_BYTES_TARGET: number = MIB
 /** Largest accepted frame, excluding the length field: the largest entry plus headroom. */
@@ -53,16 +33,12 @@ const HEAD_AT = 17
 
 /** The buffers of one frame: its head, then the pieces of the entries. */
 export function frameOf(
-  kind: DataMessage['kind'],
+  kind: number,
   head: (w: ByteWriter) => void,
   { count, bytes, pieces }: EncodedEntries,
+  capacity: number = 128,
 ): readonly Uint8Array[] {
-  const w = new ByteWriter(kind === 'append' ? 32 : 128)
-  w.u32(0)
-    .u32(0)
-    .u8(FIRST_KIND + KINDS.indexOf(kind))
-    .u32(count)
-    .u32(0)
+  const w = new ByteWriter(capacity).u32(0).u32(0).u8(kind).u32(count).u32(0)
   head(w)
   const { size } = w
   w.setU32(0, size - LENGTH_BYTES + bytes)
@@ -73,7 +49,7 @@ export function frameOf(
 }
 
 export interface OpenedFrame {
-  readonly kind: DataMessage['kind']
+  readonly kind: number
   readonly head: ByteReader
   readonly entries: number
   /** Byte offset of the first entry in the frame. */
@@ -84,7 +60,7 @@ export interface OpenedFrame {
 export function openFrame(frame: Uint8Array): OpenedFrame {
   const r = new ByteReader(frame)
   const crc = r.u32()
-  const kind = KINDS[r.u8() - FIRST_KIND]
+  const kind = r.u8()
   const entries = r.u32()
   const headBytes = r.u32()
   const headAt = r.at
@@ -92,6 +68,5 @@ export function openFrame(frame: Uint8Array): OpenedFrame {
   if (crc32cOf(frame, KIND_AT - LENGTH_BYTES, r.at) !== crc) {
     throw new Truncated('frame checksum does not match')
   }
-  if (kind === undefined) throw new Truncated('unknown frame kind')
   return { kind, head: new ByteReader(frame, headAt, r.at), entries, entriesAt: r.at }
 }

@@ -1,84 +1,48 @@
-// CONSUME opens a stream: from then on the broker pushes CONSUME_DATA with this request's id as records commit, as long
-// as the client has granted credit. The response comes first.
-//
-//   request   u32 credit bytes │ bool filtered │ u32 least │ u32 greatest (xxh32 of keys) │ list { 16B topic id │ u32 partition │ i64 offset } (at most 1,000)
-//   response  list { u16 status │ i64 high watermark │ i64 log start │ redirect }, in the request's order
-//
-// A partition whose status is not 0 is not streamed; the others are. Only NOT_LEADER and NOT_REPLICA have a redirect
-// (redirect.ts).
+// CONSUME opens a stream. After the response, the broker pushes CONSUME_DATA with the request's id
+// as records commit, for as long as the client has granted credit.
 
-import { toHex } from '../../base/bytes.ts'
-import { readList, writeList } from '../../base/cursor.ts'
-import { ERRORS, errorCodeOf } from '../../base/errors.ts'
-import { type TopicId, topicId } from '../../model/ids.ts'
-import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
-import { type Message, readBounded } from './message.ts'
+import * as s from '../../base/schema.ts'
+import { TOPIC_ID } from '../../model/id-bytes.ts'
+import { partitionList, STATUS } from './message.ts'
 import { OPERATION } from './operations.ts'
-import { type Redirecting, readRedirect, writeRedirect } from './redirect.ts'
+import { withRedirect } from './redirect.ts'
 
+/** Inclusive bounds on the key hash, which is the key's xxh32. */
 export interface KeySpan {
-  /** Inclusive bounds on the key hash. */
   readonly least: number
   readonly greatest: number
 }
 
-interface ConsumePartition {
-  readonly topicId: TopicId
-  readonly partition: number
-  readonly offset: number
-}
+const KEY_SPAN = s.convert(s.struct({ filtered: s.bool, least: s.u32, greatest: s.u32 }), {
+  decode: ({ filtered, ...span }): KeySpan | undefined => (filtered ? span : undefined),
+  encode: (span) => ({ filtered: span !== undefined, least: 0, greatest: 0xffffffff, ...span }),
+})
 
-export interface ConsumeRequest {
-  readonly creditBytes: number
-  /** Skips batches with no key in the span. Other batches are sent unfiltered. */
-  readonly keySpan: KeySpan | undefined
-  readonly partitions: readonly ConsumePartition[]
-}
+/** A partition with an error is not streamed; the others are. */
+const CONSUMED_PARTITION = withRedirect(
+  s.struct({ error: STATUS, highWatermark: s.i64, logStart: s.i64 }),
+)
+export type ConsumedPartition = s.ValueOf<typeof CONSUMED_PARTITION>
 
-export interface ConsumedPartition extends Redirecting {
-  readonly highWatermark: number
-  readonly logStart: number
-}
-
-export interface ConsumeResponse {
-  readonly partitions: readonly ConsumedPartition[]
-}
-
-export const consume: Message<ConsumeRequest, ConsumeResponse> = {
+export const consume = {
   operation: OPERATION.CONSUME,
-  writeRequest: (w, q) => {
-    w.u32(q.creditBytes).bool(q.keySpan !== undefined)
-    w.u32(q.keySpan?.least ?? 0).u32(q.keySpan?.greatest ?? 0xffffffff)
-    writeList(w, q.partitions, (_, p) => {
-      w.hex(p.topicId).u32(p.partition).i64(p.offset)
-    })
-  },
-  readRequest: (r) => {
-    const creditBytes = r.u32()
-    const filtered = r.bool()
-    const span = { least: r.u32(), greatest: r.u32() }
-    const partitions = readBounded(r, 28, REQUEST_PARTITIONS_MAX, 'partitions', () => ({
-      topicId: topicId(toHex(r.raw(16))),
-      partition: r.u32(),
-      offset: r.i64(),
-    }))
-    return { creditBytes, keySpan: filtered ? span : undefined, partitions }
-  },
-  writeResponse: (w, s) => {
-    writeList(w, s.partitions, (_, p) => {
-      w.u16(p.error === undefined ? 0 : ERRORS[p.error].number)
-        .i64(p.highWatermark)
-        .i64(p.logStart)
-      writeRedirect(w, p)
-    })
-  },
-  readResponse: (r) => ({
-    partitions: readList(r, 18, () => {
-      const status = r.u16()
-      const error = status === 0 ? undefined : errorCodeOf(status)
-      const highWatermark = r.i64()
-      const logStart = r.i64()
-      return { error, highWatermark, logStart, ...readRedirect(r, error) }
-    }),
+  request: s.struct({
+    creditBytes: s.u32,
+    /** Skips batches with no key in the span. Other batches are sent unfiltered. */
+    keySpan: KEY_SPAN,
+    partitions: partitionList({ topicId: TOPIC_ID, partition: s.u32, offset: s.i64 }),
   }),
+  /** In the request's order. */
+  response: s.struct({ partitions: s.list(CONSUMED_PARTITION) }),
 }
+export type ConsumeRequest = s.ValueOf<typeof consume.request>
+export type ConsumeResponse = s.ValueOf<typeof consume.response>
+
+// These two use the request id of the CONSUME and have no response. Unknown streams are ignored.
+
+export const consumeCredit = {
+  operation: OPERATION.CONSUME_CREDIT,
+  request: s.struct({ bytes: s.u32 }),
+}
+
+export const consumeClose = { operation: OPERATION.CONSUME_CLOSE, request: s.empty }

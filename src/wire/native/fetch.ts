@@ -1,17 +1,17 @@
 // FETCH is a long poll: it responds once `min bytes` are available or `max wait` has passed. The
 // first partition with data returns at least one whole batch, regardless of the limits.
-//
-//   request   u32 max wait ms │ u32 min bytes │ u32 max bytes │ list { 16B topic id │ u32 partition │ i64 offset │ u32 max bytes } (at most 1,000)
-//   response  list { u16 status │ i64 high watermark │ i64 log start │ blob batches }
+// The items of its lists are encoded by hand, because a fetch can have a thousand.
 
-import { concatBytes, toHex } from '../../base/bytes.ts'
-import { ByteWriter, readList, writeList } from '../../base/cursor.ts'
-import { ERRORS, type ErrorCode, errorCodeOf } from '../../base/errors.ts'
+import { concatBytes } from '../../base/bytes.ts'
+import { ByteWriter } from '../../base/cursor.ts'
+import type { ErrorCode } from '../../base/errors.ts'
+import * as s from '../../base/schema.ts'
 import { LENGTH_BYTES } from '../../model/frame-reader.ts'
-import { type TopicId, topicId } from '../../model/ids.ts'
+import { TOPIC_ID } from '../../model/id-bytes.ts'
+import type { TopicId } from '../../model/ids.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
 import { putResponseHeader, RESPONSE_HEADER_BYTES } from './header.ts'
-import { type Message, readBounded } from './message.ts'
+import { STATUS } from './message.ts'
 import { OPERATION } from './operations.ts'
 
 interface FetchPartition {
@@ -19,13 +19,6 @@ interface FetchPartition {
   readonly partition: number
   readonly offset: number
   readonly maxBytes: number
-}
-
-export interface FetchRequest {
-  readonly maxWaitMs: number
-  readonly minBytes: number
-  readonly maxBytes: number
-  readonly partitions: readonly FetchPartition[]
 }
 
 export interface FetchedPartition {
@@ -38,10 +31,6 @@ export interface FetchedPartition {
    * one buffer, a view of the frame.
    */
   readonly batches: readonly Uint8Array[]
-}
-
-export interface FetchResponse {
-  readonly partitions: readonly FetchedPartition[]
 }
 
 /** `responseFrame` in parts for one write: the batches go by reference instead of being copied. */
@@ -72,50 +61,44 @@ export function fetchedParts(requestId: number, response: FetchResponse): Uint8A
 }
 
 function writeHead(w: ByteWriter, p: FetchedPartition): ByteWriter {
-  return w
-    .u16(p.error === undefined ? 0 : ERRORS[p.error].number)
-    .i64(p.highWatermark)
-    .i64(p.logStart)
+  STATUS.write(w, p.error)
+  return w.i64(p.highWatermark).i64(p.logStart)
 }
 
-export const fetch: Message<FetchRequest, FetchResponse> = {
-  operation: OPERATION.FETCH,
-  writeRequest: (w, q) => {
-    w.u32(q.maxWaitMs).u32(q.minBytes).u32(q.maxBytes)
-    writeList(w, q.partitions, (_, p) => {
-      w.hex(p.topicId).u32(p.partition).i64(p.offset).u32(p.maxBytes)
-    })
-  },
-  readRequest: (r) => ({
-    maxWaitMs: r.u32(),
-    minBytes: r.u32(),
+const PARTITION: s.Schema<FetchPartition> = {
+  minBytes: 32,
+  write: (w, p) => w.hex(p.topicId).u32(p.partition).i64(p.offset).u32(p.maxBytes),
+  read: (r) => ({
+    topicId: TOPIC_ID.read(r),
+    partition: r.u32(),
+    offset: r.i64(),
     maxBytes: r.u32(),
-    partitions: readBounded(r, 32, REQUEST_PARTITIONS_MAX, 'partitions', () => ({
-      topicId: topicId(toHex(r.raw(16))),
-      partition: r.u32(),
-      offset: r.i64(),
-      maxBytes: r.u32(),
-    })),
-  }),
-  writeResponse: (w, s) => {
-    writeList(w, s.partitions, (_, p) => {
-      writeHead(w, p).blob(
-        p.batches.length === 1 ? (p.batches[0] as Uint8Array) : concatBytes(p.batches),
-      )
-    })
-  },
-  readResponse: (r) => ({
-    partitions: readList(r, 22, () => {
-      const status = r.u16()
-      const highWatermark = r.i64()
-      const logStart = r.i64()
-      const blob = r.blob()
-      return {
-        error: status === 0 ? undefined : errorCodeOf(status),
-        highWatermark,
-        logStart,
-        batches: blob.length === 0 ? [] : [blob],
-      }
-    }),
   }),
 }
+
+const FETCHED_PARTITION: s.Schema<FetchedPartition> = {
+  minBytes: 22,
+  write(w, p) {
+    const [first] = p.batches
+    writeHead(w, p).blob(first && p.batches.length === 1 ? first : concatBytes(p.batches))
+  },
+  read(r) {
+    const error = STATUS.read(r)
+    const highWatermark = r.i64()
+    const logStart = r.i64()
+    const blob = r.blob()
+    return { error, highWatermark, logStart, batches: blob.length === 0 ? [] : [blob] }
+  },
+}
+
+export const fetch = {
+  operation: OPERATION.FETCH,
+  request: s.struct({
+    maxWaitMs: s.u32,
+    minBytes: s.u32,
+    maxBytes: s.u32,
+    partitions: s.list(PARTITION, { max: [REQUEST_PARTITIONS_MAX, 'partitions'] }),
+  }),
+  response: s.struct({ partitions: s.list(FETCHED_PARTITION) }),
+}
+export type FetchResponse = s.ValueOf<typeof fetch.response>

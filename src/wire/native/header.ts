@@ -10,7 +10,7 @@ import { getU16, getU32, putU16, putU32 } from '../../base/bytes.ts'
 import { ByteReader, ByteWriter, Truncated } from '../../base/cursor.ts'
 import { EastGuardError, ERRORS, type ErrorCode, errorCodeOf } from '../../base/errors.ts'
 import { LENGTH_BYTES } from '../../model/frame-reader.ts'
-import type { Message } from './message.ts'
+import type { RequestType, ResponseType } from './message.ts'
 import { operationName } from './operations.ts'
 
 /** Header sizes, including the length field. */
@@ -43,23 +43,23 @@ function close(w: ByteWriter): Uint8Array {
 }
 
 export function requestFrame<Request>(
-  message: Message<Request, unknown>,
+  message: RequestType<Request>,
   version: number,
   requestId: number,
   request: Request,
 ): Uint8Array {
   const w = open(message.operation, version, requestId)
-  message.writeRequest(w, request)
+  message.request.write(w, request)
   return close(w)
 }
 
 export function responseFrame<Response>(
-  message: Message<unknown, Response>,
+  message: ResponseType<Response>,
   requestId: number,
   response: Response,
 ): Uint8Array {
   const w = open(message.operation, 0, requestId).u16(0)
-  message.writeResponse(w, response)
+  message.response.write(w, response)
   return close(w)
 }
 
@@ -103,22 +103,19 @@ function readDetail(text: string): Record<string, unknown> {
 }
 
 /** Decodes a request's body; throws MALFORMED_REQUEST. */
-export function readRequest<Request>(
-  message: Message<Request, unknown>,
-  frame: Uint8Array,
-): Request {
-  return readBody('MALFORMED_REQUEST', frame, REQUEST_BODY_AT, (r) => message.readRequest(r))
+export function readRequest<Request>(message: RequestType<Request>, frame: Uint8Array): Request {
+  return readBody('MALFORMED_REQUEST', frame, REQUEST_BODY_AT, message.request.read)
 }
 
 /** Decodes a response. Throws the error it carries, or DECODE_FAILED if it is malformed. */
 export function readResponse<Response>(
-  message: Message<unknown, Response>,
+  message: ResponseType<Response>,
   frame: Uint8Array,
 ): Response {
-  return readResponseBody(frame, (r) => message.readResponse(r))
+  return readResponseBody(frame, message.response.read)
 }
 
-/** `readResponse` for a message that has no codec pair. */
+/** `readResponse` for a message that has no schema. */
 export function readResponseBody<T>(frame: Uint8Array, read: (r: ByteReader) => T): T {
   if (frame.length >= RESPONSE_BODY_AT && statusOf(frame) !== 0) throw readError(frame)
   return readBody('DECODE_FAILED', frame, RESPONSE_BODY_AT, read)

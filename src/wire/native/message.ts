@@ -1,33 +1,28 @@
-// The request and response codec of an operation. PRODUCE has none: it is read in place.
+// An operation's request and response, and the fields that several operations share. PRODUCE has
+// no Message: it is read in place.
 
-import { type ByteReader, type ByteWriter, readItems, Truncated } from '../../base/cursor.ts'
+import { ERRORS, type ErrorCode, errorCodeOf } from '../../base/errors.ts'
+import * as s from '../../base/schema.ts'
+import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
 
-export interface Message<Request, Response> {
+export interface RequestType<Request> {
   readonly operation: number
-  writeRequest(w: ByteWriter, request: Request): void
-  /** Throws Truncated on malformed bytes. */
-  readRequest(r: ByteReader): Request
-  writeResponse(w: ByteWriter, response: Response): void
-  readResponse(r: ByteReader): Response
+  readonly request: s.Schema<Request>
 }
 
-/** Reads a list, rejecting an excessive count before allocating. */
-export function readBounded<T>(
-  r: ByteReader,
-  minBytes: number,
-  max: number,
-  what: string,
-  read: (r: ByteReader) => T,
-): readonly T[] {
-  const count = r.count(minBytes)
-  if (count > max) throw new Truncated(`${count} ${what}, at most ${max} are allowed`)
-  return readItems(r, count, read)
+export interface ResponseType<Response> {
+  readonly operation: number
+  readonly response: s.Schema<Response>
 }
 
-/** Reads a u8 enum index. */
-export function readChoice<T>(r: ByteReader, words: readonly T[], what: string): T {
-  const place = r.u8()
-  const word = words[place]
-  if (word === undefined) throw new Truncated(`${what} ${place} must be below ${words.length}`)
-  return word
+export type Message<Request, Response> = RequestType<Request> & ResponseType<Response>
+
+/** An item's error number, or 0 for success. */
+export const STATUS = s.convert(s.u16, {
+  decode: (number): ErrorCode | undefined => (number === 0 ? undefined : errorCodeOf(number)),
+  encode: (error) => (error === undefined ? 0 : ERRORS[error].number),
+})
+
+export function partitionList<F extends s.Fields>(fields: F): s.Schema<readonly s.Struct<F>[]> {
+  return s.list(s.struct(fields), { max: [REQUEST_PARTITIONS_MAX, 'partitions'] })
 }

@@ -1,12 +1,15 @@
 // Redirects: the brokers to try next, appended to items with status NOT_LEADER or NOT_REPLICA.
-//
-//   redirect   i64 segment (-1: not known) │ list { 16B node id │ text host │ u16 port }
 
-import { toHex } from '../../base/bytes.ts'
-import { type ByteReader, ByteWriter, readList, writeList } from '../../base/cursor.ts'
+import { type ByteReader, ByteWriter } from '../../base/cursor.ts'
 import type { EastGuardError, ErrorCode } from '../../base/errors.ts'
-import { nodeId } from '../../model/ids.ts'
+import * as s from '../../base/schema.ts'
+import { NODE_ID } from '../../model/id-bytes.ts'
 import { NO_REDIRECT, type Redirect, redirectIn, redirects } from '../../model/topic/redirect.ts'
+
+const REDIRECT: s.Schema<Redirect> = s.struct({
+  segment: s.i64,
+  brokers: s.list(s.struct({ nodeId: NODE_ID, address: s.struct({ host: s.text, port: s.u16 }) })),
+})
 
 /** A response item that may redirect the client. */
 export interface Redirecting {
@@ -21,16 +24,9 @@ export function statusOf(error: EastGuardError): Redirecting & { readonly error:
   return redirects(code) ? { error: code, redirect: redirectIn(error) } : { error: code }
 }
 
-const BROKER_BYTES_MIN = 20
-
 /** Writes nothing unless the item's error is a redirect. */
 export function writeRedirect(w: ByteWriter, { error, redirect }: Redirecting): void {
-  if (!redirects(error)) return
-  const { segment, brokers } = redirect ?? NO_REDIRECT
-  w.i64(segment)
-  writeList(w, brokers, (_, broker) => {
-    w.hex(broker.nodeId).text(broker.address.host).u16(broker.address.port)
-  })
+  if (redirects(error)) REDIRECT.write(w, redirect ?? NO_REDIRECT)
 }
 
 export function redirectBytes(item: Redirecting): Uint8Array {
@@ -44,11 +40,20 @@ export function readRedirect(
   r: ByteReader,
   error: ErrorCode | undefined,
 ): { readonly redirect?: Redirect } {
-  if (!redirects(error)) return {}
-  const segment = r.i64()
-  const brokers = readList(r, BROKER_BYTES_MIN, () => ({
-    nodeId: nodeId(toHex(r.raw(16))),
-    address: { host: r.text(), port: r.u16() },
-  }))
-  return { redirect: { segment, brokers } }
+  return redirects(error) ? { redirect: REDIRECT.read(r) } : {}
+}
+
+/** An item that is followed by a redirect if its error has one. */
+export function withRedirect<T extends Redirecting>(item: s.Schema<T>): s.Schema<T & Redirecting> {
+  return {
+    minBytes: item.minBytes,
+    write(w, value) {
+      item.write(w, value)
+      writeRedirect(w, value)
+    },
+    read(r) {
+      const value = item.read(r)
+      return { ...value, ...readRedirect(r, value.error) }
+    },
+  }
 }

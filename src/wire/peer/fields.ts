@@ -1,17 +1,8 @@
-// Field codecs for messages between brokers. Readers throw only Truncated on malformed input, and
-// allocations are bounded by the input size.
-//
-//   number     unsigned varint below 2^53: 7 bits per byte, most significant first, high bit set
-//              on all but the last byte, no leading zeros
-//   optional   bool, then the value if true
-//   choice     u8 enum index
-//   leader     16B node │ number term
-//   part       number total │ number offset │ blob; a chunk that must end within `total`
+// Fields that several messages on the cluster port share.
 
 import { assert } from '../../base/assert.ts'
 import { type ByteReader, type ByteWriter, Truncated } from '../../base/cursor.ts'
-import { readNodeId, writeId } from '../../model/id-bytes.ts'
-import type { ShardLeader } from './types.ts'
+import * as s from '../../base/schema.ts'
 
 const GROUP = 128
 
@@ -37,64 +28,22 @@ export function readNumber(r: ByteReader): number {
   }
 }
 
-export function writeOptional<T>(
-  w: ByteWriter,
-  value: T | undefined,
-  write: (w: ByteWriter, value: T) => void,
-): void {
-  w.bool(value !== undefined)
-  if (value !== undefined) write(w, value)
-}
-export function readOptional<T>(r: ByteReader, read: (r: ByteReader) => T): T | undefined {
-  return r.bool() ? read(r) : undefined
-}
+/**
+ * An unsigned number below 2^53: 7 bits per byte, most significant first, with the high bit set on
+ * all but the last byte, and no leading zeros.
+ */
+export const VARINT: s.Schema<number> = { minBytes: 1, write: writeNumber, read: readNumber }
 
-export function writeChoice<T>(w: ByteWriter, words: readonly T[], word: T): void {
-  const place = words.indexOf(word)
-  if (place < 0) assert(false, `${String(word)} is a known enum value`)
-  w.u8(place)
-}
-export function readChoice<T>(r: ByteReader, words: readonly T[]): T {
-  const place = r.u8()
-  const word = words[place]
-  if (word === undefined) throw new Truncated(`enum index ${place} must be below ${words.length}`)
-  return word
-}
+/** A part of a snapshot. Its bytes are a view of the input. */
+export const CHUNK = { totalBytes: VARINT, offset: VARINT, bytes: s.blob }
 
-export function writeLeader(w: ByteWriter, leader: ShardLeader | undefined): void {
-  writeOptional(w, leader, (_, { node, term }) => {
-    writeId(w, node)
-    writeNumber(w, term)
-  })
-}
-export function readLeader(r: ByteReader): ShardLeader | undefined {
-  return readOptional(r, () => ({ node: readNodeId(r), term: readNumber(r) }))
-}
-
-/** Copies a long-lived blob, because a view would keep the whole frame in memory. */
-export function readBlobCopy(r: ByteReader): Uint8Array {
-  return new Uint8Array(r.blob())
-}
-
-export interface Part {
-  readonly totalBytes: number
-  readonly offset: number
-  readonly bytes: Uint8Array
-}
-
-export function writePart(w: ByteWriter, part: Part): void {
-  writeNumber(w, part.totalBytes)
-  writeNumber(w, part.offset)
-  w.blob(part.bytes)
-}
-export function readPart(r: ByteReader): Part {
-  const totalBytes = readNumber(r)
-  const offset = readNumber(r)
-  const bytes = r.blob()
-  if (offset + bytes.length > totalBytes) {
-    throw new Truncated(
-      `chunk ends at ${offset + bytes.length}, past the total of ${totalBytes} bytes`,
-    )
-  }
-  return { totalBytes, offset, bytes }
+export function chunkFault({
+  totalBytes,
+  offset,
+  bytes,
+}: s.Struct<typeof CHUNK>): string | undefined {
+  const end = offset + bytes.length
+  return end > totalBytes
+    ? `chunk ends at ${end}, past the total of ${totalBytes} bytes`
+    : undefined
 }

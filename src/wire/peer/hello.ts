@@ -15,6 +15,7 @@
 import { assert } from '../../base/assert.ts'
 import { toHex } from '../../base/bytes.ts'
 import { type ByteReader, type ByteWriter, Truncated } from '../../base/cursor.ts'
+import * as s from '../../base/schema.ts'
 import {
   START_ID_BYTES,
   STARTS_MAX,
@@ -22,9 +23,8 @@ import {
   type Starts,
 } from '../../model/cluster/boot-history.ts'
 import type { VersionRange } from '../../model/cluster/versions.ts'
-import { readClusterId, readNodeId, writeId } from '../../model/id-bytes.ts'
+import { CLUSTER_ID, NODE_ID } from '../../model/id-bytes.ts'
 import type { ClusterId, NodeId } from '../../model/ids.ts'
-import { readChoice, writeChoice } from './fields.ts'
 import { FRAME, frameOf } from './frame.ts'
 
 /** 'EGPL', the cluster port's magic number. Detects connections to the wrong port. */
@@ -72,23 +72,20 @@ export const REFUSAL_REASONS = [
   'no-key',
   'other-key',
 ] as const
-type RefusalReason = (typeof REFUSAL_REASONS)[number]
 
-export interface HelloRefusal {
-  readonly reason: RefusalReason
-  readonly text: string
-}
+const REFUSAL = s.extensible(s.struct({ reason: s.choice(REFUSAL_REASONS), text: s.text }))
+export type HelloRefusal = s.ValueOf<typeof REFUSAL>
 
 export function helloFrame(hello: Hello, magic: number = PEER_MAGIC): Uint8Array {
   return frameOf(FRAME.HELLO, (w) => {
     writeIdentity(w, magic, hello.version, hello)
-    writeId(w, hello.to)
+    w.hex(hello.to)
     w.u8((hello.versionMax ?? hello.version) - hello.version)
     if (magic !== PEER_MAGIC) w.bool(hello.bulk === true)
   })
 }
 export function readHello(r: ByteReader, magic: number = PEER_MAGIC): Hello {
-  const head = { ...readIdentity(r, magic), to: readNodeId(r) }
+  const head = { ...readIdentity(r, magic), to: NODE_ID.read(r) }
   // The hello of release 0.0.1 ends here.
   const newer = r.left > 0 ? r.u8() : 0
   const hello = newer > 0 ? { ...head, versionMax: head.version + newer } : head
@@ -109,22 +106,15 @@ export function readWelcome(r: ByteReader, magic: number = PEER_MAGIC): Welcome 
   return welcome
 }
 
-export function refusalFrame({ reason, text }: HelloRefusal): Uint8Array {
-  return frameOf(FRAME.REFUSAL, (w) => {
-    writeChoice(w, REFUSAL_REASONS, reason)
-    w.text(text)
-  })
+export function refusalFrame(refusal: HelloRefusal): Uint8Array {
+  return frameOf(FRAME.REFUSAL, (w) => REFUSAL.write(w, refusal))
 }
-export function readRefusal(r: ByteReader): HelloRefusal {
-  const refusal = { reason: readChoice(r, REFUSAL_REASONS), text: r.text() }
-  r.raw(r.left)
-  return refusal
-}
+export const readRefusal = REFUSAL.read
 
 function writeIdentity(w: ByteWriter, magic: number, version: number, identity: Identity): void {
   w.u32(magic).u16(version)
-  writeId(w, identity.clusterId)
-  writeId(w, identity.nodeId)
+  w.hex(identity.clusterId)
+  w.hex(identity.nodeId)
   writeStarts(w, identity.starts)
 }
 function readIdentity(r: ByteReader, magic: number): Welcome {
@@ -132,8 +122,8 @@ function readIdentity(r: ByteReader, magic: number): Welcome {
   if (told !== magic) throw new Truncated(`unexpected magic number 0x${told.toString(16)}`)
   return {
     version: r.u16(),
-    clusterId: readClusterId(r),
-    nodeId: readNodeId(r),
+    clusterId: CLUSTER_ID.read(r),
+    nodeId: NODE_ID.read(r),
     starts: readStarts(r),
   }
 }

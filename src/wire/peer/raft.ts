@@ -13,12 +13,13 @@
 //   7 timeout-now
 
 import { type ByteReader, type ByteWriter, Truncated } from '../../base/cursor.ts'
+import * as s from '../../base/schema.ts'
 import type { AppendAnswer, Message } from '../../model/cluster/raft.ts'
 import type { NodeId } from '../../model/ids.ts'
-import { readEntries, readMembers, writeEntries, writeMembers } from './entry.ts'
-import { readChoice, readNumber, readPart, writeChoice, writeNumber, writePart } from './fields.ts'
+import { ENTRIES, gapIn, MEMBERS } from './entry.ts'
+import { CHUNK, chunkFault, readNumber, writeNumber } from './fields.ts'
 
-const KINDS = [
+const KIND = s.choice<Message['kind']>([
   'vote',
   'vote-answer',
   'append',
@@ -27,10 +28,11 @@ const KINDS = [
   'snapshot',
   'snapshot-answer',
   'timeout-now',
-] as const satisfies readonly Message['kind'][]
+])
+const PART = s.checked(s.struct(CHUNK), chunkFault)
 
 export function writeRaft(w: ByteWriter, message: Message): void {
-  writeChoice(w, KINDS, message.kind)
+  KIND.write(w, message.kind)
   writeNumber(w, message.term)
   switch (message.kind) {
     case 'vote':
@@ -46,7 +48,7 @@ export function writeRaft(w: ByteWriter, message: Message): void {
       writeNumber(w, message.prevTerm)
       writeNumber(w, message.commit)
       writeNumber(w, message.round)
-      writeEntries(w, message.entries)
+      ENTRIES.write(w, message.entries)
       return
     case 'heartbeat':
       writeNumber(w, message.commit)
@@ -60,8 +62,8 @@ export function writeRaft(w: ByteWriter, message: Message): void {
       writeNumber(w, message.index)
       writeNumber(w, message.snapshotTerm)
       writeNumber(w, message.round)
-      writeMembers(w, message.members)
-      writePart(w, message)
+      MEMBERS.write(w, message.members)
+      PART.write(w, message)
       return
     case 'snapshot-answer':
       writeNumber(w, message.index)
@@ -74,7 +76,7 @@ export function writeRaft(w: ByteWriter, message: Message): void {
 
 /** Snapshot bytes in the result share memory with the input. */
 export function readRaft(r: ByteReader, from: NodeId, to: NodeId): Message {
-  const kind = readChoice(r, KINDS)
+  const kind = KIND.read(r)
   const term = readNumber(r)
   switch (kind) {
     case 'vote':
@@ -95,7 +97,9 @@ export function readRaft(r: ByteReader, from: NodeId, to: NodeId): Message {
       const prevTerm = readNumber(r)
       const commit = readNumber(r)
       const round = readNumber(r)
-      const entries = readEntries(r, prevIndex + 1)
+      const entries = ENTRIES.read(r)
+      const gap = gapIn(entries, prevIndex + 1)
+      if (gap !== undefined) throw new Truncated(gap)
       return { kind, from, to, term, prevIndex, prevTerm, entries, commit, round }
     }
     case 'heartbeat':
@@ -106,8 +110,8 @@ export function readRaft(r: ByteReader, from: NodeId, to: NodeId): Message {
       const index = readNumber(r)
       const snapshotTerm = readNumber(r)
       const round = readNumber(r)
-      const members = readMembers(r)
-      return { kind, from, to, term, index, snapshotTerm, round, members, ...readPart(r) }
+      const members = MEMBERS.read(r)
+      return { kind, from, to, term, index, snapshotTerm, round, members, ...PART.read(r) }
     }
     case 'snapshot-answer':
       return {

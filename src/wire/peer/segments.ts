@@ -2,179 +2,184 @@
 // may be lost, so requesters retry. A message that is valid for only one boot of its sender carries
 // the boot count.
 
-import type { ErrorCode } from '../../base/errors.ts'
-import type { NodeId } from '../../model/ids.ts'
-import type {
-  EndReason,
-  FenceAnswer,
-  InspectAnswer,
-  LeadersEnd,
-  StageReport,
+import { Truncated } from '../../base/cursor.ts'
+import { ERRORS, errorCodeOf } from '../../base/errors.ts'
+import * as s from '../../base/schema.ts'
+import { NODE_ID, NODE_IDS, TOPIC_ID } from '../../model/id-bytes.ts'
+import {
+  END_REASONS,
+  type FenceAnswer,
+  type InspectAnswer,
+  type LeadersEnd,
+  type StageReport,
 } from '../../model/segment/ends.ts'
-import type { SegmentKey } from '../../model/segment/key.ts'
-import type { ChildTarget, PartitionBytes } from '../../model/topic/resize.ts'
+import { type SegmentKey, STAGING_TOKEN } from '../../model/segment/key.ts'
+import type { ChildTarget } from '../../model/topic/resize.ts'
+import { VARINT } from './fields.ts'
+
+const KEY: s.Schema<SegmentKey> = s.struct({ topicId: TOPIC_ID, range: VARINT, segment: VARINT })
+const END_REASON = s.choice(END_REASONS)
+const FAILED_REPLICAS = s.list(s.struct({ node: NODE_ID, why: s.text }), { count: s.u8 })
+
+const ERROR_CODE = s.convert(s.u16, {
+  decode(number) {
+    const code = errorCodeOf(number)
+    if (ERRORS[code].number !== number) throw new Truncated(`unknown error number ${number}`)
+    return code
+  },
+  encode: (code) => ERRORS[code].number,
+})
 
 /** A shard as of an index of its log. */
-export interface ShardAt {
-  readonly shard: number
-  readonly index: number
-}
+const SHARD_AT = s.struct({ shard: s.u32, index: VARINT })
+export type ShardAt = s.ValueOf<typeof SHARD_AT>
 
 /** An open segment whose replica on the sender has failed or is fenced. */
-export interface UnfitSegment {
-  readonly key: SegmentKey
-  readonly why: EndReason
+const UNFIT_SEGMENT = s.struct({
+  key: KEY,
+  why: END_REASON,
   /** Whether a producer is waiting for the next segment. */
-  readonly waited: boolean
-}
+  waited: s.bool,
+})
+export type UnfitSegment = s.ValueOf<typeof UNFIT_SEGMENT>
 
-/** Renews a broker's leases for all shards of one coordinator. */
-export interface LeaseRequest {
-  readonly kind: 'lease-request'
-  /** Increases within a boot. The lease runs from when the matching request was sent. */
-  readonly seq: number
-  readonly boot: number
-  /** Age of the sender's oldest pending write or sync; 0 if there is none. */
-  readonly oldestSyncMs: number
-  /** The sender is shutting down, so its open segments should move. */
-  readonly stopping: boolean
-  /** The sender's disk is full, so its open segments should move and it should get no new ones. */
-  readonly diskFull: boolean
-  /** Shards in which the sender leads segments, with its applied index. */
-  readonly shards: readonly ShardAt[]
-  /** The sender's failed replicas, leader or follower. The list may be truncated. */
-  readonly unfit: readonly UnfitSegment[]
-}
+const LEADERS_END: s.Schema<LeadersEnd> = s.struct({
+  attempt: VARINT,
+  end: VARINT,
+  highWatermark: VARINT,
+  failed: FAILED_REPLICAS,
+  why: END_REASON,
+})
 
-export interface LeaseAnswer {
-  readonly kind: 'lease-answer'
-  readonly seq: number
-  /** Granted leases. Each is valid only once the broker has applied the given index. */
-  readonly shards: readonly ShardAt[]
-  /** Fenced segments, which the leases do not cover. */
-  readonly withheld: readonly SegmentKey[]
-}
+const FENCE_ANSWER: s.Schema<FenceAnswer> = s.struct({
+  boot: VARINT,
+  end: VARINT,
+  highWatermark: VARINT,
+  unsure: s.optional(s.text),
+})
 
-interface OfSegment {
-  readonly key: SegmentKey
-}
+const CHILD: s.Schema<ChildTarget> = s.struct({
+  range: VARINT,
+  segment: VARINT,
+  firstPartition: VARINT,
+  endPartition: VARINT,
+  joinToken: STAGING_TOKEN,
+})
 
-/** Asks a segment's leader to stop appending and report its end for a roll. */
-interface AskEnd extends OfSegment {
-  readonly kind: 'ask-end'
-  readonly attempt: number
-  readonly why: EndReason
-}
+const STAGE_REPORT = s.oneOf<StageReport>(
+  [
+    s.struct({ failed: FAILED_REPLICAS }),
+    s.struct({ nextOffsets: s.list(VARINT), stateDigest: s.text }),
+    s.struct({ moved: VARINT }),
+  ],
+  (report) => {
+    if ('moved' in report) return 2
+    return 'failed' in report ? 0 : 1
+  },
+)
 
-/** The leader's proposed segment end. Resent until the leader learns the outcome. */
-interface GiveEnd extends OfSegment {
-  readonly kind: 'give-end'
-  readonly boot: number
-  readonly given: LeadersEnd
-}
+const WHOLE = { kind: s.constant('whole'), digest: s.text }
+const PART = { kind: s.constant('part'), end: VARINT }
 
-/** The segment cannot be ended now: too few brokers. */
-interface EndRefused extends OfSegment {
-  readonly kind: 'end-refused'
-  readonly code: ErrorCode
-  readonly text: string
-}
-
-/** Tells a replica to reject further appends from the leader. */
-interface Fence extends OfSegment {
-  readonly kind: 'fence'
-}
-
-/** Sent once the fence is durable. */
-interface FenceAnswered extends OfSegment {
-  readonly kind: 'fence-answer'
-  readonly answer: FenceAnswer
-}
-
-/** Tells a replica to store the range state at `end`, and the tail, on `replicas`. */
-export interface StageOrder extends OfSegment {
-  readonly kind: 'stage-order'
-  readonly token: string
-  readonly end: number
-  readonly tailFrom: number
-  readonly replicas: readonly NodeId[]
-  /** In a split or merge, the range to stage instead of this range's next segment. */
-  readonly child?: ChildTarget
-}
-
-/** A leader's writes since its previous report, for automatic splits and merges. */
-interface PartitionLoad extends OfSegment {
-  readonly kind: 'partition-load'
-  readonly written: readonly PartitionBytes[]
-}
-
-interface StageReported extends OfSegment {
-  readonly kind: 'stage-report'
-  readonly token: string
-  readonly report: StageReport
-}
-
-/** Asks a replica for the status and digest of a sealed segment. */
-interface Inspect extends OfSegment {
-  readonly kind: 'inspect'
-}
-
-interface Inspected extends OfSegment {
-  readonly kind: 'inspect-answer'
-  readonly boot: number
-  readonly answer: InspectAnswer
-}
+const INSPECT_ANSWER = s.oneOf<InspectAnswer>(
+  [
+    s.struct(WHOLE),
+    s.struct(PART),
+    s.struct({ kind: s.constant('damaged'), why: s.text }),
+    s.struct({ ...PART, ahead: VARINT }),
+    s.struct({ kind: s.constant('reading'), digested: VARINT }),
+    s.struct({ ...WHOLE, bytes: VARINT }),
+  ],
+  (answer) => {
+    if (answer.kind === 'whole') return answer.bytes === undefined ? 0 : 5
+    if (answer.kind === 'part') return answer.ahead === undefined ? 1 : 3
+    return answer.kind === 'damaged' ? 2 : 4
+  },
+)
 
 /** A human-readable fault of a range. */
-export interface RangeAlert {
-  readonly key: SegmentKey
-  readonly text: string
+const RANGE_ALERT = s.struct({
+  key: KEY,
+  text: s.text,
   /** Writes are blocked until a replica recovers or an operator forces an end. */
-  readonly stuck?: boolean
-}
-
-/** A coordinator's current alerts, sent to every broker. Replaces its previous list. */
-interface Troubles {
-  readonly kind: 'troubles'
-  readonly troubles: readonly RangeAlert[]
-}
+  stuck: s.omittable(
+    s.convert(s.bool, { decode: (is): boolean | undefined => is, encode: Boolean }),
+  ),
+})
+export type RangeAlert = s.ValueOf<typeof RANGE_ALERT>
 
 /** Bytes per second that the sender recently appended to a range as its leader. */
-export interface RangeRate extends OfSegment {
-  readonly rate: number
+const RANGE_RATE = s.struct({ key: KEY, rate: VARINT })
+export type RangeRate = s.ValueOf<typeof RANGE_RATE>
+
+/** `storedBytes` is the size of all local segments. */
+const DISK_USAGE = { freeBytes: VARINT, storedBytes: VARINT }
+export type DiskUsage = s.Struct<typeof DISK_USAGE>
+
+export const SEGMENT_MESSAGES = {
+  /** Renews a broker's leases for all shards of one coordinator. */
+  'lease-request': s.variant(9, {
+    /** Increases within a boot. The lease runs from when the matching request was sent. */
+    seq: VARINT,
+    boot: VARINT,
+    /** Age of the sender's oldest pending write or sync; 0 if there is none. */
+    oldestSyncMs: VARINT,
+    /** The sender is shutting down, so its open segments should move. */
+    stopping: s.bool,
+    /** The sender's disk is full, so its open segments should move and it should get no new ones. */
+    diskFull: s.bool,
+    /** Shards in which the sender leads segments, with its applied index. */
+    shards: s.list(SHARD_AT),
+    /** The sender's failed replicas, leader or follower. The list may be truncated. */
+    unfit: s.list(UNFIT_SEGMENT),
+  }),
+  'lease-answer': s.variant(10, {
+    seq: VARINT,
+    /** Granted leases. Each is valid only once the broker has applied the given index. */
+    shards: s.list(SHARD_AT),
+    /** Fenced segments, which the leases do not cover. */
+    withheld: s.list(KEY),
+  }),
+  /** Asks a segment's leader to stop appending and report its end for a roll. */
+  'ask-end': s.variant(11, { key: KEY, attempt: VARINT, why: END_REASON }),
+  /** The leader's proposed segment end. Resent until the leader learns the outcome. */
+  'give-end': s.variant(12, { key: KEY, boot: VARINT, given: LEADERS_END }),
+  /** The segment cannot be ended now: too few brokers. */
+  'end-refused': s.variant(13, { key: KEY, code: ERROR_CODE, text: s.text }),
+  /** Tells a replica to reject further appends from the leader. */
+  fence: s.variant(14, { key: KEY }),
+  /** Sent once the fence is durable. */
+  'fence-answer': s.variant(15, { key: KEY, answer: FENCE_ANSWER }),
+  /** Tells a replica to store the range state at `end`, and the tail, on `replicas`. */
+  'stage-order': s.variant(16, {
+    key: KEY,
+    token: STAGING_TOKEN,
+    end: VARINT,
+    tailFrom: VARINT,
+    replicas: NODE_IDS,
+    /** In a split or merge, the range to stage instead of this range's next segment. */
+    child: s.omittable(s.optional(CHILD)),
+  }),
+  'stage-report': s.variant(17, { key: KEY, token: STAGING_TOKEN, report: STAGE_REPORT }),
+  /** Asks a replica for the status and digest of a sealed segment. */
+  inspect: s.variant(18, { key: KEY }),
+  'inspect-answer': s.variant(19, { key: KEY, boot: VARINT, answer: INSPECT_ANSWER }),
+  /** A coordinator's current alerts, sent to every broker. Replaces its previous list. */
+  troubles: s.variant(20, { troubles: s.list(RANGE_ALERT) }),
+  /** Sent to every broker. Replaces the sender's previous report. */
+  'load-report': s.variant(21, { ...DISK_USAGE, rates: s.list(RANGE_RATE) }),
+  /** The balancer asks a coordinator to roll an open segment onto `replicas`, leader first. */
+  'move-range': s.variant(22, { key: KEY, replicas: NODE_IDS }),
+  /** A leader's writes since its previous report, for automatic splits and merges. */
+  'partition-load': s.variant(23, {
+    key: KEY,
+    written: s.list(s.struct({ partition: VARINT, bytes: VARINT })),
+  }),
 }
 
-export interface DiskUsage {
-  readonly freeBytes: number
-  /** Size of all local segments. */
-  readonly storedBytes: number
-}
-
-/** Sent to every broker. Replaces the sender's previous report. */
-export interface LoadReport extends DiskUsage {
-  readonly kind: 'load-report'
-  readonly rates: readonly RangeRate[]
-}
-
-/** The balancer asks a coordinator to roll an open segment onto `replicas`, leader first. */
-export interface MoveRange extends OfSegment {
-  readonly kind: 'move-range'
-  readonly replicas: readonly NodeId[]
-}
-
-export type SegmentMessage =
-  | LoadReport
-  | MoveRange
-  | LeaseRequest
-  | LeaseAnswer
-  | AskEnd
-  | GiveEnd
-  | EndRefused
-  | Fence
-  | FenceAnswered
-  | StageOrder
-  | StageReported
-  | PartitionLoad
-  | Inspect
-  | Inspected
-  | Troubles
+export type SegmentMessage = s.Union<'kind', typeof SEGMENT_MESSAGES>
+export type LeaseRequest = Extract<SegmentMessage, { kind: 'lease-request' }>
+export type LeaseAnswer = Extract<SegmentMessage, { kind: 'lease-answer' }>
+export type StageOrder = Extract<SegmentMessage, { kind: 'stage-order' }>
+export type LoadReport = Extract<SegmentMessage, { kind: 'load-report' }>
+export type MoveRange = Extract<SegmentMessage, { kind: 'move-range' }>

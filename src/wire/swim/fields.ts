@@ -31,7 +31,7 @@ import {
   SUSPECTERS_MAX,
   type Update,
 } from '../../model/cluster/swim.ts'
-import { ID_BYTES, readClusterId, readNodeId, writeId } from '../../model/id-bytes.ts'
+import { CLUSTER_ID, ID_BYTES, NODE_ID } from '../../model/id-bytes.ts'
 
 const HAS_KAFKA = 0x80
 /** Size of a compact address without a host. */
@@ -84,11 +84,11 @@ function readText(r: ByteReader, max: number): string {
 }
 
 export function writeCluster(w: ByteWriter, { id, foundedMs, shards, lone }: NamedCluster): void {
-  writeId(w, id)
+  w.hex(id)
   w.i64(foundedMs).u16(shards).bool(lone)
 }
 export function readCluster(r: ByteReader): NamedCluster {
-  const id = readClusterId(r)
+  const id = CLUSTER_ID.read(r)
   const foundedMs = r.u53()
   const shards = r.u16()
   if (!isShardCount(shards)) throw new Truncated(`${shards} shards: not a power of two`)
@@ -151,7 +151,7 @@ function readProfile(r: ByteReader): Profile {
 }
 
 export function writeUpdate(w: ByteWriter, { member, suspectedBy }: Update): void {
-  writeId(w, member.node)
+  w.hex(member.node)
   writeLife(w, member)
   const { kafka, cluster } = member.profile
   w.i64(member.incarnation)
@@ -159,10 +159,10 @@ export function writeUpdate(w: ByteWriter, { member, suspectedBy }: Update): voi
   writeProfile(w, member.profile)
   if (kafka !== undefined) writeCompactAddress(w, kafka, cluster)
   w.u8(suspectedBy.length)
-  for (const node of suspectedBy) writeId(w, node)
+  for (const node of suspectedBy) w.hex(node)
 }
 export function readUpdate(r: ByteReader): Update {
-  const node = readNodeId(r)
+  const node = NODE_ID.read(r)
   const life = readLife(r)
   const incarnation = r.u53()
   if (incarnation > INCARNATION_MAX) throw new Truncated(`incarnation ${incarnation} is too large`)
@@ -175,16 +175,16 @@ export function readUpdate(r: ByteReader): Update {
   if (count > (state === 'suspect' ? SUSPECTERS_MAX : 0)) {
     throw new Truncated(`too many suspecters (${count}) for a member that is ${state}`)
   }
-  const suspectedBy = readItems(r, count, readNodeId)
+  const suspectedBy = readItems(r, count, NODE_ID.read)
   return { member: { node, ...life, incarnation, state, profile }, suspectedBy }
 }
 
 export function writeHint(w: ByteWriter, { shard, term, leader }: ShardHint): void {
   w.u32(shard).i64(term)
-  writeId(w, leader)
+  w.hex(leader)
 }
 export function readHint(r: ByteReader): ShardHint {
   const shard = r.u32()
   if (shard >= SHARDS_MAX) throw new Truncated(`shard ${shard} must be below ${SHARDS_MAX}`)
-  return { shard, term: r.u53(), leader: readNodeId(r) }
+  return { shard, term: r.u53(), leader: NODE_ID.read(r) }
 }

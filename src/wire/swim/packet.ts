@@ -21,7 +21,7 @@ import {
   type Packet,
   type PacketBody,
 } from '../../model/cluster/swim.ts'
-import { ID_BYTES, readNodeId, writeId } from '../../model/id-bytes.ts'
+import { ID_BYTES, NODE_ID } from '../../model/id-bytes.ts'
 import {
   addressBytes,
   CLUSTER_BYTES,
@@ -82,7 +82,7 @@ export function writePacket(packet: Packet): Uint8Array {
   const w = new ByteWriter(PLAIN_BYTES_MAX)
   w.u32(0).u8(SWIM_VERSION).u8(KINDS.indexOf(body.kind))
   writeCluster(w, cluster)
-  writeId(w, from)
+  w.hex(from)
   writeLife(w, packet)
   writeBody(w, body)
   w.u8(updates.length)
@@ -102,7 +102,7 @@ export function readPacket(bytes: Uint8Array): Packet {
   readOldestVersion(r, 'packet')
   const kind = r.u8()
   const cluster = readCluster(r)
-  const from = readNodeId(r)
+  const from = NODE_ID.read(r)
   const life = readLife(r)
   const body = readBody(r, KINDS[kind])
   const updates = readItems(r, atMost(r, UPDATE_BYTES_MIN), readUpdate)
@@ -122,11 +122,11 @@ function atMost(r: ByteReader, minBytes: number): number {
 function writeBody(w: ByteWriter, body: PacketBody): void {
   switch (body.kind) {
     case 'ping':
-      w.u32(body.sequence)
-      return writeId(w, body.to)
+      w.u32(body.sequence).hex(body.to)
+      return
     case 'ping-request':
       w.u32(body.sequence)
-      writeId(w, body.target)
+      w.hex(body.target)
       return writeAddress(w, body.address)
     case 'ack':
     case 'nack':
@@ -146,9 +146,9 @@ function writeBody(w: ByteWriter, body: PacketBody): void {
 function readBody(r: ByteReader, kind: PacketBody['kind'] | undefined): PacketBody {
   switch (kind) {
     case 'ping':
-      return { kind, sequence: r.u32(), to: readNodeId(r) }
+      return { kind, sequence: r.u32(), to: NODE_ID.read(r) }
     case 'ping-request':
-      return { kind, sequence: r.u32(), target: readNodeId(r), address: readAddress(r) }
+      return { kind, sequence: r.u32(), target: NODE_ID.read(r), address: readAddress(r) }
     case 'ack':
     case 'nack':
       return { kind, sequence: r.u32() }

@@ -15,7 +15,7 @@ import {
   type SyncRequest,
   type SyncState,
 } from '../../model/cluster/swim.ts'
-import { ID_BYTES, readNodeId, writeId } from '../../model/id-bytes.ts'
+import { ID_BYTES, NODE_ID } from '../../model/id-bytes.ts'
 import {
   CLUSTER_BYTES,
   HINT_BYTES,
@@ -93,10 +93,10 @@ export function writeSyncAnswer(answer: SyncAnswer): Uint8Array {
       w.u8(NO_MEMBER)
       break
     case 'empty':
-      writeId(w.u8(EMPTY), answer.node)
+      w.u8(EMPTY).hex(answer.node)
       writeList(w, answer.seeds, (_, seed) => w.text(seed))
       w.bool(answer.vote !== undefined)
-      if (answer.vote !== undefined) writeId(w, answer.vote)
+      if (answer.vote !== undefined) w.hex(answer.vote)
       break
     default:
       unreachable(answer)
@@ -126,9 +126,9 @@ function readAnswer(r: ByteReader, code: number): SyncAnswer {
     case NO_MEMBER:
       return { kind, reason: 'no-member' }
     case EMPTY: {
-      const node = readNodeId(r)
+      const node = NODE_ID.read(r)
       const seeds = readList(r, 2, () => r.text())
-      return { kind, reason: 'empty', node, seeds, vote: r.bool() ? readNodeId(r) : undefined }
+      return { kind, reason: 'empty', node, seeds, vote: r.bool() ? NODE_ID.read(r) : undefined }
     }
     default:
       throw new Truncated(`unknown sync result ${code}`)
@@ -142,7 +142,7 @@ function begin(bytes: Uint8Array): ByteReader {
 }
 
 function writeState(w: ByteWriter, state: SyncState): void {
-  writeId(w, state.from)
+  w.hex(state.from)
   writeLife(w, state)
   w.u32(state.updates.length)
   for (const update of state.updates) writeUpdate(w, update)
@@ -151,7 +151,7 @@ function writeState(w: ByteWriter, state: SyncState): void {
 }
 
 function readState(r: ByteReader): SyncState {
-  const from = readNodeId(r)
+  const from = NODE_ID.read(r)
   const life = readLife(r)
   const updates = many(r, UPDATE_BYTES_MIN, UPDATES_MAX)
   const read = Array.from({ length: updates }, () => readUpdate(r))

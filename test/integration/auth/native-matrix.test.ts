@@ -6,38 +6,46 @@ import { EastGuardError, type ErrorCode } from '../../../src/base/errors.ts'
 import type { BrokerConnection } from '../../../src/client/network/connection.ts'
 import { ADMINISTER } from '../../../src/model/access/grants.ts'
 import { alterAccess, checkAccess, listUsers, whoami } from '../../../src/wire/native/access.ts'
-import { addPartitions } from '../../../src/wire/native/add-partitions.ts'
-import { allocateProducerId } from '../../../src/wire/native/allocate-producer-id.ts'
-import { alterTopic } from '../../../src/wire/native/alter-topic.ts'
-import { compactTopic } from '../../../src/wire/native/compact-topic.ts'
+import {
+  describeCluster,
+  describeUsage,
+  forceEnd,
+  listAlerts,
+  scrub,
+  setBrokerRole,
+} from '../../../src/wire/native/cluster.ts'
 import { consume } from '../../../src/wire/native/consume.ts'
-import { createTopic } from '../../../src/wire/native/create-topic.ts'
-import { deleteRecords } from '../../../src/wire/native/delete-records.ts'
-import { deleteTopic } from '../../../src/wire/native/delete-topic.ts'
-import { describeCluster } from '../../../src/wire/native/describe-cluster.ts'
 import { describeTopics } from '../../../src/wire/native/describe-topics.ts'
-import { describeUsage } from '../../../src/wire/native/describe-usage.ts'
 import { fetch } from '../../../src/wire/native/fetch.ts'
-import { forceEnd } from '../../../src/wire/native/force-end.ts'
-import { groupPublish, groupWatch } from '../../../src/wire/native/group-log.ts'
 import {
   claimOffsets,
   commitOffsets,
   deleteGroup,
   fetchOffsets,
+  groupPublish,
+  groupWatch,
   listGroups,
   resetOffsets,
-} from '../../../src/wire/native/group-offsets.ts'
-import { listAlerts } from '../../../src/wire/native/list-alerts.ts'
-import { AT_LATEST, listOffsets } from '../../../src/wire/native/list-offsets.ts'
-import { listTopics } from '../../../src/wire/native/list-topics.ts'
+} from '../../../src/wire/native/groups.ts'
 import type { Message } from '../../../src/wire/native/message.ts'
 import { OPERATION, type OperationName } from '../../../src/wire/native/operations.ts'
 import { produceFrame, readProduced } from '../../../src/wire/native/produce.ts'
-import { resizeRanges } from '../../../src/wire/native/resize-ranges.ts'
-import { resumeSearch } from '../../../src/wire/native/resume-search.ts'
-import { scrub } from '../../../src/wire/native/scrub.ts'
-import { setBrokerRole } from '../../../src/wire/native/set-broker-role.ts'
+import {
+  AT_LATEST,
+  allocateProducerId,
+  compactTopic,
+  deleteRecords,
+  listOffsets,
+  resumeSearch,
+} from '../../../src/wire/native/records.ts'
+import {
+  addPartitions,
+  alterTopic,
+  createTopic,
+  deleteTopic,
+  listTopics,
+  resizeRanges,
+} from '../../../src/wire/native/topics.ts'
 import { gzipBatch } from '../../support/batches.ts'
 import { checkOperation, type MatrixCase, NAME, type Target } from './matrix.ts'
 import { login, outcomeOf, secured } from './support.ts'

@@ -2,11 +2,16 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { batchesIn, RecordReader } from '../../../src/model/batch/decode.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
-import { type ConsumeResponse, consume, type KeySpan } from '../../../src/wire/native/consume.ts'
-import { consumeClose, consumeCredit } from '../../../src/wire/native/consume-credit.ts'
+import {
+  type ConsumeResponse,
+  consume,
+  consumeClose,
+  consumeCredit,
+  type KeySpan,
+} from '../../../src/wire/native/consume.ts'
 import type { ConsumeData } from '../../../src/wire/native/consume-data.ts'
-import { deleteTopic } from '../../../src/wire/native/delete-topic.ts'
 import { readResponse, requestFrame } from '../../../src/wire/native/header.ts'
+import { deleteTopic } from '../../../src/wire/native/topics.ts'
 import { eventually, runBroker } from '../../support/broker/harness.ts'
 import { batchOf, RawClient, slotOf } from '../../support/broker/raw-client.ts'
 

@@ -6,6 +6,7 @@ import type { Datagrams } from '../../../src/ports/datagrams.ts'
 import type { Connection, Streams } from '../../../src/ports/streams.ts'
 import { CLUSTER_PORT } from '../../../src/sim/cluster/machines.ts'
 import { openFrame as openDataFrame } from '../../../src/wire/data/frame.ts'
+import { DATA_HEADERS } from '../../../src/wire/data/types.ts'
 import { FRAME, openFrame } from '../../../src/wire/peer/frame.ts'
 import { readMessage } from '../../../src/wire/peer/message.ts'
 import { node } from '../../unit/core/metadata/support.ts'
@@ -66,7 +67,8 @@ export class TrafficTap {
     if (kind === FRAME.MESSAGES) this.countMessages(openFrame(frame).body, bytes)
     else if (kind === FRAME.SYNC || kind === FRAME.SYNC_ANSWER) this.add('swim', bytes)
     else if (kind <= FRAME.PONG) this.add('keep-alive', bytes)
-    else if (openDataFrame(frame).kind === 'watermarks') this.add('watermarks', bytes)
+    else if (openDataFrame(frame).kind === DATA_HEADERS.watermarks.tag)
+      this.add('watermarks', bytes)
   }
 
   /** The frame's header counts towards its first message. */

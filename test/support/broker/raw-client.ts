@@ -8,7 +8,6 @@ import { FrameReader } from '../../../src/model/frame-reader.ts'
 import type { TopicId } from '../../../src/model/ids.ts'
 import type { TopicPolicy } from '../../../src/model/topic/policy.ts'
 import { type ConsumeData, readConsumeData } from '../../../src/wire/native/consume-data.ts'
-import { createTopic } from '../../../src/wire/native/create-topic.ts'
 import { type FetchedPartition, fetch } from '../../../src/wire/native/fetch.ts'
 import {
   operationOf,
@@ -28,6 +27,7 @@ import {
   produceFrame,
   readProduced,
 } from '../../../src/wire/native/produce.ts'
+import { createTopic } from '../../../src/wire/native/topics.ts'
 
 export interface Idempotence {
   readonly producerId: number

@@ -12,7 +12,7 @@ import type { DiskSpace } from '../../../src/ports/disk.ts'
 import type { RunningBroker } from '../../../src/server/types.ts'
 import { simLog } from '../../../src/sim/ports/log.ts'
 import { startBroker } from '../../../src/testing.ts'
-import { deleteTopic } from '../../../src/wire/native/delete-topic.ts'
+import { deleteTopic } from '../../../src/wire/native/topics.ts'
 import { batchOf, RawClient, slotOf } from '../../support/broker/raw-client.ts'
 
 async function scratch(t: TestContext): Promise<string> {

@@ -1,12 +1,7 @@
 // Translates between a topic's metadata and the Resize state machine.
 
 import { assert } from '../../../base/assert.ts'
-import type {
-  ChildPlacement,
-  GivenEnd,
-  MergeRange,
-  SplitRange,
-} from '../../../core/metadata/commands.ts'
+import type { ChildPlacement, CommandOf, GivenEnd } from '../../../core/metadata/commands.ts'
 import { lastSegment } from '../../../core/metadata/topic.ts'
 import type { Range, Topic } from '../../../core/metadata/types.ts'
 import type { Candidates } from '../../../core/segment/reconciler-types.ts'
@@ -40,7 +35,7 @@ export function resizeCommand(
   plan: ResizePlan,
   { ends, children }: ResizeCommit,
   timeMs: number,
-): SplitRange | MergeRange {
+): CommandOf<'SplitRange'> | CommandOf<'MergeRange'> {
   const offsets = children.flatMap(({ nextOffsets }) => nextOffsets)
   const base = plan.parents[0].firstPartition
   const end = (index: number): GivenEnd => {

@@ -16,7 +16,7 @@ import type { Restored } from '../../../core/raft/types.ts'
 import type { Entry, HardState, Members, Snapshot } from '../../../model/cluster/raft.ts'
 import { nodeId } from '../../../model/ids.ts'
 import type { RecoveredShard } from '../../../storage/journal/journal.ts'
-import { readEntry, readMembers, writeEntry, writeMembers } from '../../../wire/peer/entry.ts'
+import { ENTRY, MEMBERS } from '../../../wire/peer/entry.ts'
 
 const KIND_HARD_STATE = 1
 const KIND_ENTRY = 2
@@ -33,13 +33,13 @@ export function hardStateRecord(hardState: HardState): Uint8Array {
 
 export function entryRecord(entry: Entry): Uint8Array {
   const w = new ByteWriter(128).u8(KIND_ENTRY)
-  writeEntry(w, entry)
+  ENTRY.write(w, entry)
   return w.finish()
 }
 
 export function foundedRecord(members: Members): Uint8Array {
   const w = new ByteWriter(64).u8(KIND_FOUNDED)
-  writeMembers(w, members)
+  MEMBERS.write(w, members)
   return w.finish()
 }
 
@@ -47,7 +47,7 @@ export function encodeShardSnapshot(hardState: HardState, snapshot: Snapshot): U
   const w = new ByteWriter(128 + snapshot.data.length).u16(VERSION)
   writeHardState(w, hardState)
   w.i64(snapshot.index).i64(snapshot.term)
-  writeMembers(w, snapshot.members)
+  MEMBERS.write(w, snapshot.members)
   return w.raw(snapshot.data).finish()
 }
 
@@ -76,9 +76,9 @@ function restore({ snapshot: bytes, records }: RecoveredShard): Restored {
     const r = new ByteReader(record)
     const kind = r.u8()
     if (kind === KIND_HARD_STATE) hardState = later(hardState, readHardState(r))
-    else if (kind === KIND_FOUNDED) members = readMembers(r)
+    else if (kind === KIND_FOUNDED) members = MEMBERS.read(r)
     else if (kind === KIND_ENTRY) {
-      const entry = readEntry(r)
+      const entry = ENTRY.read(r)
       if (entry.index <= (snapshot?.index ?? 0)) continue
       // A checkpoint rewrote this entry and may have crashed midway. Do not truncate: later entries
       // may have been acknowledged.
@@ -106,7 +106,7 @@ function decodeShardSnapshot(bytes: Uint8Array): {
   const hardState = readHardState(r)
   const index = r.i64()
   const term = r.i64()
-  const members = readMembers(r)
+  const members = MEMBERS.read(r)
   return { hardState, snapshot: { index, term, members, data: r.raw(r.left) } }
 }
 

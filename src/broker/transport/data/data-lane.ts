@@ -1,7 +1,7 @@
 // The send side of one lane of the data port: a writer per peer and direction.
 
 import type { NodeId } from '../../../model/ids.ts'
-import { controlFrame } from '../../../wire/data/control-messages.ts'
+import { controlFrame } from '../../../wire/data/codec.ts'
 import type { DataControlMessage, DataMessage } from '../../../wire/data/types.ts'
 import type { Direction, LaneHandlers } from '../links/types.ts'
 import type { DataFrameWriter } from './data-frame-writer.ts'

@@ -1,12 +1,14 @@
 // Handlers for cluster administration requests.
 
-import { describeCluster } from '../../../wire/native/describe-cluster.ts'
-import { describeUsage } from '../../../wire/native/describe-usage.ts'
-import { forceEnd } from '../../../wire/native/force-end.ts'
-import { listAlerts } from '../../../wire/native/list-alerts.ts'
-import { resizeRanges } from '../../../wire/native/resize-ranges.ts'
-import { scrub } from '../../../wire/native/scrub.ts'
-import { setBrokerRole } from '../../../wire/native/set-broker-role.ts'
+import {
+  describeCluster,
+  describeUsage,
+  forceEnd,
+  listAlerts,
+  scrub,
+  setBrokerRole,
+} from '../../../wire/native/cluster.ts'
+import { resizeRanges } from '../../../wire/native/topics.ts'
 import { type HandlerEntry, handler } from './handler.ts'
 
 export const CLUSTER_HANDLERS: readonly HandlerEntry[] = [

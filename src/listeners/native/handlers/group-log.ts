@@ -1,6 +1,6 @@
 // Handlers for consumer group membership.
 
-import { groupPublish, groupWatch } from '../../../wire/native/group-log.ts'
+import { groupPublish, groupWatch } from '../../../wire/native/groups.ts'
 import { type HandlerEntry, handler } from './handler.ts'
 
 export const GROUP_LOG_HANDLERS: readonly HandlerEntry[] = [

@@ -8,7 +8,7 @@ import {
   fetchOffsets,
   listGroups,
   resetOffsets,
-} from '../../../wire/native/group-offsets.ts'
+} from '../../../wire/native/groups.ts'
 import { type HandlerEntry, handler } from './handler.ts'
 
 export const OFFSET_HANDLERS: readonly HandlerEntry[] = [

@@ -2,17 +2,17 @@
 
 import { EastGuardError } from '../../../base/errors.ts'
 import type { BrokerApi, OffsetQuery, RequestContext } from '../../../broker/api.ts'
-import { allocateProducerId } from '../../../wire/native/allocate-producer-id.ts'
-import { compactTopic } from '../../../wire/native/compact-topic.ts'
-import { deleteRecords } from '../../../wire/native/delete-records.ts'
 import {
   AT_EARLIEST,
   AT_LATEST,
-  type ListOffsetsResponse,
+  allocateProducerId,
+  compactTopic,
+  deleteRecords,
+  type ListedOffset,
   listOffsets,
-} from '../../../wire/native/list-offsets.ts'
+  resumeSearch,
+} from '../../../wire/native/records.ts'
 import { statusOf } from '../../../wire/native/redirect.ts'
-import { resumeSearch } from '../../../wire/native/resume-search.ts'
 import { type HandlerEntry, handler } from './handler.ts'
 
 export const RECORD_HANDLERS: readonly HandlerEntry[] = [
@@ -34,7 +34,7 @@ async function findOffsets(
   api: BrokerApi,
   context: RequestContext,
   partitions: readonly OffsetQuery[],
-): Promise<ListOffsetsResponse> {
+): Promise<{ partitions: readonly ListedOffset[] }> {
   const queries = partitions.map(
     ({ at, ...query }): OffsetQuery => ({
       ...query,

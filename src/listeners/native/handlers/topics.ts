@@ -1,12 +1,14 @@
 // Handlers for topic administration requests.
 
 import { type BrokerApi, type RequestContext, toEastGuardError } from '../../../broker/api.ts'
-import { addPartitions } from '../../../wire/native/add-partitions.ts'
-import { alterTopic } from '../../../wire/native/alter-topic.ts'
-import { createTopic } from '../../../wire/native/create-topic.ts'
-import { deleteTopic } from '../../../wire/native/delete-topic.ts'
 import { describeTopics, type TopicDescription } from '../../../wire/native/describe-topics.ts'
-import { listTopics } from '../../../wire/native/list-topics.ts'
+import {
+  addPartitions,
+  alterTopic,
+  createTopic,
+  deleteTopic,
+  listTopics,
+} from '../../../wire/native/topics.ts'
 import { type HandlerEntry, handler } from './handler.ts'
 
 const NO_TOKEN = '0'.repeat(32)

@@ -18,7 +18,7 @@ import { BatchBuilder } from '../../../../src/model/batch/encode.ts'
 import { nodeId } from '../../../../src/model/ids.ts'
 import { MIB } from '../../../../src/model/topic/policy.ts'
 import { simWorld } from '../../../../src/sim/world.ts'
-import { readDataMessage } from '../../../../src/wire/data/payload-messages.ts'
+import { readDataMessage } from '../../../../src/wire/data/codec.ts'
 import { forwarding, withCluster } from './cluster.ts'
 
 const NODE = nodeId('a'.repeat(32))

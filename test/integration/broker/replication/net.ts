@@ -9,8 +9,7 @@ import type {
   FlowOptions,
 } from '../../../../src/broker/transport/data/types.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
-import { controlFrame } from '../../../../src/wire/data/control-messages.ts'
-import { readDataMessage } from '../../../../src/wire/data/payload-messages.ts'
+import { controlFrame, readDataMessage } from '../../../../src/wire/data/codec.ts'
 import type { DataControlMessage, Opened } from '../../../../src/wire/data/types.ts'
 
 type Way = FlowOptions['way']

@@ -11,7 +11,7 @@ import {
   type StageOrder,
   Stager,
 } from '../../../../src/broker/staging/stager.ts'
-import type { RollSegment } from '../../../../src/core/metadata/commands.ts'
+import type { CommandOf } from '../../../../src/core/metadata/commands.ts'
 import { apply } from '../../../../src/core/metadata/machine.ts'
 import { RangeState } from '../../../../src/core/producers/range-state.ts'
 import { SegmentLeader } from '../../../../src/core/segment/leader.ts'
@@ -162,7 +162,7 @@ async function staging(): Promise<{ rig: Rig; givenUp: string[] }> {
   return { rig, givenUp }
 }
 
-function rollOf(rig: Rig, segment: number): RollSegment {
+function rollOf(rig: Rig, segment: number): CommandOf<'RollSegment'> {
   return {
     kind: 'RollSegment',
     ...rig.key,

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError, type ErrorCode } from '../../../../src/base/errors.ts'
 import { openShardedLog, type ShardedLog } from '../../../../src/broker/metadata/sharded-log.ts'
-import type { CreateTopic } from '../../../../src/core/metadata/commands.ts'
+import type { CommandOf } from '../../../../src/core/metadata/commands.ts'
 import { emptyState } from '../../../../src/core/metadata/machine.ts'
 import { encodeSnapshot } from '../../../../src/core/metadata/snapshot.ts'
 import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../../../src/model/cluster/shards.ts'
@@ -56,7 +56,7 @@ async function open(disk: Disk, boot: number = 1, snapshotBytes: number = 1e6): 
   return { log, journal, failures }
 }
 
-function create(number: number): CreateTopic {
+function create(number: number): CommandOf<'CreateTopic'> {
   return createTopic({ name: `topic-${number}`, topicId: idOf(number) })
 }
 

@@ -8,7 +8,7 @@ import { NO_PEERS } from '../../../../src/broker/transport/data/no-peers.ts'
 import type { DataLinkListener, FlowOptions } from '../../../../src/broker/transport/data/types.ts'
 import { nodeId } from '../../../../src/model/ids.ts'
 import { simWorld } from '../../../../src/sim/world.ts'
-import { readDataMessage } from '../../../../src/wire/data/payload-messages.ts'
+import { readDataMessage } from '../../../../src/wire/data/codec.ts'
 import { driven } from '../../ports/support.ts'
 
 const PEER = nodeId('b'.repeat(32))

@@ -21,11 +21,8 @@ import { POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/p
 import type { Clock } from '../../../../src/ports/clock.ts'
 import type { Address, Connection, Listener, Streams } from '../../../../src/ports/streams.ts'
 import { simCompute } from '../../../../src/sim/ports/compute.ts'
-import { allocateProducerId } from '../../../../src/wire/native/allocate-producer-id.ts'
-import { consumeCredit } from '../../../../src/wire/native/consume-credit.ts'
-import { createTopic } from '../../../../src/wire/native/create-topic.ts'
-import { deleteTopic } from '../../../../src/wire/native/delete-topic.ts'
-import { describeCluster } from '../../../../src/wire/native/describe-cluster.ts'
+import { describeCluster } from '../../../../src/wire/native/cluster.ts'
+import { consumeCredit } from '../../../../src/wire/native/consume.ts'
 import { describeTopics } from '../../../../src/wire/native/describe-topics.ts'
 import {
   errorFrame,
@@ -48,6 +45,8 @@ import {
   slotLeastKeyHash,
   slotPartition,
 } from '../../../../src/wire/native/produce.ts'
+import { allocateProducerId } from '../../../../src/wire/native/records.ts'
+import { createTopic, deleteTopic } from '../../../../src/wire/native/topics.ts'
 import { FakePartition, type FakeTopic, judge, placed, refusal, topicById } from './fake-log.ts'
 import { listedOffsets } from './fake-offsets.ts'
 import { LoneRuling, type Ruling } from './fake-ruling.ts'

@@ -1,5 +1,6 @@
 // The fake broker's handlers for LIST_OFFSETS and RESUME_SEARCH.
 
+import type { ValueOf } from '../../../../src/base/schema.ts'
 import { readRecords } from '../../../../src/model/batch/decode.ts'
 import {
   operationOf,
@@ -11,22 +12,23 @@ import {
   AT_EARLIEST,
   AT_LATEST,
   type ListedOffset,
-  type ListOffsetsRequest,
   listOffsets,
-} from '../../../../src/wire/native/list-offsets.ts'
-import { resumeSearch } from '../../../../src/wire/native/resume-search.ts'
+  resumeSearch,
+} from '../../../../src/wire/native/records.ts'
 import { topicById } from './fake-log.ts'
 import type { Ruling } from './fake-ruling.ts'
 
-type Asked = ListOffsetsRequest['partitions'][number] & { readonly fromSegment?: number }
+type Asked = ValueOf<typeof listOffsets.request>['partitions'][number] & {
+  readonly fromSegment?: number
+}
 
 const NONE = { offset: -1, timestamp: -1 }
 
 export function listedOffsets(ruling: Ruling, frame: Uint8Array): Uint8Array {
-  const message: typeof listOffsets =
-    operationOf(frame) === resumeSearch.operation ? resumeSearch : listOffsets
-  const partitions = readRequest(message, frame).partitions.map((asked) => listed(ruling, asked))
-  return responseFrame(message, requestIdOf(frame), { partitions })
+  const isResumed = operationOf(frame) === resumeSearch.operation
+  const request = isResumed ? readRequest(resumeSearch, frame) : readRequest(listOffsets, frame)
+  const partitions = request.partitions.map((asked) => listed(ruling, asked))
+  return responseFrame(isResumed ? resumeSearch : listOffsets, requestIdOf(frame), { partitions })
 }
 
 function listed(ruling: Ruling, { topicId, partition, at, fromSegment = 0 }: Asked): ListedOffset {

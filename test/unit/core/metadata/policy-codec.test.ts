@@ -1,19 +1,19 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ByteReader, ByteWriter, Truncated } from '../../../../src/base/cursor.ts'
-import { readPolicy, writePolicy } from '../../../../src/core/metadata/codec/policy.ts'
+import { POLICY } from '../../../../src/core/metadata/policy-codec.ts'
 import { policy } from './support.ts'
 
 function encoded(partitions: number): Uint8Array {
   const w = new ByteWriter()
-  writePolicy(w, policy({ partitions }))
+  POLICY.write(w, policy({ partitions }))
   return w.finish()
 }
 
 test('a repeated policy is shared, but a truncated or overwritten one is parsed again', () => {
   const bytes = encoded(3)
-  assert.equal(readPolicy(new ByteReader(bytes)), readPolicy(new ByteReader(encoded(3))))
-  assert.throws(() => readPolicy(new ByteReader(bytes, 0, bytes.length - 1)), Truncated)
+  assert.equal(POLICY.read(new ByteReader(bytes)), POLICY.read(new ByteReader(encoded(3))))
+  assert.throws(() => POLICY.read(new ByteReader(bytes, 0, bytes.length - 1)), Truncated)
   bytes.set(encoded(4))
-  assert.equal(readPolicy(new ByteReader(bytes)).partitions, 4)
+  assert.equal(POLICY.read(new ByteReader(bytes)).partitions, 4)
 })

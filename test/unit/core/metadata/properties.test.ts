@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import { Truncated } from '../../../../src/base/cursor.ts'
 import { prng } from '../../../../src/base/prng.ts'
 import { decodeCommand, encodeCommand } from '../../../../src/core/metadata/command-codec.ts'
-import type { DropSegments } from '../../../../src/core/metadata/commands.ts'
+import type { CommandOf } from '../../../../src/core/metadata/commands.ts'
 import { stateFault } from '../../../../src/core/metadata/invariants.ts'
 import { segmentAt, segmentsOf } from '../../../../src/core/metadata/lookup.ts'
 import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
@@ -140,11 +140,11 @@ test('a drop that is applied at any later index deletes only offsets that its pr
   let caught = 0
   for (let seed = 0; seed < seedCount(400, 60); seed++) {
     const state = emptyState()
-    const proposed: { drop: DropSegments; ends: readonly number[] }[] = []
+    const proposed: { drop: CommandOf<'DropSegments'>; ends: readonly number[] }[] = []
     randomRun(state, seed, 2 * STEPS, (command) => {
       const topic = 'topicId' in command ? state.topics.get(command.topicId) : undefined
       if (topic === undefined) return
-      const exceeds = (drop: DropSegments, ends: readonly number[]): boolean =>
+      const exceeds = (drop: CommandOf<'DropSegments'>, ends: readonly number[]): boolean =>
         (dropSegments(topic, drop).topic?.logStartOffsets ?? []).some(
           (start, p) => start > Math.max(ends[p] ?? 0, topic.logStartOffsets[p] ?? 0),
         )

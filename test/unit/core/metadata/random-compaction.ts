@@ -7,7 +7,7 @@ import {
   type Plan,
   planJobs,
 } from '../../../../src/broker/compaction/plan.ts'
-import type { Command, DropSegments } from '../../../../src/core/metadata/commands.ts'
+import type { Command, CommandOf } from '../../../../src/core/metadata/commands.ts'
 import { segmentsOf } from '../../../../src/core/metadata/lookup.ts'
 import type { Range, Topic } from '../../../../src/core/metadata/types.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
@@ -25,7 +25,7 @@ export function dropOf(
   topic: Topic,
   { range, segments }: Range,
   belowSegment: number,
-): DropSegments {
+): CommandOf<'DropSegments'> {
   const { retentionMs, retentionBytes } = retentionLimits(topic.policy)
   const named = segments.filter(({ segment }) => segment < belowSegment).map(storageNumber)
   const seen = { segments: named, retentionMs, retentionBytes }

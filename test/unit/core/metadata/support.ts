@@ -1,13 +1,9 @@
 // Builds metadata commands for tests: valid, stale, duplicate and invalid ones.
 
 import { type Prng, prng } from '../../../../src/base/prng.ts'
-import type {
-  Command,
-  CreateTopic,
-  GivenEnd,
-  PolicyChanges,
-} from '../../../../src/core/metadata/commands.ts'
+import type { Command, CommandOf, GivenEnd } from '../../../../src/core/metadata/commands.ts'
 import { apply } from '../../../../src/core/metadata/machine.ts'
+import type { PolicyChanges } from '../../../../src/core/metadata/policy-codec.ts'
 import { lastSegment } from '../../../../src/core/metadata/topic.ts'
 import type {
   MetadataState,
@@ -38,7 +34,9 @@ export function placement(token: string = 't', replicas: readonly NodeId[] = [no
   return { replicas, token, stateDigest: token === '' ? '' : `digest-${token}` }
 }
 
-export function createTopic(changes: Partial<CreateTopic> = {}): CreateTopic {
+export function createTopic(
+  changes: Partial<CommandOf<'CreateTopic'>> = {},
+): CommandOf<'CreateTopic'> {
   const chosen = changes.policy ?? policy({ partitions: 8 })
   return {
     kind: 'CreateTopic',
@@ -177,7 +175,7 @@ export function randomCommand(state: MetadataView, chance: Prng): Command {
   }
 }
 
-function randomCreate(chance: Prng): CreateTopic {
+function randomCreate(chance: Prng): CommandOf<'CreateTopic'> {
   const partitions = 1 + chance.below(12)
   const rangeMode = chance.below(3) === 0 ? 'fixed' : 'auto'
   const ranges = rangeMode === 'fixed' ? 1 + chance.below(partitions) : 1

@@ -6,15 +6,8 @@ import { holeBatch } from '../../../../src/model/batch/hole.ts'
 import { topicId } from '../../../../src/model/ids.ts'
 import type { Entry, SegmentPlace } from '../../../../src/model/segment/entry.ts'
 import { placeOfKey, type SegmentKey } from '../../../../src/model/segment/key.ts'
-import { controlFrame } from '../../../../src/wire/data/control-messages.ts'
+import { appendFrame, dataFrame } from '../../../../src/wire/data/codec.ts'
 import { encodeEntries } from '../../../../src/wire/data/entries.ts'
-import {
-  appendFrame,
-  callFrame,
-  fetchedFrame,
-  replyFrame,
-  stageFrame,
-} from '../../../../src/wire/data/payload-messages.ts'
 import type { DataControlMessage, DataMessage, Entries } from '../../../../src/wire/data/types.ts'
 
 type WithEntries = Extract<DataMessage, Entries>
@@ -186,11 +179,7 @@ export function written(message: DataMessage): Uint8Array {
 
 function buffersOf(message: DataMessage): readonly Uint8Array[] {
   if (message.kind === 'append') return appendFrame(message, encoded(message))
-  if (message.kind === 'stage') return stageFrame(message, encoded(message))
-  if (message.kind === 'fetched') return fetchedFrame(message, encoded(message))
-  if (message.kind === 'call') return callFrame(message)
-  if (message.kind === 'reply') return replyFrame(message)
-  return [controlFrame(message)]
+  return 'entries' in message ? dataFrame(message, encoded(message)) : dataFrame(message)
 }
 
 function encoded({ place, entries: some }: WithEntries): ReturnType<typeof encodeEntries> {

@@ -4,9 +4,10 @@ import fc from 'fast-check'
 import { Truncated } from '../../../../src/base/cursor.ts'
 import { topicId } from '../../../../src/model/ids.ts'
 import { placeOfKey } from '../../../../src/model/segment/key.ts'
+import { appendFrame, readDataMessage } from '../../../../src/wire/data/codec.ts'
 import { encodeEntries } from '../../../../src/wire/data/entries.ts'
 import { frameOf } from '../../../../src/wire/data/frame.ts'
-import { appendFrame, readDataMessage } from '../../../../src/wire/data/payload-messages.ts'
+import { DATA_HEADERS } from '../../../../src/wire/data/types.ts'
 import { plain } from '../native/messages.ts'
 import { batchOf, dataMessage, entryOf, key, load, written } from './arbitraries.ts'
 
@@ -81,7 +82,7 @@ describe('a message on the data port', () => {
       fc.nat(0xffff_ffff),
       (bytes, { kind }, count) => {
         const given = { count, bytes: 0, pieces: [] }
-        const [frame] = frameOf(kind, (w) => w.raw(bytes), given)
+        const [frame] = frameOf(DATA_HEADERS[kind].tag, (w) => w.raw(bytes), given)
         try {
           readDataMessage((frame as Uint8Array).subarray(LENGTH_BYTES))
         } catch (error) {
@@ -151,7 +152,9 @@ describe('entries in a frame', () => {
       const bytes = Buffer.concat(appendFrame(append, { ...one, count })).subarray(LENGTH_BYTES)
       assert.throws(() => readDataMessage(bytes), Truncated)
     }
-    const word = Buffer.concat(frameOf('acks', (w) => w.u32(0), one)).subarray(LENGTH_BYTES)
+    const word = Buffer.concat(frameOf(DATA_HEADERS.acks.tag, (w) => w.u32(0), one)).subarray(
+      LENGTH_BYTES,
+    )
     assert.throws(() => readDataMessage(word), /unexpected entries in acks/)
   })
 })

@@ -5,14 +5,13 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { ByteWriter } from '../../../../src/base/cursor.ts'
 import { consume } from '../../../../src/wire/native/consume.ts'
-import { createTopic } from '../../../../src/wire/native/create-topic.ts'
 import { describeTopics } from '../../../../src/wire/native/describe-topics.ts'
 import { fetch } from '../../../../src/wire/native/fetch.ts'
 import { readRequest } from '../../../../src/wire/native/header.ts'
-import { listOffsets } from '../../../../src/wire/native/list-offsets.ts'
-import type { Message } from '../../../../src/wire/native/message.ts'
+import type { RequestType } from '../../../../src/wire/native/message.ts'
 import { produceCount } from '../../../../src/wire/native/produce.ts'
-import { resumeSearch } from '../../../../src/wire/native/resume-search.ts'
+import { listOffsets, resumeSearch } from '../../../../src/wire/native/records.ts'
+import { createTopic } from '../../../../src/wire/native/topics.ts'
 
 const HEADER = [0, 1, 0, 0, 0, 7]
 
@@ -25,7 +24,7 @@ function frameOf(before: readonly number[], count: number): Uint8Array {
 
 const zeros = (count: number): readonly number[] => Array.from({ length: count }, () => 0)
 
-const LISTS: readonly (readonly [Message<unknown, unknown>, readonly number[], string])[] = [
+const LISTS: readonly (readonly [object, readonly number[], string])[] = [
   [consume, zeros(13), 'partitions'],
   [fetch, zeros(12), 'partitions'],
   [listOffsets, [], 'partitions'],
@@ -38,7 +37,7 @@ test('an oversized list is refused on its count, and the error states the limit'
   for (const [message, before, what] of LISTS) {
     const refusal = (count: number): string => {
       try {
-        readRequest(message, frameOf(before, count))
+        readRequest(message as RequestType<unknown>, frameOf(before, count))
       } catch (error) {
         return String(error)
       }

@@ -17,12 +17,12 @@ import {
 } from '../../../../src/wire/native/header.ts'
 import {
   briefTopicView,
+  TOPIC_VIEW,
   topicViewBytesMax,
-  writeTopicView,
 } from '../../../../src/wire/native/topic-view.ts'
 import { plain, topicArbitrary } from './messages.ts'
 
-function answer(response: Parameters<typeof describeTopics.writeResponse>[1]): {
+function answer(response: Parameters<typeof describeTopics.response.write>[1]): {
   readonly bytes: number
   readonly topics: readonly { readonly topic?: TopicView; readonly brief?: boolean }[]
 } {
@@ -91,7 +91,7 @@ describe('a description', () => {
     fc.assert(
       fc.property(topicArbitrary, (topic) => {
         const w = new ByteWriter()
-        writeTopicView(w, topic)
+        TOPIC_VIEW.write(w, topic)
         assert.ok(w.size <= topicViewBytesMax(topic))
       }),
     )
@@ -109,7 +109,9 @@ describe('a description', () => {
   it('is not asked for of more topics than one request may name', () => {
     const names = Array.from({ length: DESCRIBE_TOPICS_MAX + 1 }, (_, i) => `t${i}`)
     const ask = (count: number): Uint8Array =>
-      requestFrame(describeTopics, 1, 1, { names: names.slice(0, count) }).subarray(LENGTH_BYTES)
+      requestFrame(describeTopics, 1, 1, { brief: false, names: names.slice(0, count) }).subarray(
+        LENGTH_BYTES,
+      )
     readRequest(describeTopics, ask(DESCRIBE_TOPICS_MAX))
     assert.throws(() => readRequest(describeTopics, ask(DESCRIBE_TOPICS_MAX + 1)), {
       code: 'MALFORMED_REQUEST',

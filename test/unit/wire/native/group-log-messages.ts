@@ -3,7 +3,7 @@
 import fc from 'fast-check'
 import type { GroupMessage, GroupUpdate } from '../../../../src/model/group/membership.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
-import { groupPublish, groupWatch } from '../../../../src/wire/native/group-log.ts'
+import { groupPublish, groupWatch } from '../../../../src/wire/native/groups.ts'
 import type { MessageCase } from './messages.ts'
 
 function list<T>(item: fc.Arbitrary<T>): fc.Arbitrary<T[]> {

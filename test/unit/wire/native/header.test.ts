@@ -3,7 +3,6 @@ import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { EastGuardError, ERRORS, type ErrorCode } from '../../../../src/base/errors.ts'
 import { LENGTH_BYTES } from '../../../../src/model/frame-reader.ts'
-import { allocateProducerId } from '../../../../src/wire/native/allocate-producer-id.ts'
 import {
   errorFrame,
   operationOf,
@@ -20,6 +19,7 @@ import {
   VERSION_MAX,
   VERSION_MIN,
 } from '../../../../src/wire/native/operations.ts'
+import { allocateProducerId } from '../../../../src/wire/native/records.ts'
 
 const code = fc.constantFrom(...(Object.keys(ERRORS) as ErrorCode[]))
 const text = fc.string({ unit: 'binary', maxLength: 30 })

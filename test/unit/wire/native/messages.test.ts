@@ -72,9 +72,7 @@ for (const { name, message, request, response } of MESSAGES) {
 
     if (response === undefined) {
       it('has no response', () => {
-        assert.throws(() => {
-          message.writeResponse(undefined as never, undefined)
-        }, TypeError)
+        assert.equal('response' in message, false)
       })
     } else {
       it('round-trips any response', () => {

@@ -16,38 +16,43 @@ import {
 } from '../../../../src/model/topic/metadata.ts'
 import { ACKS, TIERS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import { redirects } from '../../../../src/model/topic/redirect.ts'
-import { addPartitions } from '../../../../src/wire/native/add-partitions.ts'
-import { allocateProducerId } from '../../../../src/wire/native/allocate-producer-id.ts'
-import { alterTopic } from '../../../../src/wire/native/alter-topic.ts'
-import { compactTopic } from '../../../../src/wire/native/compact-topic.ts'
-import { consume } from '../../../../src/wire/native/consume.ts'
-import { consumeClose, consumeCredit } from '../../../../src/wire/native/consume-credit.ts'
-import { createTopic } from '../../../../src/wire/native/create-topic.ts'
-import { deleteRecords } from '../../../../src/wire/native/delete-records.ts'
-import { deleteTopic } from '../../../../src/wire/native/delete-topic.ts'
-import { describeCluster } from '../../../../src/wire/native/describe-cluster.ts'
+import {
+  describeCluster,
+  describeUsage,
+  forceEnd,
+  listAlerts,
+  scrub,
+  setBrokerRole,
+} from '../../../../src/wire/native/cluster.ts'
+import { consume, consumeClose, consumeCredit } from '../../../../src/wire/native/consume.ts'
 import { describeTopics } from '../../../../src/wire/native/describe-topics.ts'
-import { describeUsage } from '../../../../src/wire/native/describe-usage.ts'
 import { fetch } from '../../../../src/wire/native/fetch.ts'
-import { forceEnd } from '../../../../src/wire/native/force-end.ts'
 import { hello } from '../../../../src/wire/native/hello.ts'
-import { listAlerts } from '../../../../src/wire/native/list-alerts.ts'
-import { listOffsets } from '../../../../src/wire/native/list-offsets.ts'
-import { listTopics } from '../../../../src/wire/native/list-topics.ts'
-import type { Message } from '../../../../src/wire/native/message.ts'
+import type { Message, RequestType, ResponseType } from '../../../../src/wire/native/message.ts'
 import type { OperationName } from '../../../../src/wire/native/operations.ts'
+import {
+  allocateProducerId,
+  compactTopic,
+  deleteRecords,
+  listOffsets,
+  resumeSearch,
+} from '../../../../src/wire/native/records.ts'
 import type { Redirecting } from '../../../../src/wire/native/redirect.ts'
-import { resizeRanges } from '../../../../src/wire/native/resize-ranges.ts'
-import { resumeSearch } from '../../../../src/wire/native/resume-search.ts'
-import { scrub } from '../../../../src/wire/native/scrub.ts'
-import { setBrokerRole } from '../../../../src/wire/native/set-broker-role.ts'
+import {
+  addPartitions,
+  alterTopic,
+  createTopic,
+  deleteTopic,
+  listTopics,
+  resizeRanges,
+} from '../../../../src/wire/native/topics.ts'
 import { ACCESS_MESSAGES } from './access-messages.ts'
 import { GROUP_LOG_MESSAGES } from './group-log-messages.ts'
 import { OFFSET_MESSAGES } from './offset-messages.ts'
 
-export interface MessageCase {
+export interface MessageCase<M = object> {
   readonly name: OperationName
-  readonly message: Message<unknown, unknown>
+  readonly message: M
   readonly request: fc.Arbitrary<unknown>
   /** Undefined: the operation has no response. */
   readonly response: fc.Arbitrary<unknown> | undefined
@@ -56,11 +61,11 @@ export interface MessageCase {
 /** Ties a message to its arbitraries, and forgets the types so that all fit one list. */
 function messageCase<Request, Response>(
   name: OperationName,
-  message: Message<Request, Response>,
+  message: RequestType<Request> & Partial<ResponseType<Response>>,
   request: fc.Arbitrary<Request>,
   response: fc.Arbitrary<Response> | undefined,
 ): MessageCase {
-  return { name, message: message as Message<unknown, unknown>, request, response }
+  return { name, message, request, response }
 }
 
 /** For comparing: bytes by content whatever kind of array holds them, objects whatever their prototype. */
@@ -158,7 +163,7 @@ export function redirecting<T extends Redirecting>(item: fc.Arbitrary<T>): fc.Ar
     .map(([each, to]) => (redirects(each.error) ? { ...each, redirect: to } : each))
 }
 
-export const MESSAGES: readonly MessageCase[] = [
+export const MESSAGES = [
   ...ACCESS_MESSAGES,
   ...OFFSET_MESSAGES,
   ...GROUP_LOG_MESSAGES,
@@ -463,4 +468,4 @@ export const MESSAGES: readonly MessageCase[] = [
     fc.record({ name: text, partitions: u32 }),
     fc.record({ partitions: u32 }),
   ),
-]
+] as readonly MessageCase<Message<unknown, unknown>>[]

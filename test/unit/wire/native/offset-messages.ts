@@ -2,9 +2,8 @@
 
 import fc from 'fast-check'
 import { GROUP_KINDS } from '../../../../src/model/group/offsets.ts'
-import * as wire from '../../../../src/wire/native/group-offsets.ts'
-import type { Message } from '../../../../src/wire/native/message.ts'
-import type { OperationName } from '../../../../src/wire/native/operations.ts'
+import * as wire from '../../../../src/wire/native/groups.ts'
+import type { MessageCase } from './messages.ts'
 
 function list<T>(item: fc.Arbitrary<T>): fc.Arbitrary<T[]> {
   return fc.array(item, { maxLength: 2 })
@@ -19,12 +18,7 @@ const summary = { group: text, kind: fc.constantFrom(...GROUP_KINDS) }
 const assignment = list(fc.record({ topic: text, partitions: list(fc.nat()) }))
 const empty = fc.constant({})
 
-export const OFFSET_MESSAGES: readonly {
-  name: OperationName
-  message: Message<unknown, unknown>
-  request: fc.Arbitrary<unknown>
-  response: fc.Arbitrary<unknown>
-}[] = [
+export const OFFSET_MESSAGES: readonly MessageCase[] = [
   {
     name: 'CLAIM_OFFSETS',
     message: wire.claimOffsets,

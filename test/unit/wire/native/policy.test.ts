@@ -3,7 +3,7 @@ import { it } from 'node:test'
 import { ByteReader, ByteWriter, Truncated } from '../../../../src/base/cursor.ts'
 import { POLICY_DEFAULTS, type TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import { policyTexts } from '../../../../src/model/topic/policy-keys.ts'
-import { readPolicy, readWholePolicy } from '../../../../src/wire/native/policy.ts'
+import { PARTIAL_POLICY, POLICY } from '../../../../src/wire/native/policy.ts'
 
 const WHOLE: TopicPolicy = { ...POLICY_DEFAULTS, replicationFactor: 1, minInsyncReplicas: 1 }
 
@@ -15,15 +15,18 @@ function reader(texts: readonly (readonly [string, string])[]): ByteReader {
 
 it('a key from the future is refused in a request and passed over in a response', () => {
   const texts = [['colour', 'red'] as const, ...policyTexts(WHOLE)]
-  assert.throws(() => readPolicy(reader(texts)), { code: 'INVALID_POLICY', message: /colour/ })
-  assert.deepEqual(readWholePolicy(reader(texts)), WHOLE)
+  assert.throws(() => PARTIAL_POLICY.read(reader(texts)), {
+    code: 'INVALID_POLICY',
+    message: /colour/,
+  })
+  assert.deepEqual(POLICY.read(reader(texts)), WHOLE)
 })
 
 it('a whole policy lacks no key', () => {
-  assert.throws(() => readWholePolicy(reader(policyTexts(WHOLE).slice(1))), Truncated)
+  assert.throws(() => POLICY.read(reader(policyTexts(WHOLE).slice(1))), Truncated)
 })
 
 it('a key that is given twice is malformed', () => {
   const texts = [['tier', 'low'] as const, ['tier', 'critical'] as const]
-  assert.throws(() => readPolicy(reader(texts)), Truncated)
+  assert.throws(() => PARTIAL_POLICY.read(reader(texts)), Truncated)
 })

@@ -29,7 +29,6 @@ import {
   responseFrame,
   versionOf,
 } from '../../../../src/wire/native/header.ts'
-import { LIST_TOPICS_MAX } from '../../../../src/wire/native/list-topics.ts'
 import { OPERATION, type OperationName } from '../../../../src/wire/native/operations.ts'
 import {
   PRODUCE_SLOTS_AT,
@@ -44,6 +43,7 @@ import {
   slotLeastKeyHash,
   slotPartition,
 } from '../../../../src/wire/native/produce.ts'
+import { LIST_TOPICS_MAX } from '../../../../src/wire/native/topics.ts'
 import { MESSAGES } from './messages.ts'
 
 type Direction = 'request' | 'response' | 'push' | 'error'

@@ -32,7 +32,7 @@ const leader = fc.option(fc.record({ node, term: whole }), { nil: undefined })
 const nodes = fc.array(node, { maxLength: 5 })
 export const members: fc.Arbitrary<Members> = fc.record({ voters: nodes, learners: nodes })
 
-export const payload: fc.Arbitrary<Payload> = fc.oneof(
+const payload: fc.Arbitrary<Payload> = fc.oneof(
   fc.constant({ kind: 'empty' } as const),
   fc.record({ kind: fc.constant('command' as const), id: text, data: bytes }),
   fc.record({ kind: fc.constant('members' as const), id: text, members }),

@@ -3,22 +3,13 @@ import { describe, it } from 'node:test'
 import fc from 'fast-check'
 import { ByteReader, ByteWriter, Truncated } from '../../../../src/base/cursor.ts'
 import type { Entry, Members } from '../../../../src/model/cluster/raft.ts'
-import {
-  readEntries,
-  readEntry,
-  readMembers,
-  readPayload,
-  writeEntries,
-  writeEntry,
-  writeMembers,
-  writePayload,
-} from '../../../../src/wire/peer/entry.ts'
+import { ENTRIES, ENTRY, MEMBERS } from '../../../../src/wire/peer/entry.ts'
 import { readNumber, writeNumber } from '../../../../src/wire/peer/fields.ts'
 import { readMessage, writeMessage } from '../../../../src/wire/peer/message.ts'
 import { readRaft, writeRaft } from '../../../../src/wire/peer/raft.ts'
 import type { PeerMessage } from '../../../../src/wire/peer/types.ts'
 import { plain } from '../native/messages.ts'
-import { entry, FROM, members, payload, peerMessage, raft, TO, whole } from './arbitraries.ts'
+import { entry, FROM, members, peerMessage, raft, TO, whole } from './arbitraries.ts'
 
 function written<T>(write: (w: ByteWriter, value: T) => void, value: T): Uint8Array {
   const w = new ByteWriter(1)
@@ -46,9 +37,8 @@ function codec<T>(given: Codec<T>): Codec<unknown> {
 
 const CODECS: Readonly<Record<string, Codec<unknown>>> = {
   'a number': codec({ values: whole, write: writeNumber, read: readNumber }),
-  members: codec({ values: members, write: writeMembers, read: readMembers }),
-  'a payload': codec({ values: payload, write: writePayload, read: readPayload }),
-  'an entry': codec({ values: entry, write: writeEntry, read: readEntry }),
+  members: codec({ values: members, write: MEMBERS.write, read: MEMBERS.read }),
+  'an entry': codec({ values: entry, write: ENTRY.write, read: ENTRY.read }),
   "Raft's messages": codec({
     values: raft,
     write: writeRaft,
@@ -135,20 +125,24 @@ describe('what is read', () => {
 
   it('takes no count on trust', () => {
     const many = new ByteWriter().u32(0xffff_ffff).raw(new Uint8Array(64)).finish()
-    assert.throws(() => readEntries(new ByteReader(many)), /elements declared/)
+    assert.throws(() => ENTRIES.read(new ByteReader(many)), /items declared/)
   })
 
   it('is refused when entries leave a hole, repeat, or begin elsewhere', () => {
     const at = (index: number): Entry => ({ index, term: 1, payload: { kind: 'empty' } })
-    const entries = (indices: readonly number[], first?: number): readonly Entry[] =>
-      readEntries(new ByteReader(written(writeEntries, indices.map(at))), first)
-    assert.equal(entries([4, 5, 6], 4).length, 3)
-    for (const [indices, first] of [
-      [[4, 6], undefined],
-      [[4, 4], undefined],
-      [[4, 5], 3],
-    ] as const) {
-      assert.throws(() => entries(indices, first), Truncated)
+    const append = (prevIndex: number, indices: readonly number[]): unknown => {
+      const head = { from: FROM, to: TO, term: 1, prevIndex, prevTerm: 1, commit: 0, round: 0 }
+      const bytes = written(writeRaft, { kind: 'append', ...head, entries: indices.map(at) })
+      return readRaft(new ByteReader(bytes), FROM, TO)
+    }
+    append(3, [4, 5, 6])
+    assert.throws(() => append(2, [4, 5]), /expected entry 3, got 4/)
+    for (const indices of [
+      [4, 6],
+      [4, 4],
+    ]) {
+      const bytes = written(ENTRIES.write, indices.map(at))
+      assert.throws(() => ENTRIES.read(new ByteReader(bytes)), /expected entry 5/)
     }
   })
 
@@ -182,16 +176,16 @@ describe('on-disk layouts', () => {
       payload: { kind: 'command', id: 'id', data: Uint8Array.of(9, 8) },
     }
     assert.equal(
-      hex(written(writeEntry, command)),
+      hex(written(ENTRY.write, command)),
       '0000000000000102' + '0000000000000003' + '01' + '00026964' + '000000020908',
     )
     assert.equal(
-      hex(written(writeEntry, { index: 1, term: 1, payload: { kind: 'empty' } })),
+      hex(written(ENTRY.write, { index: 1, term: 1, payload: { kind: 'empty' } })),
       '0000000000000001' + '0000000000000001' + '00',
     )
     assert.equal(
       hex(
-        written(writeEntry, {
+        written(ENTRY.write, {
           index: 1,
           term: 1,
           payload: { kind: 'members', id: '', members: group },

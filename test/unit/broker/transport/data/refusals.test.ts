@@ -7,7 +7,7 @@ import { KeyRefusals } from '../../../../../src/broker/transport/encryption/refu
 import { clusterId } from '../../../../../src/model/ids.ts'
 import type { Connection, Streams } from '../../../../../src/ports/streams.ts'
 import type { SimProcess } from '../../../../../src/sim/process.ts'
-import { controlFrame } from '../../../../../src/wire/data/control-messages.ts'
+import { controlFrame } from '../../../../../src/wire/data/codec.ts'
 import { DATA_MAGIC, DATA_VERSION } from '../../../../../src/wire/data/frame.ts'
 import { helloFrame } from '../../../../../src/wire/peer/hello.ts'
 import { keysOf } from '../../membership/support.ts'

@@ -3,8 +3,8 @@
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { placeOfKey } from '../../../../../src/model/segment/key.ts'
+import { dataFrame } from '../../../../../src/wire/data/codec.ts'
 import { encodeEntries } from '../../../../../src/wire/data/entries.ts'
-import { fetchedFrame } from '../../../../../src/wire/data/payload-messages.ts'
 import { entryOf } from '../../../wire/data/arbitraries.ts'
 import { DataNet, type DataNode, keyOf, quantile, type Sender } from './support.ts'
 
@@ -123,7 +123,7 @@ describe('the bulk lane', () => {
     await net.run(100)
     assert.equal(await b.metric('connections'), 2)
     const entries = encodeEntries(placeOfKey(keyOf(9)), [entryOf(0, 16 * KIB)])
-    const frame = fetchedFrame({ id: 1, failed: undefined, last: false }, entries)
+    const frame = dataFrame({ kind: 'fetched', id: 1, failed: undefined, last: false }, entries)
     const copy = b.links.bulk.flow(a.id, { way: 'in', bulk: true, fill: () => frame })
     for (let step = 0; step < 10; step++) {
       small.append(1)

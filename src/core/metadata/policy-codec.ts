@@ -8,47 +8,49 @@
 //   policy    the 13 POSITIONAL_FIELDS in order; a choice is one byte, a number is an i64
 //   changes   u16 mask with bit i for field i, then the fields whose bit is set
 
-import { equalBytes } from '../../../base/bytes.ts'
-import { type ByteReader, type ByteWriter, readList, writeList } from '../../../base/cursor.ts'
-import { EastGuardError } from '../../../base/errors.ts'
-import { ACKS, RANGE_MODES, TIERS, type TopicPolicy } from '../../../model/topic/policy.ts'
-import { isCompletePolicy, parsePolicy, policyTexts } from '../../../model/topic/policy-keys.ts'
-import { malformed } from '../fields.ts'
+import { equalBytes } from '../../base/bytes.ts'
+import { type ByteReader, Truncated } from '../../base/cursor.ts'
+import { EastGuardError } from '../../base/errors.ts'
+import * as s from '../../base/schema.ts'
+import { ACKS, RANGE_MODES, TIERS, type TopicPolicy } from '../../model/topic/policy.ts'
+import { isCompletePolicy, parsePolicy, policyTexts } from '../../model/topic/policy-keys.ts'
 
-/** Two empty texts. */
-const PAIR_BYTES_MIN = 4
+/** What AlterTopic may change. */
+export type PolicyChanges = Partial<Omit<TopicPolicy, 'partitions' | 'rangeMode' | 'ranges'>>
 
-export function writePolicy(w: ByteWriter, policy: Partial<TopicPolicy>): void {
-  writeList(w, policyTexts(policy), (_, [key, value]) => w.text(key).text(value))
-}
+const TEXTS = s.list(s.pair(s.text))
+export const CHANGES = s.convert(TEXTS, {
+  decode: (texts): PolicyChanges => parse(texts),
+  encode: policyTexts,
+})
+export const POLICY: s.Schema<TopicPolicy> = { ...CHANGES, read: readPolicy }
 
 /** An unknown key is an error: a broker must not apply half of what a newer broker wrote. */
-export function readChanges(r: ByteReader): Partial<TopicPolicy> {
-  const pairs = readList(r, PAIR_BYTES_MIN, () => [r.text(), r.text()] as const)
+function parse(texts: s.ValueOf<typeof TEXTS>): Partial<TopicPolicy> {
   try {
-    return parsePolicy(pairs)
+    return parsePolicy(texts)
   } catch (error) {
-    throw error instanceof EastGuardError ? malformed(error.message) : error
+    throw error instanceof EastGuardError ? new Truncated(error.message) : error
   }
 }
 
 /** Consecutive topics usually have the same policy, which is then parsed once and shared. */
 let lastRead: { readonly bytes: Uint8Array; readonly policy: TopicPolicy } | undefined
 
-export function readPolicy(r: ByteReader): TopicPolicy {
+function readPolicy(r: ByteReader): TopicPolicy {
   const start = r.at
   const end = start + (lastRead?.bytes.length ?? 0)
   if (lastRead && end <= r.end && equalBytes(r.bytes.subarray(start, end), lastRead.bytes)) {
     r.at = end
     return lastRead.policy
   }
-  const policy = Object.freeze(complete(readChanges(r)))
+  const policy = Object.freeze(complete(parse(TEXTS.read(r))))
   lastRead = { bytes: new Uint8Array(r.bytes.subarray(start, r.at)), policy }
   return policy
 }
 
 function complete(policy: Partial<TopicPolicy>): TopicPolicy {
-  if (!isCompletePolicy(policy)) throw malformed('a topic policy lacks a required key')
+  if (!isCompletePolicy(policy)) throw new Truncated('a topic policy lacks a required key')
   return policy
 }
 
@@ -76,7 +78,7 @@ export function readPositionalPolicy(r: ByteReader): TopicPolicy {
 
 export function readPositionalChanges(r: ByteReader): Partial<TopicPolicy> {
   const mask = r.u16()
-  if (mask > ALL_FIELDS) throw malformed(`unknown policy fields in mask 0x${mask.toString(16)}`)
+  if (mask > ALL_FIELDS) throw new Truncated(`unknown policy fields in mask 0x${mask.toString(16)}`)
   return readFields(r, mask)
 }
 
@@ -85,7 +87,7 @@ function readFields(r: ByteReader, mask: number): Partial<TopicPolicy> {
   for (const [i, [field, choices]] of POSITIONAL_FIELDS.entries()) {
     if ((mask & (1 << i)) === 0) continue
     const value = choices === undefined ? r.i64() : choices[r.u8()]
-    if (value === undefined) throw malformed(`unknown value of the policy field ${field}`)
+    if (value === undefined) throw new Truncated(`unknown value of the policy field ${field}`)
     policy[field] = value
   }
   return policy

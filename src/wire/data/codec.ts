@@ -1,0 +1,54 @@
+// Turns the messages of types.ts into frames and back.
+
+import { Truncated } from '../../base/cursor.ts'
+import * as s from '../../base/schema.ts'
+import { decodeEntries, type EncodedEntries, NO_ENTRIES } from './entries.ts'
+import { frameOf, openFrame } from './frame.ts'
+import {
+  type Append,
+  DATA_HEADERS,
+  type DataControlMessage,
+  type DataHeader,
+  type DataMessage,
+} from './types.ts'
+
+const { variantOf } = s.union('kind', DATA_HEADERS)
+const APPEND = DATA_HEADERS.append.tag
+
+export function dataFrame(
+  header: DataHeader,
+  entries: EncodedEntries = NO_ENTRIES,
+): readonly Uint8Array[] {
+  const { tag } = DATA_HEADERS[header.kind]
+  return frameOf(tag, (w) => variantOf(tag).write(w, header), entries)
+}
+
+export function controlFrame(message: DataControlMessage): Uint8Array {
+  return dataFrame(message)[0] as Uint8Array
+}
+
+/** Appends are the hot path, so their header is encoded and decoded by hand. */
+export function appendFrame(
+  { channel, highWatermark }: Pick<Append, 'channel' | 'highWatermark'>,
+  entries: EncodedEntries,
+): readonly Uint8Array[] {
+  return frameOf(APPEND, (w) => w.u32(channel).i64(highWatermark), entries, 32)
+}
+
+/** Decodes a frame (without its length field) without copying. Throws Truncated. */
+export function readDataMessage(frame: Uint8Array): DataMessage {
+  const { kind, head, entries: count, entriesAt } = openFrame(frame)
+  const { place, entries } = decodeEntries(frame, entriesAt, count, kind === APPEND)
+  if (kind === APPEND) {
+    const [channel, highWatermark] = [head.u32(), head.u53()]
+    head.done()
+    return { kind: 'append', channel, highWatermark, place, entries }
+  }
+  const header = variantOf(kind).read(head)
+  head.done()
+  if (header.kind === 'append' || header.kind === 'stage' || header.kind === 'fetched') {
+    return { ...header, place, entries }
+  }
+  if (count > 0) throw new Truncated(`unexpected entries in ${header.kind} message`)
+  return header
+}

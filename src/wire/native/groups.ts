@@ -1,0 +1,68 @@
+// Group membership, committed offsets and group administration.
+
+import * as s from '../../base/schema.ts'
+import {
+  GROUP_UPDATE,
+  PUBLISH_REQUEST,
+  PUBLISH_RESULT,
+  WATCH_REQUEST,
+} from '../../model/group/membership.ts'
+import {
+  CLAIM_REQUEST,
+  CLAIM_RESULT,
+  COMMIT_REQUEST,
+  GROUP_OFFSETS,
+  GROUP_SUMMARY,
+  RESET_REQUEST,
+} from '../../model/group/offsets.ts'
+import { OPERATION } from './operations.ts'
+
+/** Appends a message to a group's log. */
+export const groupPublish = {
+  operation: OPERATION.GROUP_PUBLISH,
+  request: PUBLISH_REQUEST,
+  response: PUBLISH_RESULT,
+}
+
+/** Waits for the group to change. */
+export const groupWatch = {
+  operation: OPERATION.GROUP_WATCH,
+  request: WATCH_REQUEST,
+  response: GROUP_UPDATE,
+}
+
+export const claimOffsets = {
+  operation: OPERATION.CLAIM_OFFSETS,
+  request: s.struct(CLAIM_REQUEST),
+  response: CLAIM_RESULT,
+}
+
+export const commitOffsets = {
+  operation: OPERATION.COMMIT_OFFSETS,
+  request: s.struct(COMMIT_REQUEST),
+  response: s.empty,
+}
+
+export const fetchOffsets = {
+  operation: OPERATION.FETCH_OFFSETS,
+  request: s.struct({ group: s.text, liveMembers: s.bool }),
+  response: GROUP_OFFSETS,
+}
+
+export const resetOffsets = {
+  operation: OPERATION.RESET_OFFSETS,
+  request: s.struct(RESET_REQUEST),
+  response: s.empty,
+}
+
+export const deleteGroup = {
+  operation: OPERATION.DELETE_GROUP,
+  request: s.struct({ group: s.text }),
+  response: s.empty,
+}
+
+export const listGroups = {
+  operation: OPERATION.LIST_GROUPS,
+  request: s.empty,
+  response: s.struct({ groups: s.list(s.struct(GROUP_SUMMARY)) }),
+}
