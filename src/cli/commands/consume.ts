@@ -11,6 +11,7 @@ import type {
   ConsumerOptions,
   ConsumerRecord,
   OffsetAt,
+  UnreadableRecords,
 } from '../../client/api.ts'
 import type { GroupConsumer } from '../../client/group/api.ts'
 import { MIB } from '../../model/topic/policy.ts'
@@ -22,7 +23,6 @@ import { duration, wholeNumber } from './arguments.ts'
 import { resolveWindow, type WindowOptions } from './consume-window.ts'
 import { compileFormat, showHeaders, showTime } from './record-format.ts'
 import { parseTimestamp } from './timestamp.ts'
-import { unreadableHandler } from './unreadable.ts'
 import { WaitNotice } from './wait-notice.ts'
 
 interface ConsumeOptions extends WindowOptions {
@@ -236,5 +236,18 @@ function recordJson(record: ConsumerRecord): Json {
     ...jsonBytes('key', record.key),
     ...jsonBytes('value', record.value),
     headers: record.headers.map(({ key, value }) => ({ key, ...jsonBytes('value', value) })),
+  }
+}
+
+/** Reports skipped records on standard error or, without `skip`, fails and names the flag. */
+function unreadableHandler(out: Output, skip: boolean): (records: UnreadableRecords) => void {
+  return ({ topic, partition, offset, nextOffset, error }) => {
+    const { code, message, detail } = error
+    if (!skip) {
+      const hint = `add --skip-unreadable, or continue with --partition ${partition} --offset ${nextOffset}`
+      throw new EastGuardError(code, message, { cause: error, detail, hint })
+    }
+    const skipped = { code, message, topic, partition, offset, next_offset: nextOffset }
+    out.error(out.json ? JSON.stringify({ skipped }) : `${code}: skipped ${message}`)
   }
 }

@@ -4,7 +4,6 @@ import type { Readable } from 'node:stream'
 import { CommanderError } from 'commander'
 import type { Client, ClientLog } from '../../client/api.ts'
 import { EXIT_OK, exitCodeOf, printFailure } from '../failure.ts'
-import { NotesLog } from '../notes-log.ts'
 import type { Output } from '../output.ts'
 import { buildProgram, DEFAULT_SEEDS } from './program.ts'
 
@@ -97,5 +96,24 @@ export async function runCommand(
     if (error instanceof CommanderError && error.exitCode === 0) return EXIT_OK
     printFailure(out, error, options.where)
     return exitCodeOf(error)
+  }
+}
+
+/**
+ * Prints SDK warnings and errors as CLI notes, dropping consecutive duplicates. Clients outlive
+ * commands, so `out` is set to the output of the running command. Silent with --json.
+ */
+class NotesLog {
+  out: Output | undefined
+  private last = ''
+
+  debug(): void {}
+  info(): void {}
+  warn(message: string): void {
+    if (message !== this.last) this.out?.note(message)
+    this.last = message
+  }
+  error(message: string): void {
+    this.warn(message)
   }
 }

@@ -4,7 +4,7 @@ import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
 import type { ScramMechanism, UserInfo } from '../../model/access/types.ts'
 import type { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import { type Failure, failure, failureOf } from './errors.ts'
-import type { Session } from './handler.ts'
+import type { KafkaClientSession } from './handler.ts'
 
 type Codes = Partial<Record<ErrorCode, keyof typeof KAFKA_ERROR>>
 
@@ -28,7 +28,10 @@ export function accessFailure(error: unknown, overrides: Codes = {}): Failure {
 }
 
 /** Needs admin, because a Kafka client would mistake a partial list for a complete one. */
-export async function allUsers({ broker, context }: Session): Promise<readonly UserInfo[]> {
+export async function allUsers({
+  broker,
+  context,
+}: KafkaClientSession): Promise<readonly UserInfo[]> {
   await broker.access.requireAdmin(context)
   return await broker.access.listUsers(context)
 }

@@ -1,7 +1,7 @@
 // The part that AlterConfigs and IncrementalAlterConfigs have in common.
 
 import { type Failure, failure, failureOf } from './errors.ts'
-import type { Session } from './handler.ts'
+import type { KafkaClientSession } from './handler.ts'
 import { type ConfigEntry, defaultsFor, parseConfigs, RESOURCE_TYPE } from './topic-configs.ts'
 
 interface Resource {
@@ -10,7 +10,7 @@ interface Resource {
 }
 
 export async function alterResource(
-  session: Session,
+  session: KafkaClientSession,
   resource: Resource,
   entries: readonly ConfigEntry[],
   validateOnly: boolean,

@@ -14,7 +14,7 @@ import {
 import { validateRecords } from '../../model/batch/validate.ts'
 import { BATCH_BYTES_MAX } from '../../model/limits.ts'
 import { type Failure, failure, failureOf } from './errors.ts'
-import type { Session } from './handler.ts'
+import type { KafkaClientSession } from './handler.ts'
 
 const ZSTD_PRODUCE_VERSION = 7
 
@@ -35,7 +35,7 @@ export function batchFailure(batch: Uint8Array, { code, message }: BatchFault): 
 
 /** Kafka consumers cannot skip an undecodable batch, so compressed records are checked too. */
 export async function validateCompressed(
-  { ports, decompression }: Session,
+  { ports, decompression }: KafkaClientSession,
   batch: Uint8Array,
   maxBytes: number,
   version: number,

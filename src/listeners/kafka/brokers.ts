@@ -3,7 +3,7 @@
 import type { BrokerEndpoint } from '../../broker/api.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
-import type { Session } from './handler.ts'
+import type { KafkaClientSession } from './handler.ts'
 import { localTopic, openSegment, type TopicRef } from './topics.ts'
 
 export interface KafkaNode {
@@ -20,10 +20,10 @@ export interface CurrentLeader {
 
 /** A snapshot for one request, taken on first use. */
 export class Brokers {
-  private readonly session: Session
+  private readonly session: KafkaClientSession
   private snapshot: ReadonlyMap<NodeId, BrokerEndpoint> | undefined
 
-  constructor(session: Session) {
+  constructor(session: KafkaClientSession) {
     this.session = session
   }
 

@@ -15,7 +15,7 @@ import type { Connection } from '../../ports/streams.ts'
 import { PRODUCE } from '../../wire/kafka/messages/produce.ts'
 import { totalBytes } from '../../wire/kafka/primitives.ts'
 import { ClientConnection } from '../common/client-connection.ts'
-import type { Services, Session } from './handler.ts'
+import type { KafkaClientSession, Services } from './handler.ts'
 import { dispatch } from './requests.ts'
 import { SaslState } from './sasl.ts'
 
@@ -40,14 +40,14 @@ interface ConnectionEvents {
 
 export class KafkaConnection extends ClientConnection {
   private readonly events: ConnectionEvents
-  private readonly session: Session
+  private readonly session: KafkaClientSession
   private readonly reader: FrameReader
   /** Both queues are bounded by pausing the socket. */
   private readonly backlog = new Deque<Uint8Array>(Infinity)
   private readonly inFlight = new Deque<InFlight>(Infinity)
   private backlogBytes = 0
   private inFlightBytes = 0
-  private delayed: Parameters<Session['delay']>[0] | undefined
+  private delayed: Parameters<KafkaClientSession['delay']>[0] | undefined
   /** The socket's send buffer is full. */
   private blocked = false
   private readonly loginDeadline: number

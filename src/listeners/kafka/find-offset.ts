@@ -1,6 +1,6 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { OffsetQuery } from '../../broker/api.ts'
-import type { Session } from './handler.ts'
+import type { KafkaClientSession } from './handler.ts'
 
 export interface TimedOffset {
   readonly offset: number
@@ -10,7 +10,7 @@ export interface TimedOffset {
 
 /** Rejects with the broker's error. */
 export async function findOffset(
-  { broker, context }: Session,
+  { broker, context }: KafkaClientSession,
   query: OffsetQuery,
 ): Promise<TimedOffset> {
   const [found] = await broker.records.findOffsets(context, [query])

@@ -5,7 +5,7 @@ import type { GroupStatus } from '../../model/group/kafka-group.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import { type Failure, failure, failureOf } from './errors.ts'
-import type { Session } from './handler.ts'
+import type { KafkaClientSession } from './handler.ts'
 
 type Codes = Partial<Record<ErrorCode, keyof typeof KAFKA_ERROR>>
 
@@ -36,7 +36,7 @@ export function groupFailure(error: unknown, overrides: Codes = {}): Failure {
 
 /** Waits for a join or sync, but does not hold up a broker that is stopping. */
 export function awaitRebalance<Result extends { readonly status: GroupStatus }>(
-  session: Session,
+  session: KafkaClientSession,
   pending: Promise<Result>,
 ): Promise<Failure | (Result & { readonly errorCode: number })> {
   return new Promise((resolve, reject) => {

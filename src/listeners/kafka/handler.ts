@@ -35,7 +35,7 @@ interface DelayedRequest {
 }
 
 /** One connection, as its handlers see it. */
-export interface Session extends Services {
+export interface KafkaClientSession extends Services {
   readonly context: RequestContext
   readonly sasl: SaslState
   /** Registers the current request as waiting. The registration ends with its response. */
@@ -47,7 +47,7 @@ export interface Session extends Services {
 export interface Handler {
   readonly api: ApiSchema
   /** Resolves with the response frame. Throws Truncated synchronously for a malformed request. */
-  run(session: Session, header: RequestHeader): Promise<readonly Uint8Array[]>
+  run(session: KafkaClientSession, header: RequestHeader): Promise<readonly Uint8Array[]>
 }
 
 /** If `respond` returns undefined, no response is sent. */
@@ -55,7 +55,7 @@ export function handler<A extends ApiSchema>(
   api: A,
   respond: (
     request: RequestOf<A>,
-    session: Session,
+    session: KafkaClientSession,
     header: RequestHeader,
   ) => NoInfer<ResponseOf<A> | Promise<ResponseOf<A> | undefined>>,
 ): Handler {
@@ -69,8 +69,10 @@ export function handler<A extends ApiSchema>(
 }
 
 /** Returns an accessor for state that a handler keeps per connection. */
-export function perSession<T>(create: (session: Session) => T): (session: Session) => T {
-  const states = new WeakMap<Session, T>()
+export function perSession<T>(
+  create: (session: KafkaClientSession) => T,
+): (session: KafkaClientSession) => T {
+  const states = new WeakMap<KafkaClientSession, T>()
   return (session) => {
     if (!states.has(session)) states.set(session, create(session))
     return states.get(session) as T

@@ -1,12 +1,12 @@
 // Helpers for the lists of topics, partitions or resources in a request.
 
-import type { Session } from './handler.ts'
+import type { KafkaClientSession } from './handler.ts'
 
 const CHUNK_ITEMS = 200
 
 /** Bounds the concurrent work of one request, and lets other clients run between chunks. */
 export async function mapInChunks<T, R>(
-  { ports }: Session,
+  { ports }: KafkaClientSession,
   items: readonly T[],
   map: (item: T) => Promise<R>,
 ): Promise<R[]> {

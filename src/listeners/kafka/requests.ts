@@ -3,7 +3,7 @@
 import { EastGuardError } from '../../base/errors.ts'
 import { decodeHeader } from '../../wire/kafka/frame.ts'
 import { API_VERSIONS } from '../../wire/kafka/messages/api-versions.ts'
-import type { Handler, Session } from './handler.ts'
+import type { Handler, KafkaClientSession } from './handler.ts'
 import { alterConfigs } from './handlers/alter-configs.ts'
 import { alterUserScramCredentials } from './handlers/alter-user-scram-credentials.ts'
 import { apiVersions, unsupportedApiVersions } from './handlers/api-versions.ts'
@@ -84,7 +84,10 @@ export const HANDLERS: ReadonlyMap<number, Handler> = new Map(
 )
 
 /** Throws if the request is malformed, unsupported or lacks a login: these have no response. */
-export function dispatch(session: Session, frame: Uint8Array): Promise<readonly Uint8Array[]> {
+export function dispatch(
+  session: KafkaClientSession,
+  frame: Uint8Array,
+): Promise<readonly Uint8Array[]> {
   if (session.sasl.phase === 'bare-tokens') return session.sasl.bareStep(frame)
   const header = decodeHeader(frame)
   const { key, version } = header

@@ -5,7 +5,7 @@ import { POLICY_ROWS, type PolicyKey, type TopicPolicy } from '../../model/topic
 import { checkPolicy } from '../../model/topic/policy-check.ts'
 import { choicesText, parseValue } from '../../model/topic/policy-keys.ts'
 import type { ChoiceRow, IntegerRow } from '../../model/topic/policy-row.ts'
-import type { Session } from './handler.ts'
+import type { KafkaClientSession } from './handler.ts'
 
 export const RESOURCE_TYPE = { TOPIC: 2, BROKER: 4 } as const
 export const CONFIG_SOURCE = { TOPIC: 1, STATIC_BROKER: 4, DEFAULT: 5 } as const
@@ -127,7 +127,7 @@ export interface DescribedConfig {
 
 /** The policy that a topic of this shape has when no config is set. */
 export function defaultsFor(
-  { broker, context }: Session,
+  { broker, context }: KafkaClientSession,
   { partitions, replicationFactor }: TopicPolicy,
 ): TopicPolicy {
   try {

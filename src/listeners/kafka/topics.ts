@@ -5,12 +5,12 @@ import type { TopicsApi } from '../../broker/api.ts'
 import type { RangeView, SegmentView, TopicView } from '../../model/topic/metadata.ts'
 import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import { type Failure, failure, failureOf } from './errors.ts'
-import type { Session } from './handler.ts'
+import type { KafkaClientSession } from './handler.ts'
 
 export type TopicRef = Parameters<TopicsApi['route']>[1]
 
 export function localTopic(
-  { broker, context }: Session,
+  { broker, context }: KafkaClientSession,
   ref: TopicRef,
 ): TopicView | Failure | undefined {
   try {
@@ -21,7 +21,10 @@ export function localTopic(
 }
 
 /** Catches up on metadata before reporting an unknown topic, which may have just been created. */
-export async function findTopic(session: Session, ref: TopicRef): Promise<TopicView | Failure> {
+export async function findTopic(
+  session: KafkaClientSession,
+  ref: TopicRef,
+): Promise<TopicView | Failure> {
   try {
     return localTopic(session, ref) ?? (await session.broker.topics.route(session.context, ref))
   } catch (error) {
@@ -53,7 +56,7 @@ export function openSegment(topic: TopicView, partition: number): SegmentView | 
 
 /** The error code for a read that needs this broker in `role`. An epoch of -1 is not checked. */
 export function checkRole(
-  { broker }: Session,
+  { broker }: KafkaClientSession,
   open: SegmentView | undefined,
   currentLeaderEpoch: number,
   role: 'leader' | 'replica',

@@ -13,7 +13,7 @@ import { MIB, type TopicPolicy } from '../../model/topic/policy.ts'
 import type { WalrusRequest } from '../../wire/walrus/request.ts'
 import type { Cursors } from './cursors.ts'
 import { type Deadline, timedOut } from './deadline.ts'
-import type { Session } from './session.ts'
+import type { WalrusClientSession } from './session.ts'
 import { metricsJson, stateJson } from './status.ts'
 
 const OK = utf8('OK')
@@ -51,7 +51,7 @@ export function errorResponse(message: string): Uint8Array {
  * first; the caller submits the rest again. A rejection applies to all of them.
  */
 export async function execute(
-  session: Session,
+  session: WalrusClientSession,
   cursors: Cursors,
   requests: readonly WalrusRequest[],
   deadline: Deadline,
@@ -74,7 +74,11 @@ export async function execute(
   return records.length === 0 ? requests.map(() => NO_ENTRY) : records.map(recordResponse)
 }
 
-export async function register(session: Session, name: string, deadline: Deadline): Promise<void> {
+export async function register(
+  session: WalrusClientSession,
+  name: string,
+  deadline: Deadline,
+): Promise<void> {
   const { broker, context, settings } = session
   if (topicNameFault(name) !== undefined || isSystemTopic(name)) {
     throw new EastGuardError('INVALID_TOPIC_NAME', 'invalid topic name')
@@ -91,7 +95,7 @@ export async function register(session: Session, name: string, deadline: Deadlin
 }
 
 async function findTopic(
-  { broker, context }: Session,
+  { broker, context }: WalrusClientSession,
   name: string,
   deadline: Deadline,
 ): Promise<TopicView | undefined> {
@@ -111,7 +115,7 @@ function checkPartitions({ name, policy: { partitions } }: TopicView): void {
 }
 
 async function put(
-  { broker, context, ports }: Session,
+  { broker, context, ports }: WalrusClientSession,
   { topicId, policy }: TopicView,
   requests: readonly WalrusRequest[],
   deadline: Deadline,

@@ -14,7 +14,7 @@ import {
   type ListenerSettings,
   openSession,
   type Services,
-  type Session,
+  type WalrusClientSession,
   type WalrusPorts,
 } from './session.ts'
 
@@ -48,7 +48,7 @@ export class WalrusConnection extends ClientConnection {
   /** Bounded by pausing the socket. */
   private readonly queue: Pending[] = []
   private queuedBytes = 0
-  private session: Session | undefined
+  private session: WalrusClientSession | undefined
   private loginError: string | undefined
   private running = false
   /** The socket's send buffer is full. */
@@ -131,7 +131,7 @@ export class WalrusConnection extends ClientConnection {
     this.activeAt = this.now()
   }
 
-  private async run(session: Session, first: Pending): Promise<void> {
+  private async run(session: WalrusClientSession, first: Pending): Promise<void> {
     this.running = true
     const startAt = Math.max(first.receivedAt, this.progressAt)
     const deadline = new Deadline(session.ports.clock, startAt + REQUEST_TIMEOUT_MS)
@@ -161,7 +161,11 @@ export class WalrusConnection extends ClientConnection {
     return [...groups.values()]
   }
 
-  private async runGroup(session: Session, group: Pending[], deadline: Deadline): Promise<void> {
+  private async runGroup(
+    session: WalrusClientSession,
+    group: Pending[],
+    deadline: Deadline,
+  ): Promise<void> {
     try {
       const requests = group.map(({ request }) => request as WalrusRequest)
       const responses = await execute(session, this.host.cursors, requests, deadline)

@@ -14,7 +14,7 @@ import type { TopicView } from '../../model/topic/metadata.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { type Deadline, timedOut } from './deadline.ts'
 import { readFrom } from './read.ts'
-import type { Session } from './session.ts'
+import type { WalrusClientSession } from './session.ts'
 
 const TOKENS_MAX = 16
 /** A commit that is started with less time left could consume records without delivering them. */
@@ -27,7 +27,7 @@ const LEADER = "the leader of the topic's cursor"
 type Position = Pick<OffsetCommit, 'offset' | 'metadata'>
 
 interface Waiter {
-  readonly session: Session
+  readonly session: WalrusClientSession
   readonly count: number
   readonly deadline: Deadline
   resolve(records: readonly StoredRecord[]): void
@@ -40,7 +40,7 @@ export class Cursors {
 
   /** Consumes up to `count` records. Empty only at the end of the log. */
   take(
-    session: Session,
+    session: WalrusClientSession,
     topic: TopicView,
     count: number,
     deadline: Deadline,
@@ -130,7 +130,7 @@ function groupOf({ name }: TopicView): string {
 }
 
 async function fetchPosition(
-  { broker, context }: Session,
+  { broker, context }: WalrusClientSession,
   topic: TopicView,
   deadline: Deadline,
 ): Promise<Position> {
@@ -140,7 +140,7 @@ async function fetchPosition(
 }
 
 async function advance(
-  session: Session,
+  session: WalrusClientSession,
   topic: TopicView,
   from: Position,
   offset: number,

@@ -9,7 +9,7 @@ import type { TopicId } from '../../model/ids.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { MIB } from '../../model/topic/policy.ts'
 import { type Deadline, timedOut } from './deadline.ts'
-import type { Session } from './session.ts'
+import type { WalrusClientSession } from './session.ts'
 
 const READ_BYTES_PER_RECORD = 4096
 const READ_BYTES_MAX = MIB
@@ -26,7 +26,7 @@ interface Read {
 
 /** Up to `count` records, skipping deleted ones. */
 export async function readFrom(
-  session: Session,
+  session: WalrusClientSession,
   topicId: TopicId,
   from: number,
   count: number,
@@ -65,14 +65,14 @@ export async function readFrom(
   throw timedOut(LEADER)
 }
 
-async function logEnd({ broker, context }: Session, topicId: TopicId): Promise<number> {
+async function logEnd({ broker, context }: WalrusClientSession, topicId: TopicId): Promise<number> {
   const [end] = await broker.records.findOffsets(context, [{ topicId, partition: 0, at: 'latest' }])
   if (end === undefined || end instanceof EastGuardError) throw end
   return end.offset
 }
 
 async function decode(
-  { ports, decompression }: Session,
+  { ports, decompression }: WalrusClientSession,
   entries: readonly Entry[],
   from: number,
   count: number,

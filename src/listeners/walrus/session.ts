@@ -35,7 +35,8 @@ export interface Services {
   readonly decompression: DecompressionBudget
 }
 
-export interface Session extends Services {
+/** One logged-in connection, as the commands see it. */
+export interface WalrusClientSession extends Services {
   readonly context: RequestContext
   /** Set when responses can no longer be delivered. */
   disconnected: boolean
@@ -46,7 +47,7 @@ export interface Session extends Services {
  * Logs in as the user named by the client certificate or, without one, as walrus_user. A rejected
  * certificate never falls back to walrus_user. Throws if the login fails.
  */
-export function openSession(services: Services, socket?: Connection): Session {
+export function openSession(services: Services, socket?: Connection): WalrusClientSession {
   const { broker, settings } = services
   const context: RequestContext = { ...requestContext(socket?.remote), routing: 'forward' }
   const certificate = socket?.tls?.clientCertificate

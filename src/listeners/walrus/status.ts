@@ -3,17 +3,20 @@
 import type { LogPosition, RaftStatus } from '../../model/cluster/raft-status.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
-import type { Session } from './session.ts'
+import type { WalrusClientSession } from './session.ts'
 
 /** An unknown node has the number 0. */
-function nodeNumbers({ broker, context }: Session): (node: NodeId | undefined) => number {
+function nodeNumbers({
+  broker,
+  context,
+}: WalrusClientSession): (node: NodeId | undefined) => number {
   const numbers = new Map<NodeId | undefined, number>(
     broker.cluster.brokers(context).map(({ nodeId, nodeNumber }) => [nodeId, nodeNumber]),
   )
   return (node) => numbers.get(node) ?? 0
 }
 
-export function stateJson(session: Session, topic: TopicView): string {
+export function stateJson(session: WalrusClientSession, topic: TopicView): string {
   const numberOf = nodeNumbers(session)
   const segments = topic.ranges[0]?.segments ?? []
   const startOf = (index: number): number => segments.at(index)?.firstOffsets[0] ?? 0
@@ -39,7 +42,7 @@ const STATES: Readonly<Record<RaftStatus['role'], string>> = {
   learner: 'Learner',
 }
 
-export function metricsJson(session: Session): string {
+export function metricsJson(session: WalrusClientSession): string {
   const { broker, context, ports } = session
   const { raft, addresses } = broker.cluster.quorum(context)
   const { term, leader, members, leading } = raft

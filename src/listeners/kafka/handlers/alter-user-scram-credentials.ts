@@ -10,7 +10,7 @@ import { ALTER_USER_SCRAM_CREDENTIALS } from '../../../wire/kafka/messages/alter
 import type { Item, RequestOf } from '../../../wire/kafka/schema.ts'
 import { accessFailure, allUsers, MECHANISM_CODE } from '../access.ts'
 import { type Failure, failure } from '../errors.ts'
-import { type Handler, handler, type Session } from '../handler.ts'
+import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
 
 type Alteration = Item<RequestOf<typeof ALTER_USER_SCRAM_CREDENTIALS>['deletions' | 'upsertions']>
@@ -41,7 +41,7 @@ export const alterUserScramCredentials: Handler = handler(
 
 /** Applies all of a user's alterations or none. */
 async function alter(
-  { broker, context }: Session,
+  { broker, context }: KafkaClientSession,
   user: string,
   current: UserInfo | undefined,
   alterations: readonly Alteration[],

@@ -2,7 +2,7 @@ import { PARTITIONS_MAX } from '../../../model/topic/policy.ts'
 import { CREATE_PARTITIONS } from '../../../wire/kafka/messages/create-partitions.ts'
 import type { Item, RequestOf } from '../../../wire/kafka/schema.ts'
 import { type Failure, failure, failureOf } from '../errors.ts'
-import { type Handler, handler, type Session } from '../handler.ts'
+import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
 
 export const createPartitions: Handler = handler(CREATE_PARTITIONS, async (request, session) => ({
@@ -16,7 +16,7 @@ export const createPartitions: Handler = handler(CREATE_PARTITIONS, async (reque
 }))
 
 async function grow(
-  { broker: { topics }, context }: Session,
+  { broker: { topics }, context }: KafkaClientSession,
   { name, count, assignments }: Item<RequestOf<typeof CREATE_PARTITIONS>['topics']>,
   validateOnly: boolean,
 ): Promise<Failure | undefined> {

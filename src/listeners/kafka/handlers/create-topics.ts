@@ -5,7 +5,7 @@ import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { CREATE_TOPICS } from '../../../wire/kafka/messages/create-topics.ts'
 import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
 import { type Failure, failure, failureOf } from '../errors.ts'
-import { type Handler, handler, type Session } from '../handler.ts'
+import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
 import { formatConfigs, parseConfigs } from '../topic-configs.ts'
 import { findTopic } from '../topics.ts'
@@ -47,7 +47,7 @@ function checkShape({
 }
 
 async function create(
-  session: Session,
+  session: KafkaClientSession,
   { name, numPartitions, replicationFactor, configs }: TopicRequest,
   validateOnly: boolean,
 ): Promise<TopicResponse> {

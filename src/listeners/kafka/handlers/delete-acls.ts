@@ -3,7 +3,7 @@ import { DELETE_ACLS } from '../../../wire/kafka/messages/delete-acls.ts'
 import { accessFailure, allUsers } from '../access.ts'
 import { type Acl, type AclFilter, aclOf, matchesFilter } from '../acls.ts'
 import type { Failure } from '../errors.ts'
-import { type Handler, handler, type Session } from '../handler.ts'
+import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
 
 export const deleteAcls: Handler = handler(DELETE_ACLS, async ({ filters }, session) => {
@@ -19,7 +19,7 @@ export const deleteAcls: Handler = handler(DELETE_ACLS, async ({ filters }, sess
 })
 
 async function revoke(
-  { broker, context }: Session,
+  { broker, context }: KafkaClientSession,
   filter: AclFilter,
   { name: user, grants: held }: UserInfo,
 ): Promise<(Acl & Partial<Failure>)[]> {

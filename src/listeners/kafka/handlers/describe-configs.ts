@@ -3,7 +3,7 @@ import { DESCRIBE_CONFIGS } from '../../../wire/kafka/messages/describe-configs.
 import type { Item, RequestOf } from '../../../wire/kafka/schema.ts'
 import { Brokers } from '../brokers.ts'
 import { failureOf } from '../errors.ts'
-import { type Handler, handler, type Session } from '../handler.ts'
+import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { distinct, mapInChunks } from '../items.ts'
 import {
   CONFIG_SOURCE,
@@ -43,7 +43,7 @@ export const describeConfigs: Handler = handler(DESCRIBE_CONFIGS, async (request
 })
 
 async function configsOf(
-  session: Session,
+  session: KafkaClientSession,
   { resourceType, resourceName: name }: Resource,
 ): Promise<DescribedConfig[]> {
   const { broker, context, settings } = session

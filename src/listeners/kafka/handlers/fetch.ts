@@ -15,7 +15,7 @@ import {
 } from '../../../wire/kafka/schema.ts'
 import { Brokers } from '../brokers.ts'
 import { withLeaderEpochs, withoutEmptyBatches } from '../fetched-batches.ts'
-import { type Handler, handler, perSession, type Session } from '../handler.ts'
+import { type Handler, handler, type KafkaClientSession, perSession } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
 import {
   checkRole,
@@ -100,7 +100,7 @@ export const fetchRecords: Handler = handler(FETCH, async (request, session, { v
 
 /** Only a leader outside the client's rack redirects it. */
 function replicaInRack(
-  { broker }: Session,
+  { broker }: KafkaClientSession,
   brokers: Brokers,
   { replicas }: SegmentView,
   rack: string,
@@ -111,7 +111,7 @@ function replicaInRack(
 }
 
 async function readAll(
-  session: Session,
+  session: KafkaClientSession,
   request: Request,
   version: number,
   all: readonly PartitionRead[],
@@ -146,7 +146,7 @@ async function readAll(
 }
 
 function responseTo(
-  session: Session,
+  session: KafkaClientSession,
   { ref, partition, preferredReadReplica }: PartitionRead,
   { error, entries, highWatermark, logStart: logStartOffset }: FetchedPartition,
   version: number,

@@ -3,7 +3,7 @@ import { FIND_COORDINATOR } from '../../../wire/kafka/messages/find-coordinator.
 import { Brokers, type KafkaNode } from '../brokers.ts'
 import { type Failure, failure } from '../errors.ts'
 import { groupFailure } from '../groups.ts'
-import { type Handler, handler, type Session } from '../handler.ts'
+import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
 
 const GROUP_KEY = 0
@@ -25,7 +25,7 @@ export const findCoordinator: Handler = handler(
 )
 
 async function find(
-  { broker, context }: Session,
+  { broker, context }: KafkaClientSession,
   brokers: Brokers,
   keyType: number,
   group: string,

@@ -6,7 +6,7 @@ import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
 import { epochAt } from '../epochs.ts'
 import { failureOf } from '../errors.ts'
 import { findOffset, type TimedOffset } from '../find-offset.ts'
-import { type Handler, handler, type Session } from '../handler.ts'
+import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { distinct, mapInChunks } from '../items.ts'
 import { checkRole, findTopic, openSegment } from '../topics.ts'
 
@@ -32,7 +32,7 @@ export const listOffsets: Handler = handler(LIST_OFFSETS, async (request, sessio
 }))
 
 async function lookUp(
-  session: Session,
+  session: KafkaClientSession,
   topic: TopicView,
   { partitionIndex: partition, currentLeaderEpoch, timestamp }: Item<TopicRequest['partitions']>,
 ): Promise<PartitionResponse> {

@@ -8,7 +8,7 @@ import { isFlexible } from '../../../wire/kafka/frame.ts'
 import { METADATA } from '../../../wire/kafka/messages/metadata.ts'
 import { type Item, type ResponseOf, ZERO_UUID } from '../../../wire/kafka/schema.ts'
 import { Brokers } from '../brokers.ts'
-import { type Handler, handler, type Session } from '../handler.ts'
+import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { distinct, mapInChunks } from '../items.ts'
 import { type TopicRef, topicFailure } from '../topics.ts'
 
@@ -45,7 +45,7 @@ export const metadata: Handler = handler(METADATA, async (request, session, { ve
 })
 
 async function findOrCreate(
-  { broker: { topics }, context }: Session,
+  { broker: { topics }, context }: KafkaClientSession,
   ref: TopicRef,
   mayCreate: boolean,
 ): Promise<TopicView> {

@@ -3,7 +3,7 @@ import { KAFKA_ERROR } from '../../../wire/kafka/errors.ts'
 import { OFFSET_FETCH } from '../../../wire/kafka/messages/offset-fetch.ts'
 import type { RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
 import { groupFailure } from '../groups.ts'
-import { type Handler, handler, type Session } from '../handler.ts'
+import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { distinct, mapInChunks } from '../items.ts'
 import { localTopic } from '../topics.ts'
 
@@ -23,7 +23,7 @@ export const offsetFetch: Handler = handler(OFFSET_FETCH, async (request, sessio
 
 /** An error is repeated for each partition, because version 1 has no other place for it. */
 async function fetchGroup(
-  session: Session,
+  session: KafkaClientSession,
   { groupId, topics }: GroupRequest,
 ): Promise<GroupResponse> {
   const { broker, context } = session
@@ -54,7 +54,7 @@ async function fetchGroup(
 }
 
 /** The offsets of a denied topic are hidden. Without an error, a consumer would reset them. */
-function denialCode(session: Session, name: string): number {
+function denialCode(session: KafkaClientSession, name: string): number {
   const topic = localTopic(session, { name })
   const denied = KAFKA_ERROR.TOPIC_AUTHORIZATION_FAILED
   return topic && 'errorCode' in topic && topic.errorCode === denied ? denied : KAFKA_ERROR.NONE

@@ -8,7 +8,7 @@ import type { Item, RequestOf, ResponseOf } from '../../../wire/kafka/schema.ts'
 import { endOfEpoch } from '../epochs.ts'
 import { failureOf } from '../errors.ts'
 import { findOffset } from '../find-offset.ts'
-import { type Handler, handler, type Session } from '../handler.ts'
+import { type Handler, handler, type KafkaClientSession } from '../handler.ts'
 import { mapInChunks } from '../items.ts'
 import { checkRole, findTopic, openSegment } from '../topics.ts'
 
@@ -36,7 +36,7 @@ export const offsetForLeaderEpoch: Handler = handler(
 )
 
 async function lookUp(
-  session: Session,
+  session: KafkaClientSession,
   topic: TopicView,
   { partition, currentLeaderEpoch, leaderEpoch }: PartitionRequest,
 ): Promise<PartitionResponse> {

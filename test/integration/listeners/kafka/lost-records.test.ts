@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { concatBytes, EMPTY } from '../../../../src/base/bytes.ts'
 import { EastGuardError } from '../../../../src/base/errors.ts'
-import type { Session } from '../../../../src/listeners/kafka/handler.ts'
+import type { KafkaClientSession } from '../../../../src/listeners/kafka/handler.ts'
 import { HANDLERS } from '../../../../src/listeners/kafka/requests.ts'
 import { batchEndOffset, batchesIn } from '../../../../src/model/batch/decode.ts'
 import { baseOffset, placeBatch, recordCount } from '../../../../src/model/batch/header.ts'
@@ -49,7 +49,11 @@ async function fetchLost(...after: Uint8Array[]): Promise<number[][]> {
     topics: { local: () => topic },
     records: { openReader: () => reader, observeFetch() {} },
   }
-  const session = { broker, ports: { clock: new SimClock() }, delay() {} } as unknown as Session
+  const session = {
+    broker,
+    ports: { clock: new SimClock() },
+    delay() {},
+  } as unknown as KafkaClientSession
   const request = requestFrame(FETCH, 4, {
     topics: [{ topic: 't', partitions: [{ fetchOffset: 10 }] }],
   })
