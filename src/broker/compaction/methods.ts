@@ -1,12 +1,13 @@
 // The calls between brokers that compaction uses.
 
-import type { TopicId } from '../../model/ids.ts'
+import * as z from 'zod'
+import type * as s from '../../base/schema.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { placeOfKey, type SegmentKey } from '../../model/segment/key.ts'
-import type { CompactionProgress } from '../../model/topic/compaction.ts'
+import { COMPACTION_PHASES } from '../../model/topic/compaction.ts'
 import { decodeEntries, encodeEntries } from '../../wire/data/entries.ts'
 import { KEY } from '../../wire/data/types.ts'
-import { type BodyCodec, jsonCodec, jsonMethod, type PeerMethod } from '../rpc/method.ts'
+import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
 
 /** The unit of reading and writing. Small, because writes share the WAL with producers. */
 export const CHUNK_BYTES: number = 256 * 1024
@@ -18,20 +19,8 @@ export interface Chunk {
   readonly entries: readonly Entry[]
 }
 
-export interface InputPosition {
-  readonly key: SegmentKey
-  readonly partition: number
-  readonly offset: number
-}
-
-export interface CompactionRequest {
-  readonly topicId: TopicId
-  readonly endOffsets: readonly number[]
-  /** The first call of a request, which retries a failed job. */
-  readonly first: boolean
-}
-
-const CHUNK: BodyCodec<Chunk> = {
+const CHUNK: s.Schema<Chunk> = {
+  minBytes: KEY.minBytes + 8,
   write(w, { key, entries }) {
     KEY.write(w, key)
     const { count, bytes, pieces } = encodeEntries(placeOfKey(key), entries)
@@ -45,21 +34,43 @@ const CHUNK: BodyCodec<Chunk> = {
   },
 }
 
+const JSON_KEY = z.object({ topicId: JSON_TOPIC_ID, range: z.number(), segment: z.number() })
+
 /** Names the exact generation, so a broker with stale metadata cannot supply an older one. */
-export const READ_INPUT: PeerMethod<InputPosition, Chunk> = {
+export const READ_INPUT = {
   name: 'compaction.read',
-  request: jsonCodec(),
+  request: json(z.object({ key: JSON_KEY, partition: z.number(), offset: z.number() })),
   response: CHUNK,
 }
-export const WRITE_OUTPUT: PeerMethod<Chunk, void> = {
-  name: 'compaction.write',
-  request: CHUNK,
-  response: jsonCodec(),
-}
+export type InputPosition = s.ValueOf<typeof READ_INPUT.request>
+
+export const WRITE_OUTPUT = { name: 'compaction.write', request: CHUNK, response: json(z.void()) }
+
 /** Returns the digest of the synced file. */
-export const SEAL_OUTPUT: PeerMethod<SegmentKey, string> = jsonMethod('compaction.seal')
-export const IS_COMPACTING: PeerMethod<TopicId, boolean> = jsonMethod('compaction.running')
-export const REQUEST: PeerMethod<
-  CompactionRequest,
-  Omit<CompactionProgress, 'sealedBytes'>
-> = jsonMethod('compaction.request')
+export const SEAL_OUTPUT = {
+  name: 'compaction.seal',
+  request: json(JSON_KEY),
+  response: json(z.string()),
+}
+
+export const IS_COMPACTING = {
+  name: 'compaction.running',
+  request: json(JSON_TOPIC_ID),
+  response: json(z.boolean()),
+}
+
+/** `first` marks the first call of a request, which retries a failed job. */
+export const REQUEST = {
+  name: 'compaction.request',
+  request: json(
+    z.object({
+      topicId: JSON_TOPIC_ID,
+      endOffsets: z.array(z.number()).readonly(),
+      first: z.boolean(),
+    }),
+  ),
+  response: json(
+    z.object({ phase: z.enum(COMPACTION_PHASES), bytesRead: z.number(), bytesTotal: z.number() }),
+  ),
+}
+export type CompactionRequest = s.ValueOf<typeof REQUEST.request>

@@ -2,46 +2,22 @@
 
 import { unknownGroup } from '../../core/offsets/rules.ts'
 import { checkGroupName } from '../../model/group/name.ts'
-import type {
-  AdvanceRequest,
-  ClaimRequest,
-  CommitRequest,
-  GroupOffsets,
-  GroupSummary,
-  ResetRequest,
-  TopicPartition,
-} from '../../model/group/offsets.ts'
 import { SYSTEM_PARTITIONS } from '../../model/segment/state-section.ts'
 import { groupPartition, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
-import { fetchOffsets } from '../../wire/native/groups.ts'
 import type { OffsetsApi } from '../api/offsets.ts'
-import { type BodyCodec, jsonCodec, jsonMethod } from '../rpc/method.ts'
+import type { PeerMethod } from '../rpc/method.ts'
 import { findLeader, type LeaderCallDeps, leaderCall } from './leader-call.ts'
+import { ADVANCE, CLAIM, COMMIT, DELETE, DELETE_OFFSETS, FETCH, LIST, RESET } from './methods.ts'
 import { forKafka } from './negative-offsets.ts'
 import type { OffsetCoordinator } from './offset-coordinator.ts'
 
-interface GroupRequest {
-  readonly group: string
-}
-
-const FETCH_RESPONSE: BodyCodec<GroupOffsets | undefined> = {
-  write(w, found) {
-    w.bool(found !== undefined)
-    if (found !== undefined) fetchOffsets.response.write(w, found)
-  },
-  read: (r) => (r.bool() ? fetchOffsets.response.read(r) : undefined),
-}
-
 export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): OffsetsApi {
   const { systemTopics } = deps
-  const remove = forwarded(deps, 'delete', ({ group }) => local.delete(group))
-  const removeOffsets = forwarded(
-    deps,
-    'deleteOffsets',
-    (q: GroupRequest & { partitions: readonly TopicPartition[] }) =>
-      local.deleteOffsets(q.group, q.partitions),
+  const remove = forwarded(deps, DELETE, ({ group }) => local.delete(group))
+  const removeOffsets = forwarded(deps, DELETE_OFFSETS, ({ group, partitions }) =>
+    local.deleteOffsets(group, partitions),
   )
-  const read = forwarded(deps, 'fetch', ({ group }) => local.fetch(group), FETCH_RESPONSE)
+  const read = forwarded(deps, FETCH, ({ group }) => local.fetch(group))
   const stored: OffsetsApi['fetch'] = async (context, group) => {
     checkGroupName(group)
     if ((await systemTopics.find(OFFSETS_TOPIC)) === undefined) return undefined
@@ -56,10 +32,10 @@ export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): Offs
       checkGroupName(group)
       return await findLeader(systemTopics, OFFSETS_TOPIC, groupPartition(group))
     },
-    claim: forwarded(deps, 'claim', (request: ClaimRequest) => local.claim(request)),
-    commit: forwarded(deps, 'commit', (request: CommitRequest) => local.commit(request)),
-    reset: forwarded(deps, 'reset', (request: ResetRequest) => local.reset(request)),
-    advance: forwarded(deps, 'advance', (request: AdvanceRequest) => local.advance(request)),
+    claim: forwarded(deps, CLAIM, (request) => local.claim(request)),
+    commit: forwarded(deps, COMMIT, (request) => local.commit(request)),
+    reset: forwarded(deps, RESET, (request) => local.reset(request)),
+    advance: forwarded(deps, ADVANCE, (request) => local.advance(request)),
     fetch,
     async fetchForKafka(context, group) {
       const found = await stored(context, group)
@@ -76,13 +52,11 @@ export function offsetsApi(deps: LeaderCallDeps, local: OffsetCoordinator): Offs
   }
 }
 
-function forwarded<Q extends GroupRequest, R>(
+function forwarded<Q extends { readonly group: string }, R>(
   deps: LeaderCallDeps,
-  verb: string,
+  method: PeerMethod<Q, R>,
   handler: (request: Q) => Promise<R>,
-  response: BodyCodec<R> = jsonCodec(),
 ): (context: unknown, request: Q) => Promise<R> {
-  const method = { name: `offsets.${verb}`, request: jsonCodec<Q>(), response }
   const call = leaderCall(deps, OFFSETS_TOPIC, method, handler)
   return async (_context, request) => {
     checkGroupName(request.group)
@@ -91,8 +65,7 @@ function forwarded<Q extends GroupRequest, R>(
 }
 
 function groupLister(deps: LeaderCallDeps, local: OffsetCoordinator): OffsetsApi['list'] {
-  const method = jsonMethod<number, GroupSummary[]>('offsets.list')
-  const list = leaderCall(deps, OFFSETS_TOPIC, method, async (partition) =>
+  const list = leaderCall(deps, OFFSETS_TOPIC, LIST, async (partition) =>
     (await local.groupsIn(partition)).map(({ header: { group, kind } }) => ({ group, kind })),
   )
   return async () => {

@@ -1,25 +1,57 @@
 // Gathers the alerts and traffic samples of all live brokers.
 
+import * as z from 'zod'
 import { EastGuardError } from '../../base/errors.ts'
-import type { Alert, BrokerSample } from '../../model/cluster/monitoring.ts'
+import {
+  ALERT_SCOPES,
+  ALERT_SEVERITIES,
+  ALERT_STATES,
+  type Alert,
+} from '../../model/cluster/monitoring.ts'
 import type { BrokerEndpoint, ClusterApi } from '../api/cluster.ts'
 import { toEastGuardError } from '../common/errors.ts'
-import { jsonMethod, type PeerMethod } from '../rpc/method.ts'
+import { JSON_NODE_ID, json } from '../rpc/json.ts'
+import type { PeerMethod } from '../rpc/method.ts'
 import type { PeerCalls } from '../rpc/peer-calls.ts'
 import { alertKey, alertOf } from './alert-tracker.ts'
 import type { Monitor } from './monitor.ts'
 
-const ALERTS = jsonMethod<null, readonly Alert[]>('monitor.alerts')
-const SAMPLE = jsonMethod<null, BrokerSample>('monitor.sample')
+const ALERT = z.object({
+  name: z.string(),
+  severity: z.enum(ALERT_SEVERITIES),
+  state: z.enum(ALERT_STATES),
+  scope: z.enum(ALERT_SCOPES),
+  subject: z.string(),
+  message: z.string(),
+  hint: z.string(),
+  activeMs: z.number(),
+})
+const BROKER_SAMPLE = z.object({
+  nodeId: JSON_NODE_ID,
+  boot: z.number(),
+  timeMs: z.number(),
+  producedRecords: z.number(),
+  producedBytes: z.number(),
+  consumedRecords: z.number(),
+  consumedBytes: z.number(),
+  produceLatency: z.array(z.number()).readonly(),
+})
+const NO_REQUEST = json(z.null())
+const ALERTS = {
+  name: 'monitor.alerts',
+  request: NO_REQUEST,
+  response: json<readonly Alert[]>(z.array(ALERT)),
+}
+const SAMPLE = { name: 'monitor.sample', request: NO_REQUEST, response: json(BROKER_SAMPLE) }
 const TIMEOUT_MS = 2000
 
 export function clusterReports(
   calls: PeerCalls,
-  monitor: () => Monitor,
+  monitor: Monitor,
   brokers: ClusterApi['brokers'],
 ): Pick<ClusterApi, 'alerts' | 'sample'> {
-  calls.register(ALERTS, () => monitor().alerts())
-  calls.register(SAMPLE, () => monitor().sample())
+  calls.register(ALERTS, () => monitor.alerts())
+  calls.register(SAMPLE, () => monitor.sample())
   const askPeers = <R>(all: readonly BrokerEndpoint[], method: PeerMethod<null, R>) =>
     Promise.all(
       all
@@ -36,12 +68,12 @@ export function clusterReports(
         const message = `broker ${subject} did not report its health (${reply.code})`
         return alertOf({ name: 'BrokerDown', subject, message }, 0)
       })
-      return mergeAlerts([...monitor().alerts(), ...remote])
+      return mergeAlerts([...monitor.alerts(), ...remote])
     },
     async sample(context) {
       const replies = await askPeers(brokers(context), SAMPLE)
       const remote = replies.flatMap(({ reply }) => (reply instanceof EastGuardError ? [] : reply))
-      return [monitor().sample(), ...remote]
+      return [monitor.sample(), ...remote]
     },
   }
 }

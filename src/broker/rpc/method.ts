@@ -1,22 +1,19 @@
 // Typed methods for calls between brokers, and the encoding of their errors.
 
-import { fromUtf8, utf8 } from '../../base/bytes.ts'
+import * as z from 'zod'
 import { ByteReader, ByteWriter } from '../../base/cursor.ts'
 import { EastGuardError, ERRORS, errorCodeOf } from '../../base/errors.ts'
+import * as s from '../../base/schema.ts'
 import type { NodeId } from '../../model/ids.ts'
-
-export interface BodyCodec<T> {
-  readonly write: (w: ByteWriter, value: T) => void
-  readonly read: (r: ByteReader) => T
-}
+import { json } from './json.ts'
 
 export interface PeerMethod<Request, Response> {
   /** Unique, in the form `area.verb`. */
   readonly name: string
   /** Uses the bulk lane, for large responses. Calls are ordered only within a lane. */
   readonly bulk?: true
-  readonly request: BodyCodec<Request>
-  readonly response: BodyCodec<Response>
+  readonly request: s.Schema<Request>
+  readonly response: s.Schema<Response>
 }
 
 export interface CallInfo {
@@ -31,38 +28,26 @@ export type PeerHandler<Request, Response> = (
   call: CallInfo,
 ) => Response | Promise<Response>
 
-/** For small plain values. Peers are trusted, so the shape is not validated. */
-export function jsonCodec<T>(): BodyCodec<T> {
-  return {
-    write: (w, value) => void w.blob(utf8(JSON.stringify({ value }))),
-    read: (r) => (JSON.parse(fromUtf8(r.blob())) as { value: T }).value,
-  }
-}
+const ERROR_FIELDS = json(
+  z.object({ message: z.string(), hint: z.string(), detail: z.record(z.string(), z.unknown()) }),
+)
 
-export function jsonMethod<Request, Response>(name: string): PeerMethod<Request, Response> {
-  return { name, request: jsonCodec(), response: jsonCodec() }
-}
+export const ERROR_CODEC = s.convert(s.struct({ number: s.u16, fields: ERROR_FIELDS }), {
+  decode: ({ number, fields: { message, ...options } }) =>
+    new EastGuardError(errorCodeOf(number), message, options),
+  encode: ({ code, message, hint, detail }) => ({
+    number: ERRORS[code].number,
+    fields: { message, hint, detail },
+  }),
+})
 
-const ERROR_FIELDS = jsonCodec<Pick<EastGuardError, 'message' | 'hint' | 'detail'>>()
-
-export const ERROR_CODEC: BodyCodec<EastGuardError> = {
-  write(w, { code, message, hint, detail }) {
-    ERROR_FIELDS.write(w.u16(ERRORS[code].number), { message, hint, detail })
-  },
-  read(r) {
-    const code = errorCodeOf(r.u16())
-    const { message, ...options } = ERROR_FIELDS.read(r)
-    return new EastGuardError(code, message, options)
-  },
-}
-
-export function encodeBody<T>(codec: BodyCodec<T>, value: T): Uint8Array {
+export function encodeBody<T>(codec: s.Schema<T>, value: T): Uint8Array {
   const w = new ByteWriter()
   codec.write(w, value)
   return w.finish()
 }
 
-export function decodeBody<T>(codec: BodyCodec<T>, body: Uint8Array): T {
+export function decodeBody<T>(codec: s.Schema<T>, body: Uint8Array): T {
   const r = new ByteReader(body)
   const value = codec.read(r)
   r.done()

@@ -38,7 +38,7 @@ export function clusterApi(deps: ServiceDeps): ClusterApi {
   }
   return {
     brokers,
-    ...clusterReports(deps.calls, () => deps.monitor, brokers),
+    ...clusterReports(deps.calls, deps.monitor, brokers),
     quorum() {
       if (options.quorum !== undefined) return options.quorum()
       throw new EastGuardError('METADATA_UNAVAILABLE', 'this broker has no metadata quorum')

@@ -3,14 +3,10 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EastGuardError } from '../../../../src/base/errors.ts'
+import * as s from '../../../../src/base/schema.ts'
 import { ACKS_ALL, append } from '../../../../src/broker/api.ts'
 import { CallServer } from '../../../../src/broker/rpc/call-server.ts'
-import {
-  decodeBody,
-  ERROR_CODEC,
-  jsonMethod,
-  type PeerMethod,
-} from '../../../../src/broker/rpc/method.ts'
+import { decodeBody, ERROR_CODEC, type PeerMethod } from '../../../../src/broker/rpc/method.ts'
 import { PeerCalls } from '../../../../src/broker/rpc/peer-calls.ts'
 import { NO_PEERS } from '../../../../src/broker/transport/data/no-peers.ts'
 import type { FlowOptions } from '../../../../src/broker/transport/data/types.ts'
@@ -57,8 +53,9 @@ function serving(response: Uint8Array): {
 test('a caller refuses an oversized request, and any request while 64 MiB are in flight', async () => {
   const calls = new PeerCalls(NODE, simWorld(1).clock, NO_PEERS)
   const method: PeerMethod<Uint8Array, number> = {
-    ...jsonMethod<never, number>('test.size'),
-    request: { write: (w, bytes) => void w.blob(bytes), read: (r) => r.blob() },
+    name: 'test.size',
+    request: s.blob,
+    response: s.u32,
   }
   // One call never ends, so that the accounting is not reset.
   calls.register(method, ({ length }) => (length === 1 ? new Promise<number>(() => {}) : length))

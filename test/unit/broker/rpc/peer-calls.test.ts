@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import * as z from 'zod'
 import { EastGuardError } from '../../../../src/base/errors.ts'
 import { CALLS_MAX } from '../../../../src/broker/rpc/call-server.ts'
-import { jsonMethod } from '../../../../src/broker/rpc/method.ts'
+import { json } from '../../../../src/broker/rpc/json.ts'
 import { PeerCalls } from '../../../../src/broker/rpc/peer-calls.ts'
 import { NO_PEERS } from '../../../../src/broker/transport/data/no-peers.ts'
 import type { DataLinkListener, FlowOptions } from '../../../../src/broker/transport/data/types.ts'
@@ -12,7 +13,7 @@ import { readDataMessage } from '../../../../src/wire/data/codec.ts'
 import { driven } from '../../ports/support.ts'
 
 const PEER = nodeId('b'.repeat(32))
-const ECHO = jsonMethod<number, number>('test.echo')
+const ECHO = { name: 'test.echo', request: json(z.number()), response: json(z.number()) }
 const { clock } = simWorld(1)
 
 /** An endpoint whose frames come back to it as the peer's, when `deliver` is called. */
@@ -53,7 +54,7 @@ test('responses and typed errors reach the caller', async () => {
       message: 'moved',
       ...fields,
     }),
-    assert.rejects(calls.call(PEER, jsonMethod('test.none'), 0, 100), {
+    assert.rejects(calls.call(PEER, { ...ECHO, name: 'test.none' }, 0, 100), {
       code: 'UNKNOWN_OPERATION',
     }),
     deliver().then(deliver),
@@ -87,4 +88,18 @@ test('calls beyond the limit are refused, and stopping fails the rest', async ()
   await assert.rejects(calls.call(PEER, ECHO, 1, 100), { code: 'TOO_MANY_REQUESTS' })
   calls.stop()
   await assert.rejects(pending, { code: 'BROKER_STOPPED' })
+})
+
+test('a JSON request of the wrong shape fails the call without running its handler', async () => {
+  const { calls, deliver } = loopback()
+  const seen: number[] = []
+  calls.register(ECHO, (n) => seen.push(n))
+  const refused = assert.rejects(
+    calls.call(PEER, { ...ECHO, request: json(z.string()) }, '7', 100),
+    {
+      message: /expected number, received string/,
+    },
+  )
+  await Promise.all([refused, deliver().then(deliver)])
+  assert.deepEqual(seen, [])
 })

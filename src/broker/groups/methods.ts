@@ -1,0 +1,79 @@
+// The calls through which any broker reaches a group's coordinator.
+
+import * as z from 'zod'
+import * as s from '../../base/schema.ts'
+import { GROUP_KINDS, GROUP_OFFSETS } from '../../model/group/offsets.ts'
+import { JSON_TOPIC_ID, json } from '../rpc/json.ts'
+
+const GROUP = z.object({ group: z.string() })
+const SUMMARY = GROUP.extend({ kind: z.enum(GROUP_KINDS) })
+const PARTITION = z.object({ topicId: JSON_TOPIC_ID, partition: z.number() })
+const OFFSET = PARTITION.extend({ offset: z.number(), metadata: z.string() })
+const EPOCH = { epoch: z.number() }
+const NOTHING = json(z.void())
+
+export const CLAIM = {
+  name: 'offsets.claim',
+  request: json(GROUP.extend({ partitions: z.array(PARTITION.extend(EPOCH)).readonly() })),
+  response: json(z.object({ incarnation: z.number(), offsets: z.array(OFFSET).readonly() })),
+}
+
+export const COMMIT = {
+  name: 'offsets.commit',
+  request: json(
+    GROUP.extend({
+      incarnation: z.number(),
+      rewind: z.boolean(),
+      offsets: z.array(OFFSET.extend(EPOCH)).readonly(),
+    }),
+  ),
+  response: NOTHING,
+}
+
+export const RESET = {
+  name: 'offsets.reset',
+  request: json(SUMMARY.extend({ offsets: z.array(OFFSET).readonly() })),
+  response: NOTHING,
+}
+
+export const ADVANCE = {
+  name: 'offsets.advance',
+  request: json(OFFSET.extend({ group: z.string(), expected: z.number() })),
+  response: json(z.boolean()),
+}
+
+export const FETCH = {
+  name: 'offsets.fetch',
+  request: json(GROUP),
+  response: s.optional(GROUP_OFFSETS),
+}
+
+export const DELETE = { name: 'offsets.delete', request: json(GROUP), response: NOTHING }
+
+export const DELETE_OFFSETS = {
+  name: 'offsets.deleteOffsets',
+  request: json(GROUP.extend({ partitions: z.array(PARTITION).readonly() })),
+  response: NOTHING,
+}
+
+/** The groups in one partition of the offsets topic. */
+export const LIST = {
+  name: 'offsets.list',
+  request: json(z.number()),
+  response: json(z.array(SUMMARY)),
+}
+
+const MEMBER = z.object({
+  memberId: z.string(),
+  clientId: z.string(),
+  assignment: z
+    .array(z.object({ topic: z.string(), partitions: z.array(z.number()).readonly() }))
+    .readonly(),
+})
+
+/** A native group's live members, from the leader of its assignments partition. */
+export const NATIVE_MEMBERS = {
+  name: 'offsets.nativeMembers',
+  request: json(z.string()),
+  response: json(z.array(MEMBER).readonly()),
+}
