@@ -1,5 +1,7 @@
 // Cooperative scheduling: long computations yield to the event loop between steps.
 
+import { nextTurn } from './timing.ts'
+
 /** Each step takes no more than a few milliseconds. */
 export type Steps<T> = Generator<undefined, T, undefined>
 
@@ -17,6 +19,6 @@ export async function runStepsYielding<T>(
   for (;;) {
     const { done, value } = steps.next()
     if (done === true) return value
-    await new Promise<void>((resolve) => clock.nextTurn(resolve))
+    await nextTurn(clock)
   }
 }

@@ -1,5 +1,6 @@
 // Error output and exit codes of commands. Errors go to standard error, as JSON with --json.
 
+import { setTimeout } from 'node:timers/promises'
 import { CommanderError } from 'commander'
 import { EastGuardError, messageOf } from '../base/errors.ts'
 import { printableJson } from '../base/printable.ts'
@@ -30,6 +31,11 @@ export class UsageError extends Error {
 /** Throws ABORTED when the user has interrupted the command. */
 export function throwIfInterrupted(signal: AbortSignal): void {
   if (signal.aborted) throw new EastGuardError('ABORTED', 'the command was interrupted')
+}
+
+/** Uses a Node timer, because the clock's timers do not keep the process alive. */
+export async function sleepUnlessInterrupted(ms: number, signal: AbortSignal): Promise<void> {
+  await setTimeout(ms, undefined, { signal }).catch(() => throwIfInterrupted(signal))
 }
 
 function isPipeClosed(error: unknown): boolean {

@@ -2,8 +2,8 @@
 // blocked event loop. Such a gap says nothing about the brokers, so it must not end a consumer.
 
 import { EastGuardError } from '../base/errors.ts'
+import { type Deadline, deadlineIn } from '../base/timing.ts'
 import type { Clock, Timer } from '../ports/clock.ts'
-import { type Deadline, deadlineIn } from './timing.ts'
 
 /** The timer interval, and the lateness from which a tick counts as a suspension. */
 const TICK_MS = 250

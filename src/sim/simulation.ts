@@ -2,7 +2,7 @@
 // condition holds. Promises settle between events (ports/clock.ts).
 
 import { assert } from '../base/assert.ts'
-import { pause } from '../client/timing.ts'
+import { sleep } from '../base/timing.ts'
 import { checkLinearizable } from './linear/check.ts'
 import type { Attempt } from './linear/types.ts'
 import type { Watcher } from './machine.ts'
@@ -48,7 +48,7 @@ export class Simulation implements Watcher {
   }
 
   protected pause(ms: number): Promise<void> {
-    return pause(this.world.clock, ms)
+    return sleep(this.world.clock, ms)
   }
 
   /** Calls `run` once the condition holds. */

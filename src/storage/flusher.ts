@@ -11,6 +11,7 @@
 // because the file's content is unknown after a failed write or sync.
 
 import { EastGuardError } from '../base/errors.ts'
+import { nextTurn, sleep } from '../base/timing.ts'
 import type { SegmentKey } from '../model/segment/key.ts'
 import type { Timer } from '../ports/clock.ts'
 import { DiskError, isDiskFullError } from '../ports/disk.ts'
@@ -79,7 +80,7 @@ class Flusher implements SegmentEngine, FlushRequests {
       ahead: new ReadAhead(),
       slabs: new SlabPool(),
       flusher: this,
-      turn: () => new Promise((resolve) => env.clock.nextTurn(resolve)),
+      turn: () => nextTurn(env.clock),
     }
   }
 
@@ -301,7 +302,7 @@ class Flusher implements SegmentEngine, FlushRequests {
     const behind =
       this.ready.size > JOBS_MAX || segment.writer.flushableBytes > 2 * this.env.options.blockBytes
     if (awaited || behind || this.isMemoryShort) return this.context.turn()
-    return new Promise((resolve) => void this.env.clock.after(PAUSE_MS, resolve))
+    return sleep(this.env.clock, PAUSE_MS)
   }
 
   private jobFailed(segment: Segment, error: unknown): void {

@@ -10,6 +10,7 @@
 
 import { assert } from '../base/assert.ts'
 import { EastGuardError } from '../base/errors.ts'
+import { nextTurn } from '../base/timing.ts'
 import type { TopicId } from '../model/ids.ts'
 import type { Entry } from '../model/segment/entry.ts'
 import { keyText, type SegmentKey } from '../model/segment/key.ts'
@@ -158,7 +159,7 @@ class Store implements LogStore {
     await this.quarantined.load()
     await disk.makeDir(TOPICS_DIR)
     await disk.syncDir('.')
-    const turn = (): Promise<void> => new Promise((resolve) => this.env.clock.nextTurn(resolve))
+    const turn = (): Promise<void> => nextTurn(this.env.clock)
     const found = await recoverLog(disk, WAL_DIR, turn)
     const { recovering } = this.env.listener
     const recovery = { disk, log, catalog, engine: this.engine, recovering }

@@ -1,6 +1,7 @@
 // Settings and dependencies shared by the files of this folder.
 
 import type { Hashes } from '../../base/hashes.ts'
+import { waitAtMost } from '../../base/timing.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { Log } from '../../ports/log.ts'
 import type { BrokerPorts } from '../common/options.ts'
@@ -33,12 +34,6 @@ export function catchUp(
   { metadata, ports }: AuthDependencies,
   ref: TopicRef = ACCESS_SHARD,
 ): Promise<void> {
-  return new Promise((resolve) => {
-    const timer = ports.clock.after(CATCH_UP_MS, resolve)
-    const settled = (): void => {
-      timer.cancel()
-      resolve()
-    }
-    metadata.readBarrier(ref).then(settled, settled)
-  })
+  const barrier = metadata.readBarrier(ref).catch(() => {})
+  return waitAtMost(ports.clock, CATCH_UP_MS, barrier)
 }

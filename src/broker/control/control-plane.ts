@@ -7,6 +7,7 @@
 //              └─ lease-request, give-end, ... ──> Coordinator
 //   send ──> MessageBatcher ──> peers, or this broker in a later turn
 
+import { sleep } from '../../base/timing.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
 import { shardOfTopic } from '../../model/cluster/shards.ts'
@@ -149,9 +150,7 @@ export class ControlPlane implements CoordinatorClient {
       if (now - began >= withinMs) return
       if (now - movedMs >= DRAIN_STALL_MS && this.countOpen(this.countEligibleBrokers()) === 0)
         return
-      await new Promise<void>((resolve) => {
-        clock.after(DRAIN_POLL_MS, resolve)
-      })
+      await sleep(clock, DRAIN_POLL_MS)
       const before = left
       left = this.countOpen()
       if (left < before) movedMs = clock.monotonic()

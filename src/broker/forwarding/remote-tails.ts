@@ -1,6 +1,7 @@
 // Long polls for new records in partitions without a usable local replica. Readers at the same
 // offset share one poll, so abandoned fetches do not accumulate calls on the other broker.
 
+import { sleep } from '../../base/timing.ts'
 import { toEastGuardError } from '../common/errors.ts'
 import { openReplicas, type PartitionRef } from './locations.ts'
 import { WAIT } from './record-methods.ts'
@@ -56,7 +57,7 @@ export class RemoteTails {
         router.onFailure(node, toEastGuardError(error))
       }
     }
-    await router.sleep(Math.max(0, earliest - router.clock.monotonic()))
+    await sleep(router.clock, Math.max(0, earliest - router.clock.monotonic()))
     return offset
   }
 }

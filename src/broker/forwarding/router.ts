@@ -1,6 +1,7 @@
 // Retries a call on the brokers that can serve it, through rolls and fail-overs, until a deadline.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { backoffMs, deadlineIn, remainingMs, sleep } from '../../base/timing.ts'
 import type { NodeId } from '../../model/ids.ts'
 import { redirectIn } from '../../model/topic/redirect.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -36,11 +37,11 @@ export class Router {
 
   /** Rejects with the first permanent error, or with TIMEOUT naming the last transient one. */
   async run<T>(call: RoutedCall<T>): Promise<T> {
-    const deadline = this.clock.monotonic() + call.timeoutMs
-    const leftMs = (): number => Math.max(0, deadline - this.clock.monotonic())
+    const deadline = deadlineIn(this.clock, call.timeoutMs)
+    const leftMs = (): number => remainingMs(this.clock, deadline)
     let attemptMs = ATTEMPT_MS
     let reason = 'no broker that can serve it responded'
-    for (let backoffMs = BACKOFF_MS_MIN; leftMs() > 0; backoffMs *= 2) {
+    for (let round = 1; leftMs() > 0; round++) {
       this.calls.throwIfStopped()
       // Redirects extend the set, so a round visits each broker once.
       const nodes = new Set(call.candidates())
@@ -57,7 +58,8 @@ export class Router {
           reason = error.message
         }
       }
-      await this.sleep(Math.min(backoffMs, BACKOFF_MS_MAX, Math.ceil(leftMs())))
+      const delayMs = backoffMs(round, BACKOFF_MS_MIN, BACKOFF_MS_MAX)
+      await sleep(this.clock, Math.min(delayMs, Math.ceil(leftMs())))
     }
     throw new EastGuardError('TIMEOUT', `${call.what} timed out: ${reason}`)
   }
@@ -68,10 +70,6 @@ export class Router {
 
   onFailure(node: NodeId, { code }: EastGuardError): void {
     if (code === 'CONNECTION_FAILED') this.skipUntil.set(node, this.clock.monotonic() + SKIP_MS)
-  }
-
-  sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => void this.clock.after(ms, resolve))
   }
 }
 

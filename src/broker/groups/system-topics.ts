@@ -4,7 +4,7 @@
 import { fromHex } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
 import { EastGuardError } from '../../base/errors.ts'
-import { sleep } from '../../base/sleep.ts'
+import { sleep } from '../../base/timing.ts'
 import { activeRange, openOf } from '../../core/metadata/lookup.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { BatchBuilder, recordBytesMax } from '../../model/batch/encode.ts'

@@ -1,6 +1,7 @@
 // Periodic tasks: produce request time-outs, segment rolls by age, and retention. A pass covers
 // the topics of which this broker leads a range, and yields to the event loop between batches.
 
+import { nextTurn } from '../../base/timing.ts'
 import { redundantSegments } from '../../core/metadata/empty-segments.ts'
 import { lastSegment } from '../../core/metadata/topic.ts'
 import type { Topic } from '../../core/metadata/types.ts'
@@ -89,7 +90,7 @@ export class MaintenanceScheduler {
     for (const runtime of Array.from(this.runtimes.all())) {
       if (this.stopped) return
       if (this.leads(runtime)) await this.maintainTopic(runtime, now)
-      if (++count % TOPICS_PER_TURN === 0) await this.nextTurn()
+      if (++count % TOPICS_PER_TURN === 0) await nextTurn(this.context.clock)
     }
   }
 
@@ -131,10 +132,6 @@ export class MaintenanceScheduler {
     if (policy.producerIdExpiryMs !== undefined || runtime.leaderOf(0) === undefined) return
     const { metadata, producerIdExpiryMs } = this.context
     await metadata.propose({ kind: 'AlterTopic', topicId, changes: { producerIdExpiryMs } })
-  }
-
-  private nextTurn(): Promise<void> {
-    return new Promise((resolve) => this.context.clock.nextTurn(resolve))
   }
 
   async stop(): Promise<void> {

@@ -1,5 +1,6 @@
 // Periodic tasks: adapting replication to the size of the cluster, and expiring offsets.
 
+import { nextTurn } from '../../base/timing.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { BrokerOptions, BrokerPorts } from '../common/options.ts'
 import type { WallClocks } from '../common/wall-clocks.ts'
@@ -76,7 +77,7 @@ export class SystemMaintenance {
       } catch (error) {
         failure = error
       }
-      await new Promise<void>((resolve) => ports.clock.nextTurn(resolve))
+      await nextTurn(ports.clock)
     }
     if (failure !== undefined) this.warn('expiring offsets', failure)
   }

@@ -1,6 +1,7 @@
 // Looks for deleted and truncated segment files before a topic is described. No file is read.
 
 import { PrioritySemaphore } from '../../base/priority-semaphore.ts'
+import { waitAtMost } from '../../base/timing.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { SegmentLog } from '../../storage/types.ts'
@@ -35,10 +36,7 @@ export class FileChecker {
       this.running.get(topicId) ??
       this.lanes.run(() => this.checkTopic(topic)).finally(() => this.running.delete(topicId))
     this.running.set(topicId, work)
-    await new Promise<void>((resolve, reject) => {
-      const timer = clock.after(WAIT_MS_MAX, resolve)
-      work.finally(() => timer.cancel()).then(resolve, reject)
-    })
+    await waitAtMost(clock, WAIT_MS_MAX, work)
   }
 
   private async checkTopic(topic: Topic): Promise<void> {

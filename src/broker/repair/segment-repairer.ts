@@ -6,6 +6,7 @@
 //                                                    └── back-off ───┘ no source available
 
 import { EastGuardError } from '../../base/errors.ts'
+import { sleep } from '../../base/timing.ts'
 import { rangeByNumber, segmentByNumber } from '../../core/metadata/lookup.ts'
 import type { Segment, Topic } from '../../core/metadata/types.ts'
 import type { NodeId } from '../../model/ids.ts'
@@ -331,9 +332,7 @@ export class SegmentRepairer {
     for (const { batch } of entries) bytes += batch.length
     for (;;) {
       if (this.stopped || this.context.store.room(bytes) === 'ok') return
-      await new Promise<void>((resolve) => {
-        this.context.clock.after(RETRY_MS_MIN, resolve)
-      })
+      await sleep(this.context.clock, RETRY_MS_MIN)
     }
   }
 

@@ -1,6 +1,7 @@
 // Finds topics in the metadata, and turns a refused command into the error that a client gets.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { waitAtMost } from '../../base/timing.ts'
 import type { Refusal } from '../../core/metadata/commands.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import type { Clock } from '../../ports/clock.ts'
@@ -24,7 +25,7 @@ export async function findRoute(
   ref: TopicRef,
 ): Promise<Topic> {
   const fresh = metadata.readBarrier(ref)
-  await settledWithin(clock, fresh, ROUTE_FRESH_MS)
+  await waitAtMost(clock, ROUTE_FRESH_MS, Promise.allSettled([fresh]))
   const known = findLocal(metadata, ref)
   if (known !== undefined) return known
   await fresh
@@ -45,16 +46,4 @@ function find(metadata: MetadataLog, ref: TopicRef): Topic {
 
 export function refused({ code, message, detail }: Refusal, hint?: string): EastGuardError {
   return new EastGuardError(code, message, { detail, ...(hint === undefined ? {} : { hint }) })
-}
-
-/** Resolves when the promise settles or after `ms`, whichever is first. */
-function settledWithin(clock: Clock, promise: Promise<unknown>, ms: number): Promise<void> {
-  return new Promise((resolve) => {
-    const timer = clock.after(ms, resolve)
-    const settled = (): void => {
-      timer.cancel()
-      resolve()
-    }
-    promise.then(settled, settled)
-  })
 }

@@ -1,13 +1,12 @@
 // The describe-cluster, drain-broker and remove-broker commands.
 
-import { setTimeout } from 'node:timers/promises'
 import type { Command } from 'commander'
 import { EastGuardError } from '../../base/errors.ts'
 import type { BrokerInfo, ClusterInfo } from '../../client/api.ts'
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
 import type { BrokerView, NodeRole } from '../../model/topic/metadata.ts'
 import type { CommandContext } from '../context.ts'
-import { throwIfInterrupted, UsageError } from '../failure.ts'
+import { sleepUnlessInterrupted, UsageError } from '../failure.ts'
 import { plural, showBytesCount } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
 import { leaderless, unsettled } from './settled.ts'
@@ -203,7 +202,7 @@ async function settledWithin(context: CommandContext, withinMs: number): Promise
       reportAt = now + PROGRESS_MS
       out.note(`waiting: ${reasons.join('; ')}`)
     }
-    await sleep(POLL_MS, signal)
+    await sleepUnlessInterrupted(POLL_MS, signal)
   }
 }
 
@@ -219,14 +218,9 @@ async function describeWhenReachable(
       const isRetriable = error instanceof EastGuardError && error.retriable
       if (!isRetriable || performance.now() >= deadline) throw error
       out.note(`waiting: ${error.message}`)
-      await sleep(POLL_MS, signal)
+      await sleepUnlessInterrupted(POLL_MS, signal)
     }
   }
-}
-
-/** Rejects with ABORTED when the signal fires. */
-async function sleep(ms: number, signal: AbortSignal): Promise<void> {
-  await setTimeout(ms, undefined, { signal }).catch(() => throwIfInterrupted(signal))
 }
 
 function statusText({ state, role, diskFull }: BrokerInfo): string {

@@ -2,13 +2,12 @@
 // election. It shows each replica's entries and the expected data loss, asks for confirmation, and
 // then reports the first lost offset of each partition.
 
-import { setTimeout } from 'node:timers/promises'
 import type { Command } from 'commander'
 import type { ForceableEnd } from '../../client/api.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { BrokerView, RangeView } from '../../model/topic/metadata.ts'
 import type { CommandContext } from '../context.ts'
-import { throwIfInterrupted, UsageError } from '../failure.ts'
+import { sleepUnlessInterrupted, UsageError } from '../failure.ts'
 import { plural } from '../output.ts'
 import { wholeNumber } from './arguments.ts'
 
@@ -212,7 +211,7 @@ async function waitForNextSegment(
   while (performance.now() < deadline) {
     const range = await rangeOf(context, topic, number)
     if (range.segments.some((one) => one.segment > segment)) return range
-    await setTimeout(POLL_MS, undefined, { signal }).catch(() => throwIfInterrupted(signal))
+    await sleepUnlessInterrupted(POLL_MS, signal)
   }
   return undefined
 }

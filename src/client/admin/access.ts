@@ -2,6 +2,7 @@
 
 import * as z from 'zod'
 import { EastGuardError } from '../../base/errors.ts'
+import { type Deadline, deadlineIn } from '../../base/timing.ts'
 import type { AccessChange } from '../../model/access/codec.ts'
 import { newCredentials, newToken } from '../../model/access/credentials.ts'
 import {
@@ -16,7 +17,6 @@ import { alterAccess, checkAccess, listUsers, whoami } from '../../wire/native/a
 import type { CallOptions } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { hashesOf } from '../network/login.ts'
-import { type Deadline, deadlineIn } from '../timing.ts'
 import { invalidArgument } from '../validation/arguments.ts'
 import { signalOption, timeoutOption } from '../validation/call-options.ts'
 import { checkOptions, flag, oneOf, text, whole } from '../validation/options.ts'

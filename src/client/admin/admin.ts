@@ -2,6 +2,7 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { type Deadline, deadlineIn } from '../../base/timing.ts'
 import { FORCE_END_DRY_RUN } from '../../model/cluster/admin.ts'
 import type { BrokerUsage } from '../../model/cluster/broker-usage.ts'
 import type { Alert } from '../../model/cluster/monitoring.ts'
@@ -46,7 +47,6 @@ import type {
 } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { offsetsAt } from '../offsets/lookup.ts'
-import { type Deadline, deadlineIn } from '../timing.ts'
 import {
   type Fields,
   objectArgument,

@@ -1,11 +1,11 @@
 // Implements Admin.compactTopic. The timeout applies to each poll, and to a stretch without work.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { type Deadline, sleep } from '../../base/timing.ts'
 import type { CompactionProgress } from '../../model/topic/compaction.ts'
 import { compactTopic } from '../../wire/native/records.ts'
 import type { CompactOptions } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { type Deadline, pause } from '../timing.ts'
 import { invalidArgument } from '../validation/arguments.ts'
 
 const POLL_MS = 200
@@ -45,6 +45,6 @@ export async function compactAndWait(
         },
       )
     }
-    await pause(clock, POLL_MS, idle.signal)
+    await sleep(clock, POLL_MS, idle.signal)
   }
 }

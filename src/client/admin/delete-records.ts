@@ -2,12 +2,12 @@
 // named by id, so a retry cannot delete records that were written in the meantime.
 
 import { EastGuardError } from '../../base/errors.ts'
+import type { Deadline } from '../../base/timing.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
 import { deleteRecords } from '../../wire/native/records.ts'
 import type { PartitionOffset } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { offsetsAt } from '../offsets/lookup.ts'
-import type { Deadline } from '../timing.ts'
 import { wholeArgument } from '../validation/arguments.ts'
 import { offsetAtArgument } from './arguments.ts'
 

@@ -1,6 +1,7 @@
 // Describes, resets and deletes groups of any kind.
 
 import { EastGuardError } from '../../base/errors.ts'
+import type { Deadline } from '../../base/timing.ts'
 import { groupActive, positionKey, unknownGroup } from '../../core/offsets/rules.ts'
 import { checkGroupName } from '../../model/group/name.ts'
 import type { CommittedOffset, GroupOffsets } from '../../model/group/offsets.ts'
@@ -8,7 +9,6 @@ import * as wire from '../../wire/native/groups.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { fetchOffsets } from '../offsets/committed.ts'
 import { offsetsAt, outOfRange } from '../offsets/lookup.ts'
-import type { Deadline } from '../timing.ts'
 import {
   type Fields,
   hasFields,

@@ -2,12 +2,12 @@
 // copy contains.
 
 import { EastGuardError } from '../../base/errors.ts'
+import type { Deadline } from '../../base/timing.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { BrokerView, TopicView } from '../../model/topic/metadata.ts'
 import { describeCluster } from '../../wire/native/cluster.ts'
 import { describeTopics } from '../../wire/native/describe-topics.ts'
 import type { Cluster } from '../network/cluster.ts'
-import type { Deadline } from '../timing.ts'
 
 /** Exceeds the 2 s that a broker spends finding a shard leader. */
 const ANSWER_MS = 3000

@@ -3,6 +3,7 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { type Deadline, sleep } from '../../base/timing.ts'
 import type { ScrubCounts, ScrubStatus } from '../../model/segment/scrub.ts'
 import type { BrokerView, TopicView } from '../../model/topic/metadata.ts'
 import {
@@ -13,7 +14,6 @@ import {
 } from '../../wire/native/cluster.ts'
 import type { BrokerScrub, ScrubOptions, ScrubReport } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { type Deadline, pause } from '../timing.ts'
 
 const POLL_MS = 200
 /** Short, so that one silent broker does not let the scrubs on the others expire unpolled. */
@@ -41,7 +41,7 @@ export async function scrubCluster(
     const report = { ...sumCounts(results), healthy: results.every(isHealthy), brokers: results }
     onProgress?.(report)
     if (pollers.every(({ finished }) => finished)) return report
-    await pause(clock, POLL_MS, signal)
+    await sleep(clock, POLL_MS, signal)
   }
 }
 

@@ -12,14 +12,14 @@
 // offset to the position, and reopen the streams. Credit is returned as batches are dequeued, so
 // the queue holds at most `prefetchBytes` plus one batch per broker.
 
+import { type Abortable, unwatchAbort, watchAbort } from '../../base/aborts.ts'
 import { Deque } from '../../base/deque.ts'
 import type { EastGuardError } from '../../base/errors.ts'
+import { aborted, deadlineIn } from '../../base/timing.ts'
 import { batchEndOffset, batchesIn } from '../../model/batch/decode.ts'
 import type { ConsumeData } from '../../wire/native/consume-data.ts'
-import { type Abortable, unwatchAbort, watchAbort } from '../aborts.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { type LogRange, OFFSET_RESET, outOfRange } from '../offsets/lookup.ts'
-import { aborted, deadlineIn } from '../timing.ts'
 import { type ReadPartition } from './fetch-state.ts'
 import { asError, Fetcher } from './readers.ts'
 import type { ConsumerSettings } from './settings.ts'

@@ -1,8 +1,8 @@
 // Per-partition fetch state and the choice of the next replica: a redirect target if any, otherwise
 // the nearest replica of the open segment. Recently failed brokers are skipped.
 
-import type { Backoff } from '../../base/backoff.ts'
 import type { EastGuardError } from '../../base/errors.ts'
+import type { Backoff } from '../../base/timing.ts'
 import { redirectIn, redirects, SEGMENT_UNKNOWN } from '../../model/topic/redirect.ts'
 import type { Locality } from '../network/cluster.ts'
 import { addressName, type Replica, routeTo, type TopicRoute } from '../network/route.ts'

@@ -6,12 +6,12 @@
 //   compacted      a=1     │ b=2 │ new end       read: nothing, and then b=2
 
 import { EastGuardError } from '../../base/errors.ts'
+import { deadlineIn } from '../../base/timing.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import { compactionPolicy, isCompacted } from '../../model/topic/policy.ts'
 import { ClusterAdmin } from '../admin/admin.ts'
 import type { Consumer, ConsumerBatch, ConsumerRecord } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
-import { deadlineIn } from '../timing.ts'
 import { LogConsumer } from './consumer.ts'
 import { type Gap, GapTracker, isSealed } from './gaps.ts'
 import type { ConsumerSettings } from './settings.ts'

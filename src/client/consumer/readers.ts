@@ -9,8 +9,8 @@
 // OFFSET_OUT_OF_RANGE is confirmed with the leader, so that a lagging replica cannot cause an
 // offset reset.
 
-import { Backoff } from '../../base/backoff.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { Backoff, deadlineIn } from '../../base/timing.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { ConsumeData } from '../../wire/native/consume-data.ts'
 import type { Cluster } from '../network/cluster.ts'
@@ -19,7 +19,6 @@ import { unreachableError } from '../network/out-of-reach.ts'
 import { addressName, inRequests, type Replica, type TopicRoute } from '../network/route.ts'
 import { StallReporter } from '../network/stall-reporter.ts'
 import { type LogRange, logRange } from '../offsets/lookup.ts'
-import { deadlineIn } from '../timing.ts'
 import {
   chooseReplica,
   type FetchState,

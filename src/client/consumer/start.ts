@@ -1,12 +1,12 @@
 // Resolves a consumer's start offsets and, with `stopAtEnd`, its end offsets.
 
 import { EastGuardError } from '../../base/errors.ts'
+import type { Deadline } from '../../base/timing.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { OffsetAt, PartitionOffset } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TopicRoute } from '../network/route.ts'
 import { logRange, offsetsAt, outOfRange } from '../offsets/lookup.ts'
-import type { Deadline } from '../timing.ts'
 import type { ConsumerSettings } from './settings.ts'
 
 export interface Start {

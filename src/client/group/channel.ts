@@ -1,15 +1,14 @@
 // Sends requests to the leader of a group's log. Unlike Cluster.call it remembers the leader and
 // uses short attempts, because a member must find a new leader within its session timeout.
 
-import { Backoff } from '../../base/backoff.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { Backoff, type Deadline, sleep } from '../../base/timing.ts'
 import { redirectIn } from '../../model/topic/redirect.ts'
 import type { Address } from '../../ports/streams.ts'
 import type { Message } from '../../wire/native/message.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { mostInformative, retriesTimedOut } from '../network/failures.ts'
 import { addressName } from '../network/route.ts'
-import { type Deadline, pause } from '../timing.ts'
 import type { GroupSettings } from './settings.ts'
 
 const ATTEMPT_MS_MIN = 1500
@@ -64,7 +63,7 @@ export class GroupChannel {
         last = mostInformative(last, error)
         if (clock.monotonic() >= deadline.atMs)
           throw retriesTimedOut(`reaching group '${this.group}'`, last)
-        if (!isFirst) await pause(clock, backoff.next(), deadline.signal)
+        if (!isFirst) await sleep(clock, backoff.next(), deadline.signal)
       }
     }
   }

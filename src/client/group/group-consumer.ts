@@ -1,14 +1,14 @@
 // The group consumer: delivers the records of the member's partitions while its lease is valid,
 // and tracks which of them the application has finished.
 
+import { type Abortable, unwatchAbort, watchAbort } from '../../base/aborts.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { aborted, deadlineIn, nextTurn } from '../../base/timing.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { Clock } from '../../ports/clock.ts'
-import { type Abortable, unwatchAbort, watchAbort } from '../aborts.ts'
 import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { KeyedQueue } from '../run/keyed-queue.ts'
-import { aborted, deadlineIn } from '../timing.ts'
 import {
   objectArgument,
   optionalList,
@@ -216,7 +216,7 @@ export class GroupLogConsumer implements Omit<GroupConsumer, 'run'>, Abortable {
     this.started = true
     this.waiting = true
     if (startMs >= this.yieldAtMs) {
-      await new Promise<void>((resolve) => clock.nextTurn(resolve))
+      await nextTurn(clock)
       this.yieldAtMs = clock.monotonic() + YIELD_MS
     }
     while (this.closing === undefined) {

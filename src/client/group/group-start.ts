@@ -6,6 +6,7 @@
 // that the same holds for a topic that is created later. 'earliest' needs none of this.
 
 import { EastGuardError } from '../../base/errors.ts'
+import type { Deadline } from '../../base/timing.ts'
 import type { GroupState } from '../../core/group/group-state.ts'
 import { partitionKey, type SubscribedTopic } from '../../model/group/membership.ts'
 import type { TopicPartition } from '../../model/group/offsets.ts'
@@ -16,7 +17,6 @@ import { pinnedRoute } from '../consumer/start.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { claimOffsets, commitOffsets, fetchOffsets } from '../offsets/committed.ts'
 import { offsetsAt } from '../offsets/lookup.ts'
-import type { Deadline } from '../timing.ts'
 import type { GroupSession } from './session.ts'
 import type { GroupSettings } from './settings.ts'
 

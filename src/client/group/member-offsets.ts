@@ -1,6 +1,7 @@
 // A member's use of the offset store: claims partitions, finds their start offsets and commits.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { type Deadline, deadlineIn, within } from '../../base/timing.ts'
 import { NO_OFFSET } from '../../model/group/offsets.ts'
 import type { OffsetAt } from '../api.ts'
 import { pinnedRoute } from '../consumer/start.ts'
@@ -8,7 +9,6 @@ import type { Cluster } from '../network/cluster.ts'
 import { inRequests } from '../network/route.ts'
 import { claimOffsets, commitOffsets } from '../offsets/committed.ts'
 import { OFFSET_RESET, offsetsAt } from '../offsets/lookup.ts'
-import { type Deadline, deadlineIn, within } from '../timing.ts'
 import type { GroupStart } from './group-start.ts'
 import { groupBy, type OwnedPartition } from './owned-partition.ts'
 import type { GroupSettings } from './settings.ts'

@@ -2,6 +2,7 @@
 
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { backoffMs, type Deadline, deadlineIn, sleep } from '../../base/timing.ts'
 import {
   MEMBER_NAME_MAX,
   type MemberProfile,
@@ -9,7 +10,6 @@ import {
 } from '../../model/group/membership.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { withRunningTime } from '../suspension.ts'
-import { type Deadline, deadlineIn, pause } from '../timing.ts'
 import { GroupChannel } from './channel.ts'
 import { GroupStart } from './group-start.ts'
 import { isTransient, MemberOffsets } from './member-offsets.ts'
@@ -150,20 +150,20 @@ export class Member {
     const { clock, log } = this.cluster.ports
     const { group, sessionTimeoutMs, reading } = this.settings
     this.evictions = lastedMs > STABLE_MS + sessionTimeoutMs ? 1 : this.evictions + 1
-    const backoffMs =
-      this.evictions === 1 ? 0 : Math.min(REJOIN_MS_MAX, REJOIN_MS * 2 ** (this.evictions - 2))
+    const delayMs =
+      this.evictions === 1 ? 0 : backoffMs(this.evictions - 1, REJOIN_MS, REJOIN_MS_MAX)
     log.warn(
       'the consumer missed its heartbeats and was evicted; rejoining. If the event loop blocks, raise sessionTimeoutMs',
-      { group, sessionTimeoutMs, backoffMs },
+      { group, sessionTimeoutMs, backoffMs: delayMs },
     )
-    await pause(clock, backoffMs, this.closed.signal)
+    await sleep(clock, delayMs, this.closed.signal)
     this.join(true, reading.unavailableTimeoutMs)
   }
 
   private async followTopics(session: GroupSession): Promise<void> {
     const { cluster, settings } = this
     for (;;) {
-      await pause(cluster.ports.clock, settings.metadataRefreshMs, session.signal)
+      await sleep(cluster.ports.clock, settings.metadataRefreshMs, session.signal)
       try {
         this.topics = await findTopics(
           cluster,

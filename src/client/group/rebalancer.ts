@@ -3,13 +3,13 @@
 //   gaining   wait until free ─> acquire ─> claim and read the offset ─> onAssigned ─> deliver
 //   losing    stop delivering ─> wait for unfinished records ─> onRevoked ─> commit ─> release
 
+import { type Deadline, deadlineIn, sleep, within } from '../../base/timing.ts'
 import { assignedTo } from '../../core/group/assignment.ts'
 import type { GroupState } from '../../core/group/group-state.ts'
 import { partitionKey } from '../../model/group/membership.ts'
 import type { TopicPartition } from '../../model/group/offsets.ts'
 import type { ClientPorts } from '../ports.ts'
 import { withRunningTime } from '../suspension.ts'
-import { type Deadline, deadlineIn, pause, within } from '../timing.ts'
 import type { RevokeReason } from './api.ts'
 import type { GroupStart } from './group-start.ts'
 import { isTransient, type MemberOffsets } from './member-offsets.ts'
@@ -99,7 +99,7 @@ export class Rebalancer {
     for (;;) {
       // Jitter keeps members that joined together from committing together.
       const share = 1 - 0.1 * this.ports.random.float()
-      await pause(this.ports.clock, share * this.settings.autoCommitIntervalMs, signal)
+      await sleep(this.ports.clock, share * this.settings.autoCommitIntervalMs, signal)
       const active = [...this.owned.values()].filter(({ phase }) => phase === 'active')
       await this.offsets.autoCommit(active, signal)
       if (active.some(({ fenced }) => fenced)) this.reconcile()
@@ -166,7 +166,7 @@ export class Rebalancer {
     const isOld = (each: OwnedPartition): boolean =>
       each.assigned && each.topic === name && each.topicId !== id
     while ([...this.owned.values()].some(isOld))
-      await pause(this.ports.clock, CLAIM_RETRY_MS, this.session.signal)
+      await sleep(this.ports.clock, CLAIM_RETRY_MS, this.session.signal)
     const wanted = await withRunningTime(
       this.ports.clock,
       this.settings.reading.unavailableTimeoutMs,
@@ -202,7 +202,7 @@ export class Rebalancer {
   ): Promise<OwnedPartition[]> {
     const { clock, log } = this.ports
     const { signal } = this.session
-    for (let warnedMs = clock.monotonic(); ; await pause(clock, CLAIM_RETRY_MS, signal)) {
+    for (let warnedMs = clock.monotonic(); ; await sleep(clock, CLAIM_RETRY_MS, signal)) {
       const wanted = gained.filter(isClaiming)
       try {
         await this.offsets.claim(wanted, this.groupStart, signal)

@@ -2,6 +2,7 @@
 // and evicts peers that have timed out.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { type Deadline, deadlineIn, sleep, within } from '../../base/timing.ts'
 import { GroupState, instanceFenced } from '../../core/group/group-state.ts'
 import { Liveness } from '../../core/group/liveness.ts'
 import {
@@ -15,7 +16,6 @@ import {
 import { groupPublish, groupWatch } from '../../wire/native/groups.ts'
 import type { ClientPorts } from '../ports.ts'
 import { withRunningTime } from '../suspension.ts'
-import { type Deadline, deadlineIn, pause, within } from '../timing.ts'
 import type { GroupChannel } from './channel.ts'
 import type { GroupSettings } from './settings.ts'
 
@@ -133,7 +133,7 @@ export class GroupSession {
     for (;;) {
       // An overdue heartbeat skips the timer, which a blocking handler could delay once more.
       const waitMs = dueMs - clock.monotonic()
-      if (waitMs > 0) await pause(clock, waitMs, this.signal)
+      if (waitMs > 0) await sleep(clock, waitMs, this.signal)
       const lapse = clock.after(Math.max(0, liveness.leaseEndMs - clock.monotonic()), () =>
         log.warn(
           'delivery is paused until a heartbeat succeeds: the event loop was blocked, or the group is unreachable',
@@ -172,7 +172,7 @@ export class GroupSession {
         this.channel.call(groupWatch, request, deadline, WATCH_MS),
       )
       this.update(response)
-      await pause(this.ports.clock, WATCH_PAUSE_MS * this.state.members.size, this.signal)
+      await sleep(this.ports.clock, WATCH_PAUSE_MS * this.state.members.size, this.signal)
     }
   }
 

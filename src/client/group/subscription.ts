@@ -1,12 +1,12 @@
 // Resolves topic names or a pattern to the topics that exist now.
 
 import { EastGuardError } from '../../base/errors.ts'
+import type { Deadline } from '../../base/timing.ts'
 import { MEMBER_TOPICS_MAX, type SubscribedTopic } from '../../model/group/membership.ts'
 import { isSystemTopic } from '../../model/topic/name.ts'
 import { describeTopics } from '../../wire/native/describe-topics.ts'
 import { LIST_TOPICS_MAX, listTopics } from '../../wire/native/topics.ts'
 import type { Cluster } from '../network/cluster.ts'
-import type { Deadline } from '../timing.ts'
 
 const WHAT = 'looking up the subscribed topics'
 

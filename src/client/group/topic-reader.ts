@@ -2,6 +2,7 @@
 // positions change, that consumer is replaced by one that starts at the current positions.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { deadlineIn } from '../../base/timing.ts'
 import { isCompacted } from '../../model/topic/policy.ts'
 import type { Timer } from '../../ports/clock.ts'
 import type { ConsumerBatch, ConsumerRecord } from '../api.ts'
@@ -9,7 +10,6 @@ import { LogConsumer } from '../consumer/consumer.ts'
 import { PASSES_MAX } from '../consumer/read-to-end.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { SuspensionMeter } from '../suspension.ts'
-import { deadlineIn } from '../timing.ts'
 import { isTransient } from './member-offsets.ts'
 import type { OwnedPartition } from './owned-partition.ts'
 import type { GroupSettings } from './settings.ts'

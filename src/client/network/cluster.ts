@@ -2,9 +2,9 @@
 // reloaded when a response shows that they are stale. Also retries all requests except produce and
 // consume, which have their own retry rules.
 
-import { Backoff } from '../../base/backoff.ts'
 import { DecompressionBudget } from '../../base/compression/budget.ts'
 import { EastGuardError, type ErrorCode } from '../../base/errors.ts'
+import { aborted, Backoff, type Deadline, sleep, within } from '../../base/timing.ts'
 import type { BrokerView, TopicView } from '../../model/topic/metadata.ts'
 import { redirectIn } from '../../model/topic/redirect.ts'
 import type { Address } from '../../ports/streams.ts'
@@ -12,7 +12,6 @@ import { describeCluster } from '../../wire/native/cluster.ts'
 import { describeTopics } from '../../wire/native/describe-topics.ts'
 import type { Message } from '../../wire/native/message.ts'
 import type { ClientPorts } from '../ports.ts'
-import { aborted, type Deadline, pause, within } from '../timing.ts'
 import { CallOptionsReader } from '../validation/call-options.ts'
 import { BrokerConnection, type ClusterIdentity, type ConnectionSettings } from './connection.ts'
 import { mostInformative, retriesTimedOut } from './failures.ts'
@@ -162,7 +161,7 @@ export class Cluster {
         last = mostInformative(last, error)
         const restMs = backoff.next()
         if (clock.monotonic() + restMs >= deadline.atMs) throw retriesTimedOut(what, last)
-        await pause(clock, restMs, deadline.signal)
+        await sleep(clock, restMs, deadline.signal)
       }
     }
   }

@@ -8,10 +8,11 @@
 // Retrying is up to the caller. Each failure reports `maybeArrived`, which is false if no byte of
 // the request was written. Requests written in one event loop turn share one system call.
 
-import { Backoff } from '../../base/backoff.ts'
+import { type Abortable, unwatchAbort, watchAbort } from '../../base/aborts.ts'
 import { putU32 } from '../../base/bytes.ts'
 import { Deque } from '../../base/deque.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
+import { aborted, Backoff } from '../../base/timing.ts'
 import { FrameReader } from '../../model/frame-reader.ts'
 import { FRAME_BYTES_MAX, REQUESTS_IN_FLIGHT_MAX } from '../../model/limits.ts'
 import type { Timer } from '../../ports/clock.ts'
@@ -21,9 +22,7 @@ import { operationOf, readResponse, requestFrame, requestIdOf } from '../../wire
 import { type HelloResponse, hello } from '../../wire/native/hello.ts'
 import type { Message } from '../../wire/native/message.ts'
 import { OPERATION, VERSION_MAX, VERSION_MIN } from '../../wire/native/operations.ts'
-import { type Abortable, unwatchAbort, watchAbort } from '../aborts.ts'
 import type { ClientPorts } from '../ports.ts'
-import { aborted } from '../timing.ts'
 import { type Call, HELLO_REQUEST_ID, PendingCalls, type Reply } from './calls.ts'
 import { KeepAlive } from './keep-alive.ts'
 import type { LogIn } from './login.ts'

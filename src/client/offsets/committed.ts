@@ -1,6 +1,7 @@
 // Committed offset calls. Any broker accepts them and forwards them to the group's coordinator.
 
 import { EastGuardError } from '../../base/errors.ts'
+import type { Deadline } from '../../base/timing.ts'
 import type {
   ClaimRequest,
   ClaimResult,
@@ -9,7 +10,6 @@ import type {
 } from '../../model/group/offsets.ts'
 import * as wire from '../../wire/native/groups.ts'
 import type { Cluster } from '../network/cluster.ts'
-import type { Deadline } from '../timing.ts'
 
 export async function claimOffsets(
   cluster: Cluster,

@@ -1,8 +1,8 @@
 // Offset lookup: the earliest or latest offset, or the first record at or after a timestamp.
 
-import { Backoff } from '../../base/backoff.ts'
 import { DECOMPRESSION_LIMIT } from '../../base/compression/budget.ts'
 import { EastGuardError, ERRORS, type ErrorCode } from '../../base/errors.ts'
+import { Backoff, type Deadline, sleep } from '../../base/timing.ts'
 import type { Address } from '../../ports/streams.ts'
 import { AT_EARLIEST, AT_LATEST, listOffsets, resumeSearch } from '../../wire/native/records.ts'
 import type { OffsetAt, PartitionOffset } from '../api.ts'
@@ -10,7 +10,6 @@ import type { Cluster } from '../network/cluster.ts'
 import { mostInformative } from '../network/failures.ts'
 import { unreachableError } from '../network/out-of-reach.ts'
 import { inRequests, routeTo, type TopicRoute } from '../network/route.ts'
-import { type Deadline, pause } from '../timing.ts'
 import { RedirectHistory } from './redirect-history.ts'
 
 /** Returns offsets in the order of `partitions`. Retries retriable errors until the deadline. */
@@ -160,7 +159,7 @@ async function lookUpWithRetries(
     asking.trouble = mostInformative(asking.trouble, failure)
     const restMs = backoff.next()
     if (ports.clock.monotonic() + restMs >= deadline.atMs) throw failure
-    await pause(ports.clock, restMs, deadline.signal)
+    await sleep(ports.clock, restMs, deadline.signal)
     cluster.markRouteStale(route)
     asking.route = await cluster.route(name, deadline, route)
     if (asking.route.view.topicId !== topicId) {

@@ -1,9 +1,11 @@
 // Writes a pipeline's output through the producer's sender. Each source has at most one batch in
 // flight per partition, so a stored position implies that everything before it is stored too.
 
+import { unwatchAbort, watchAbort } from '../../base/aborts.ts'
 import { equalBytes, utf8 } from '../../base/bytes.ts'
 import { xxh32 } from '../../base/checksum.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { aborted, deadlineIn } from '../../base/timing.ts'
 import { BatchBuilder } from '../../model/batch/encode.ts'
 import { NO_PRODUCER } from '../../model/batch/header.ts'
 import {
@@ -12,7 +14,6 @@ import {
   SOURCE_HEADER,
   type SourcePosition,
 } from '../../model/group/source-span.ts'
-import { unwatchAbort, watchAbort } from '../aborts.ts'
 import { groupBy } from '../group/owned-partition.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TopicRoute } from '../network/route.ts'
@@ -23,7 +24,6 @@ import { recordSize } from '../producer/record.ts'
 import { Sender } from '../producer/sender.ts'
 import { BATCH_OVERHEAD_BYTES, producerSettings } from '../producer/settings.ts'
 import { laneOf, type Topic, topicOf } from '../producer/topic.ts'
-import { aborted, deadlineIn } from '../timing.ts'
 
 export interface Output extends SourcePosition {
   readonly record: RecordBytes

@@ -2,9 +2,9 @@
 // it is kept apart from the record's bytes, which can be collected once they are copied into the
 // batch. Only records waiting for buffer space or metadata hold both.
 
+import { type Abortable, unwatchAbort, watchAbort } from '../../base/aborts.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import type { RecordHeaderBytes } from '../../model/batch/encode.ts'
-import { type Abortable, unwatchAbort, watchAbort } from '../aborts.ts'
 import type { RecordPlace, SendResult } from '../api.ts'
 import type { Completion } from './batch.ts'
 import type { Generation } from './generations.ts'

@@ -6,11 +6,11 @@
 // higher epoch, so leaders reject a delayed request once the successor has written the partition.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { type Deadline, deadlineIn } from '../../base/timing.ts'
 import type { TopicId } from '../../model/ids.ts'
 import { allocateProducerId } from '../../wire/native/records.ts'
 import type { Cluster } from '../network/cluster.ts'
 import { claimOffsets, commitOffsets, fetchOffsets } from '../offsets/committed.ts'
-import { type Deadline, deadlineIn } from '../timing.ts'
 import type { ProducerIdentity } from './batch.ts'
 import { EPOCH_MAX } from './partition-queue.ts'
 

@@ -2,8 +2,8 @@
 // state. Ready lanes are drained in a microtask, in rounds: each round sends one PRODUCE request
 // per broker with one batch per partition. This combines batches under load and adds no delay.
 
-import { Backoff } from '../../base/backoff.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { Backoff, deadlineIn } from '../../base/timing.ts'
 import { REQUEST_PARTITIONS_MAX } from '../../model/limits.ts'
 import type { Acks } from '../../model/topic/policy.ts'
 import { redirectError } from '../../model/topic/redirect.ts'
@@ -21,7 +21,6 @@ import type { BrokerConnection } from '../network/connection.ts'
 import { unreachableError } from '../network/out-of-reach.ts'
 import { routeTo, type TopicRoute } from '../network/route.ts'
 import type { StallReporter } from '../network/stall-reporter.ts'
-import { deadlineIn } from '../timing.ts'
 import type { ProducerBatch, ProducerIdentity } from './batch.ts'
 import { type InFlightRequest, InFlightRequests, Part } from './in-flight-requests.ts'
 import type { PartitionQueue } from './partition-queue.ts'

@@ -1,7 +1,7 @@
 // A producer's per-topic state: the acks setting and a lane (sender.ts) for each partition in use.
 
-import { Backoff } from '../../base/backoff.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { Backoff } from '../../base/timing.ts'
 import { PRODUCER_WINDOW } from '../../model/limits.ts'
 import type { Cluster } from '../network/cluster.ts'
 import type { TopicRoute } from '../network/route.ts'

@@ -1,7 +1,7 @@
 // Runs deferred deliveries concurrently, and those with the same key one at a time in order.
 
+import { type Abortable, unwatchAbort, watchAbort } from '../../base/aborts.ts'
 import type { Clock, Timer } from '../../ports/clock.ts'
-import { type Abortable, unwatchAbort, watchAbort } from '../aborts.ts'
 import type { DeferredRecords } from '../group/api.ts'
 import { isDeserializerError } from '../record-conversion.ts'
 

@@ -1,10 +1,9 @@
 // Calls an application's handler until it succeeds or runs out of attempts.
 
-import { Backoff } from '../../base/backoff.ts'
+import { Backoff, nextTurn, sleep } from '../../base/timing.ts'
 import type { Clock } from '../../ports/clock.ts'
 import type { DeferredRecords } from '../group/api.ts'
 import type { ClientPorts } from '../ports.ts'
-import { pause } from '../timing.ts'
 import type { HandlerContext } from './api.ts'
 import type { RetrySettings } from './settings.ts'
 
@@ -24,11 +23,11 @@ export async function withRetries<T>(
   let backoff: Backoff | undefined
   for (let attempt = 1; ; attempt++) {
     if (clock.monotonic() >= (yieldAtMs.get(clock) ?? 0)) {
-      await new Promise<void>((resolve) => clock.nextTurn(resolve))
+      await nextTurn(clock)
       yieldAtMs.set(clock, clock.monotonic() + YIELD_MS)
     }
     // A lapsed lease is either renewed, or ends the session and fires the signal.
-    while (!deferred.active) await pause(clock, LEASE_POLL_MS, signal)
+    while (!deferred.active) await sleep(clock, LEASE_POLL_MS, signal)
     try {
       return await handler({ attempt, signal })
     } catch (err) {
@@ -36,6 +35,6 @@ export async function withRetries<T>(
       log.warn('a record handler failed; retrying', { attempt, err })
     }
     backoff ??= new Backoff(random, retry.backoffMs, retry.backoffMaxMs)
-    await pause(clock, backoff.next(), signal)
+    await sleep(clock, backoff.next(), signal)
   }
 }

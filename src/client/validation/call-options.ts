@@ -1,8 +1,8 @@
 // The options of a single call. An unknown name causes one warning and no error, because programs
 // that pass one have always run.
 
+import { TIMER_MS_MAX } from '../../base/timing.ts'
 import type { ClientLog } from '../api.ts'
-import { TIMER_MS_MAX } from '../timing.ts'
 import { type Fields, hasFields, invalidArgument, isOmitted, optionalObject } from './arguments.ts'
 import { unknownName } from './names.ts'
 

@@ -1,7 +1,7 @@
 // Option validation. Errors give the option's name, its value and the allowed values.
 
 import * as z from 'zod'
-import { TIMER_MS_MAX } from '../timing.ts'
+import { TIMER_MS_MAX } from '../../base/timing.ts'
 import { invalidArgument, optionalObject } from './arguments.ts'
 import { checkNames } from './names.ts'
 

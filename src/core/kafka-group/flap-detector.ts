@@ -1,5 +1,6 @@
 // Keeps one faulty client from holding a group in endless rebalances.
 
+import { backoffMs } from '../../base/timing.ts'
 import type { MemberProfile } from '../../model/group/kafka-group.ts'
 
 const WINDOW_MS = 60_000
@@ -34,7 +35,7 @@ export class FlapDetector {
   /** Returns the minimum duration of the rebalance that starts now. */
   onRebalance(now: number): number {
     const excess = this.rounds.add('', now) - ROUNDS_WITHOUT_BACKOFF
-    return excess > 0 ? Math.min(BACKOFF_MS_MIN * 2 ** (excess - 1), BACKOFF_MS_MAX) : 0
+    return excess > 0 ? backoffMs(excess, BACKOFF_MS_MIN, BACKOFF_MS_MAX) : 0
   }
 
   /** Cooperative assignors rejoin after each membership change, which is not flapping. */

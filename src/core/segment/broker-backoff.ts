@@ -1,6 +1,7 @@
 // Exponential back-off that excludes recently failed brokers from placement for up to ten seconds.
 // A broker's failure count resets after a minute without failures.
 
+import { backoffMs } from '../../base/timing.ts'
 import type { NodeId } from '../../model/ids.ts'
 
 /** Longer than SWIM takes to declare a broker dead. */
@@ -39,5 +40,5 @@ export class BrokerBackoff {
 
 /** Back-off delay that doubles with every failure, up to ten seconds. */
 export function backoffDelayMs(failures: number, leastMs: number): number {
-  return Math.min(MAX_MS, leastMs * 2 ** Math.min(failures - 1, 20))
+  return backoffMs(failures, leastMs, MAX_MS)
 }

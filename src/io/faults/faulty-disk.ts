@@ -6,7 +6,7 @@
 //
 // A write to a file opened as `durable` also counts as a sync, for both delays and failures.
 
-import { sleep } from '../../base/sleep.ts'
+import { sleep } from '../../base/timing.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { type Disk, DiskError, type DiskFault, type DiskFile } from '../../ports/disk.ts'
 import { meaningOf } from '../disk/faults.ts'

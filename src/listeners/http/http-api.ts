@@ -4,6 +4,7 @@ import { Buffer } from 'node:buffer'
 import { addRoute, createRouter, findRoute } from 'rou3'
 import { DecompressionBudget } from '../../base/compression/budget.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { waitAtMost } from '../../base/timing.ts'
 import {
   type BrokerApi,
   type Login,
@@ -61,13 +62,10 @@ export class HttpApi {
     if (this.active.size === 0) return
     const stopped = new EastGuardError('BROKER_STOPPED', 'the broker is stopping')
     for (const controller of this.active.keys()) controller.abort(stopped)
-    await new Promise<void>((resolve) => {
-      const timer = this.ports.clock.after(withinMs, resolve)
-      this.onIdle = () => {
-        timer.cancel()
-        resolve()
-      }
+    const idle = new Promise<void>((resolve) => {
+      this.onIdle = resolve
     })
+    await waitAtMost(this.ports.clock, withinMs, idle)
   }
 
   async handle(request: HttpRequest): Promise<HttpResponse> {

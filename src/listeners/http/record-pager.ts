@@ -2,6 +2,7 @@
 
 import { utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { nextTurn } from '../../base/timing.ts'
 import { type FetchedPartition, startFetch } from '../../broker/api.ts'
 import { RecordReader, recordsSection } from '../../model/batch/decode.ts'
 import { batchCodec } from '../../model/batch/header.ts'
@@ -112,7 +113,7 @@ export class RecordPager {
     const reader = await this.decode(entry.batch)
     for (let record = reader.next(); record !== undefined; record = reader.next()) {
       if ((reader.left + 1) % RECORDS_PER_TURN === 0) {
-        await new Promise<void>((resolve) => this.call.ports.clock.nextTurn(resolve))
+        await nextTurn(this.call.ports.clock)
       }
       const { offset, timestamp, key, value, headers } = record
       if (offset < from) continue

@@ -1,5 +1,6 @@
 // Helpers for the lists of topics, partitions or resources in a request.
 
+import { nextTurn } from '../../base/timing.ts'
 import type { KafkaClientSession } from './handler.ts'
 
 const CHUNK_ITEMS = 200
@@ -12,7 +13,7 @@ export async function mapInChunks<T, R>(
 ): Promise<R[]> {
   const results: R[] = []
   for (let at = 0; at < items.length; at += CHUNK_ITEMS) {
-    if (at > 0) await new Promise<void>((resolve) => ports.clock.nextTurn(resolve))
+    if (at > 0) await nextTurn(ports.clock)
     results.push(...(await Promise.all(items.slice(at, at + CHUNK_ITEMS).map((item) => map(item)))))
   }
   return results

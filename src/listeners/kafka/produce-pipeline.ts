@@ -7,7 +7,7 @@ import type { TopicView } from '../../model/topic/metadata.ts'
 import { KAFKA_ERROR } from '../../wire/kafka/errors.ts'
 import { batchFailure, isCompressed, validateCompressed } from './batch-validation.ts'
 import { type Failure, failure } from './errors.ts'
-import type { KafkaClientSession as Session } from './handler.ts'
+import type { KafkaClientSession } from './handler.ts'
 import { mapInChunks } from './items.ts'
 import { type SequencedBatch, SequenceGaps } from './sequence-gaps.ts'
 import { findTopic } from './topics.ts'
@@ -39,12 +39,12 @@ interface WriteOptions {
 }
 
 export class ProducePipeline {
-  private readonly session: Session
+  private readonly session: KafkaClientSession
   private readonly gaps = new SequenceGaps()
   /** Resolves when all earlier requests have been submitted. Undefined if they already are. */
   private submitted: Promise<unknown> | undefined
 
-  constructor(session: Session) {
+  constructor(session: KafkaClientSession) {
     this.session = session
   }
 

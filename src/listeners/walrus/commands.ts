@@ -2,6 +2,7 @@
 
 import { concatBytes, EMPTY, fromUtf8, utf8 } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { type Deadline } from '../../base/timing.ts'
 import { ACKS_ALL, append } from '../../broker/api.ts'
 import type { StoredRecord } from '../../model/batch/decode.ts'
 import { BatchBuilder, recordBytesMax } from '../../model/batch/encode.ts'
@@ -12,9 +13,9 @@ import { isSystemTopic, topicNameFault } from '../../model/topic/name.ts'
 import { MIB, type TopicPolicy } from '../../model/topic/policy.ts'
 import type { WalrusRequest } from '../../wire/walrus/request.ts'
 import type { Cursors } from './cursors.ts'
-import { type Deadline, timedOut } from './deadline.ts'
 import type { WalrusClientSession } from './session.ts'
 import { metricsJson, stateJson } from './status.ts'
+import { limit, retry, timedOut, timeLeft } from './time-limits.ts'
 
 const OK = utf8('OK')
 const OK_PREFIX = utf8('OK ')
@@ -58,7 +59,8 @@ export async function execute(
 ): Promise<Uint8Array[]> {
   const { command, topic: name } = requests[0] as WalrusRequest
   if (command === 'METRICS') return [utf8(metricsJson(session))]
-  if (deadline.remainingMs === 0) throw timedOut('an earlier request; this one was not executed')
+  if (timeLeft(session, deadline) === 0)
+    throw timedOut('an earlier request; this one was not executed')
   if (command === 'REGISTER') {
     await register(session, name, deadline)
     return [OK]
@@ -88,20 +90,23 @@ export async function register(
   const policy = { ...POLICY, segmentRecords: settings.maxSegmentEntries }
   const request = { name, policy, creationToken: '', ifNotExists: true }
   try {
-    await deadline.retry(METADATA_LEADER, () => broker.topics.create(context, request))
+    await retry(session, deadline, METADATA_LEADER, () => broker.topics.create(context, request))
   } catch (error) {
     if (!(error instanceof EastGuardError) || error.code !== 'TOPIC_EXISTS') throw error
   }
 }
 
 async function findTopic(
-  { broker, context }: WalrusClientSession,
+  session: WalrusClientSession,
   name: string,
   deadline: Deadline,
 ): Promise<TopicView | undefined> {
+  const { broker, context } = session
   if (topicNameFault(name) !== undefined) return undefined
   try {
-    return await deadline.retry(METADATA_LEADER, () => broker.topics.route(context, { name }))
+    return await retry(session, deadline, METADATA_LEADER, () =>
+      broker.topics.route(context, { name }),
+    )
   } catch (error) {
     if (error instanceof EastGuardError && error.code === 'UNKNOWN_TOPIC') return undefined
     throw error
@@ -115,11 +120,12 @@ function checkPartitions({ name, policy: { partitions } }: TopicView): void {
 }
 
 async function put(
-  { broker, context, ports }: WalrusClientSession,
+  session: WalrusClientSession,
   { topicId, policy }: TopicView,
   requests: readonly WalrusRequest[],
   deadline: Deadline,
 ): Promise<Uint8Array[]> {
+  const { broker, context, ports } = session
   const groups = groupPayloads(requests, policy)
   const now = ports.clock.wall()
   const batches = groups.map(({ payloads, bytes }) => {
@@ -127,9 +133,15 @@ async function put(
     for (const payload of payloads) builder.append(null, payload, undefined, now)
     return { topicId, partition: 0, batch: builder.finish() }
   })
-  const results = await deadline.limit(
+  const results = await limit(
+    session,
+    timeLeft(session, deadline),
     'the leader of the topic; the entry may or may not be stored',
-    append(broker.records, context, { acks: ACKS_ALL, timeoutMs: deadline.remainingMs, batches }),
+    append(broker.records, context, {
+      acks: ACKS_ALL,
+      timeoutMs: timeLeft(session, deadline),
+      batches,
+    }),
   )
   return groups.flatMap(({ payloads }, i) => {
     const result = results[i]

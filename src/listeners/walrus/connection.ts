@@ -3,13 +3,13 @@
 
 import { AssertionFailed } from '../../base/assert.ts'
 import { EastGuardError, messageOf } from '../../base/errors.ts'
+import { type Deadline } from '../../base/timing.ts'
 import { encodeFrames, REQUEST_BYTES_MAX, WalrusFrameReader } from '../../model/walrus-frame.ts'
 import type { Connection } from '../../ports/streams.ts'
 import { parseRequest, type WalrusRequest } from '../../wire/walrus/request.ts'
 import { ClientConnection } from '../common/client-connection.ts'
 import { errorResponse, execute, isError } from './commands.ts'
 import type { Cursors } from './cursors.ts'
-import { Deadline, REQUEST_TIMEOUT_MS } from './deadline.ts'
 import {
   type ListenerSettings,
   openSession,
@@ -17,6 +17,7 @@ import {
   type WalrusClientSession,
   type WalrusPorts,
 } from './session.ts'
+import { REQUEST_TIMEOUT_MS, timeLeft } from './time-limits.ts'
 
 const QUEUED_BYTES_MAX = 1024 * 1024
 /** Charged per request for its bookkeeping. */
@@ -134,9 +135,9 @@ export class WalrusConnection extends ClientConnection {
   private async run(session: WalrusClientSession, first: Pending): Promise<void> {
     this.running = true
     const startAt = Math.max(first.receivedAt, this.progressAt)
-    const deadline = new Deadline(session.ports.clock, startAt + REQUEST_TIMEOUT_MS)
+    const deadline = { atMs: startAt + REQUEST_TIMEOUT_MS }
     await Promise.all(this.nextRun(startAt).map((group) => this.runGroup(session, group, deadline)))
-    const stalled = isError(first.response) && deadline.remainingMs < REQUEST_TIMEOUT_MS / 2
+    const stalled = isError(first.response) && timeLeft(session, deadline) < REQUEST_TIMEOUT_MS / 2
     if (!stalled) this.progressAt = this.now()
     this.running = false
     this.advance()

@@ -6,15 +6,15 @@
 // token shows whether the commit took effect, so that a fail-over does not skip records.
 
 import { toHex } from '../../base/bytes.ts'
-import { sleep } from '../../base/sleep.ts'
+import { type Deadline, sleep } from '../../base/timing.ts'
 import type { StoredRecord } from '../../model/batch/decode.ts'
 import { NO_OFFSET, type OffsetCommit } from '../../model/group/offsets.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { TopicView } from '../../model/topic/metadata.ts'
 import type { Clock } from '../../ports/clock.ts'
-import { type Deadline, timedOut } from './deadline.ts'
 import { readFrom } from './read.ts'
 import type { WalrusClientSession } from './session.ts'
+import { limit, retry, timedOut, timeLeft } from './time-limits.ts'
 
 const TOKENS_MAX = 16
 /** A commit that is started with less time left could consume records without delivering them. */
@@ -53,12 +53,12 @@ export class Cursors {
       void this.serve(session.ports.clock, topic, queue)
     })
     // The extra millisecond lets the round report the more specific error.
-    return deadline.limit(LEADER, taken, deadline.remainingMs + 1)
+    return limit(session, timeLeft(session, deadline) + 1, LEADER, taken)
   }
 
   private async serve(clock: Clock, topic: TopicView, queue: Set<Waiter>): Promise<void> {
     while (queue.size > 0) {
-      const first = [...queue].reduce((a, b) => (b.deadline.at < a.deadline.at ? b : a))
+      const first = [...queue].reduce((a, b) => (b.deadline.atMs < a.deadline.atMs ? b : a))
       const startedAt = clock.monotonic()
       const committed = await runRound(topic, queue, first)
       if (committed && first.session.ports.random.float() < PAUSE_PROBABILITY) {
@@ -116,7 +116,7 @@ async function runRound(
 
 function dropExpired(waiters: readonly Waiter[], queue: Set<Waiter>): boolean {
   const expired = waiters.filter(
-    ({ session, deadline }) => session.disconnected || deadline.remainingMs < COMMIT_MS_MIN,
+    ({ session, deadline }) => session.disconnected || timeLeft(session, deadline) < COMMIT_MS_MIN,
   )
   for (const waiter of expired) {
     queue.delete(waiter)
@@ -130,11 +130,14 @@ function groupOf({ name }: TopicView): string {
 }
 
 async function fetchPosition(
-  { broker, context }: WalrusClientSession,
+  session: WalrusClientSession,
   topic: TopicView,
   deadline: Deadline,
 ): Promise<Position> {
-  const group = await deadline.retry(LEADER, () => broker.offsets.fetch(context, groupOf(topic)))
+  const { broker, context } = session
+  const group = await retry(session, deadline, LEADER, () =>
+    broker.offsets.fetch(context, groupOf(topic)),
+  )
   const stored = group?.offsets.find(({ topicId }) => topicId === topic.topicId)
   return stored ?? { offset: NO_OFFSET, metadata: '' }
 }
@@ -159,7 +162,7 @@ async function advance(
     metadata: [token, ...others].slice(0, TOKENS_MAX).join(' '),
   }
   let attempts = 0
-  const advanced = await deadline.retry(LEADER, () => {
+  const advanced = await retry(session, deadline, LEADER, () => {
     attempts++
     return broker.offsets.advance(context, request)
   })

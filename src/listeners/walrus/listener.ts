@@ -3,14 +3,15 @@
 
 import { DecompressionBudget } from '../../base/compression/budget.ts'
 import { messageOf } from '../../base/errors.ts'
+import { deadlineIn } from '../../base/timing.ts'
 import type { BrokerApi } from '../../broker/api.ts'
 import type { Address, Connection } from '../../ports/streams.ts'
 import { type ListenerPorts, TcpListener } from '../common/tcp-listener.ts'
 import { register } from './commands.ts'
 import { WalrusConnection } from './connection.ts'
 import { Cursors } from './cursors.ts'
-import { Deadline, REQUEST_TIMEOUT_MS } from './deadline.ts'
 import { type ListenerSettings, openSession, type Services, type WalrusPorts } from './session.ts'
+import { REQUEST_TIMEOUT_MS } from './time-limits.ts'
 
 type Ports = ListenerPorts & WalrusPorts
 
@@ -44,7 +45,7 @@ export class WalrusListener extends TcpListener<WalrusConnection, Ports, Listene
     if (topic === '') return
     try {
       const session = openSession(services)
-      const deadline = new Deadline(clock, clock.monotonic() + REQUEST_TIMEOUT_MS)
+      const deadline = deadlineIn(clock, REQUEST_TIMEOUT_MS)
       await register(session, topic, deadline).finally(() => session.logOut())
     } catch (error) {
       log.warn(`cannot register walrus_initial_topic: ${messageOf(error)}`, { topic })

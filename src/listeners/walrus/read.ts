@@ -1,15 +1,15 @@
 // Reads the records at a cursor position.
 
 import { EastGuardError } from '../../base/errors.ts'
-import { sleep } from '../../base/sleep.ts'
 import { runStepsYielding, type Steps } from '../../base/steps.ts'
+import { type Deadline, sleep } from '../../base/timing.ts'
 import { RecordReader, recordsSection, type StoredRecord } from '../../model/batch/decode.ts'
 import { batchCodec } from '../../model/batch/header.ts'
 import type { TopicId } from '../../model/ids.ts'
 import type { Entry } from '../../model/segment/entry.ts'
 import { MIB } from '../../model/topic/policy.ts'
-import { type Deadline, timedOut } from './deadline.ts'
 import type { WalrusClientSession } from './session.ts'
+import { limit, retry, timedOut, timeLeft } from './time-limits.ts'
 
 const READ_BYTES_PER_RECORD = 4096
 const READ_BYTES_MAX = MIB
@@ -35,23 +35,33 @@ export async function readFrom(
   const { broker, context, ports } = session
   const maxBytes = Math.min(READ_BYTES_MAX, count * READ_BYTES_PER_RECORD)
   let offset = from
-  while (deadline.remainingMs > 0) {
+  while (timeLeft(session, deadline) > 0) {
     offset = Math.max(offset, broker.topics.local(context, { topicId })?.logStartOffsets[0] ?? 0)
     const reader = broker.records.openReader(context, { topicId, partition: 0, offset })
     if (reader instanceof EastGuardError) throw reader
     let entries: readonly Entry[]
     try {
-      entries = await deadline.limit(LEADER, Promise.resolve(reader.next(maxBytes)))
+      entries = await limit(
+        session,
+        timeLeft(session, deadline),
+        LEADER,
+        Promise.resolve(reader.next(maxBytes)),
+      )
     } catch (error) {
       reader.cancelRead()
       if (!(error instanceof EastGuardError) || error.code !== 'OFFSET_OUT_OF_RANGE') throw error
-      const topic = await deadline.limit(LEADER, broker.topics.route(context, { topicId }))
+      const topic = await limit(
+        session,
+        timeLeft(session, deadline),
+        LEADER,
+        broker.topics.route(context, { topicId }),
+      )
       if ((topic.logStartOffsets[0] ?? 0) <= offset) throw error
       continue
     }
     if (entries.length === 0) {
       // A follower may not know of the latest commits, so only the leader can confirm the end.
-      if ((await deadline.retry(LEADER, () => logEnd(session, topicId))) <= offset)
+      if ((await retry(session, deadline, LEADER, () => logEnd(session, topicId))) <= offset)
         return { records: [], nextOffset: offset }
       await sleep(ports.clock, CATCH_UP_MS)
       continue

@@ -3,7 +3,7 @@
 
 import { type Address, sameAddress } from '../../base/address.ts'
 import type { EastGuardError } from '../../base/errors.ts'
-import { sleep } from '../../base/sleep.ts'
+import { sleep } from '../../base/timing.ts'
 import { foundedByMistake } from '../../broker/membership/event-log.ts'
 import type { MetadataLog } from '../../broker/metadata/types.ts'
 import type { ClusterIdentity } from '../../model/cluster/swim.ts'

@@ -7,9 +7,9 @@
 import { toHex } from '../../base/bytes.ts'
 import { EastGuardError } from '../../base/errors.ts'
 import { type Prng, prng } from '../../base/prng.ts'
+import { sleep } from '../../base/timing.ts'
 import { Cluster } from '../../client/network/cluster.ts'
 import type { ClientPorts } from '../../client/ports.ts'
-import { pause } from '../../client/timing.ts'
 import type { TopicPolicy } from '../../model/topic/policy.ts'
 import type { Address } from '../../ports/streams.ts'
 import { describeTopics } from '../../wire/native/describe-topics.ts'
@@ -267,7 +267,7 @@ export class MetadataClient {
   }
 
   private pause(ms: number): Promise<void> {
-    return pause(this.options.ports.clock, ms)
+    return sleep(this.options.ports.clock, ms)
   }
 
   /** Reconnects after total metadata loss, which changes the cluster id. */

@@ -1,9 +1,9 @@
 // Record workload: produces and consumes through the SDK and reports to the RecordChecker.
 
 import { type Prng, prng } from '../../base/prng.ts'
+import { sleep } from '../../base/timing.ts'
 import type { Producer } from '../../client/api.ts'
 import { EastGuardClient } from '../../client/client.ts'
-import { pause } from '../../client/timing.ts'
 import { codeOf, rejectionOf } from '../client-error.ts'
 import type { Watcher } from '../machine.ts'
 import type { ProcessPorts } from '../process.ts'
@@ -56,7 +56,7 @@ export class RecordClient {
   async work(untilMs: number): Promise<void> {
     const { ports, nowMs } = this.options
     while (nowMs() < untilMs) {
-      await pause(ports.clock, this.rng.below(THINK_MS_MAX))
+      await sleep(ports.clock, this.rng.below(THINK_MS_MAX))
       this.renew()
       const topic = this.rng.below(TOPICS)
       if (this.rng.below(READ_EVERY) === 0) await this.read(topic, TIMEOUT_MS)

@@ -1,6 +1,6 @@
 // Runs the members of one group of any kind, each in its own process, and restarts those that end.
 
-import { pause } from '../../client/timing.ts'
+import { sleep } from '../../base/timing.ts'
 import type { LogLine } from '../ports/log.ts'
 import type { ProcessPorts, SimProcess } from '../process.ts'
 import { type Context, expected, type Workload } from './context.ts'
@@ -114,7 +114,7 @@ export class Group implements Workload {
     const historyOf = (topic: string): GroupHistory => this.histories.get(topic) as GroupHistory
     const { ports } = life
     const work = (): Promise<void> | undefined =>
-      context.nowMs() < slot.slowUntilMs ? pause(ports.clock, SLOW_RECORD_MS) : undefined
+      context.nowMs() < slot.slowUntilMs ? sleep(ports.clock, SLOW_RECORD_MS) : undefined
     const member = this.create({ context, plan, host, ports, historyOf, work })
     slot.running = { member, life }
     context.say(`${host}: starts`)

@@ -3,7 +3,7 @@
 // its coordinator. The Java client's fatal errors fail the run.
 
 import { EMPTY } from '../../base/bytes.ts'
-import { pause } from '../../client/timing.ts'
+import { sleep } from '../../base/timing.ts'
 import { batchEndOffset, batchesIn, readRecords, recordsSection } from '../../model/batch/decode.ts'
 import { batchCodec, leaderEpoch } from '../../model/batch/header.ts'
 import { MIB } from '../../model/topic/policy.ts'
@@ -80,7 +80,7 @@ export class KafkaMember implements Member {
   async run(): Promise<void> {
     while (!this.closed) {
       await this.consume().catch((error) => this.onFailure(error))
-      await pause(this.options.ports.clock, POLL_MS / 4)
+      await sleep(this.options.ports.clock, POLL_MS / 4)
     }
   }
 
@@ -125,7 +125,7 @@ export class KafkaMember implements Member {
       await this.commit(owned.filter(({ position, committed }) => position > committed))
       const beat = await client.call(coordinator, HEARTBEAT, 4, { groupId, memberId, generationId })
       this.check(HEARTBEAT, beat.errorCode)
-      await pause(this.options.ports.clock, POLL_MS)
+      await sleep(this.options.ports.clock, POLL_MS)
     }
     await client.call(coordinator, LEAVE_GROUP, 2, { groupId, memberId })
   }

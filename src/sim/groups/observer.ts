@@ -1,11 +1,11 @@
 // Polls the committed offsets, and sends a delayed commit of the previous owner whenever a
 // partition is acquired. Random network delays would rarely make a commit race with the claim.
 
+import { type Deadline, deadlineIn, sleep } from '../../base/timing.ts'
 import { GroupChannel } from '../../client/group/channel.ts'
 import { isTransient } from '../../client/group/member-offsets.ts'
 import { Cluster } from '../../client/network/cluster.ts'
 import { commitOffsets, fetchOffsets } from '../../client/offsets/committed.ts'
-import { type Deadline, deadlineIn, pause } from '../../client/timing.ts'
 import { WATCH_MS } from '../../model/group/membership.ts'
 import type { TopicPartition } from '../../model/group/offsets.ts'
 import { groupWatch } from '../../wire/native/groups.ts'
@@ -45,7 +45,7 @@ export class Observer {
 
   private async pollOffsets(): Promise<void> {
     for (;;) {
-      await pause(this.cluster.ports.clock, POLL_MS)
+      await sleep(this.cluster.ports.clock, POLL_MS)
       const stored = await fetchOffsets(this.cluster, GROUP, this.deadline()).catch(ignoreTransient)
       if (stored === undefined) continue
       this.incarnation = stored.incarnation
@@ -64,7 +64,7 @@ export class Observer {
       )
       if (!('changes' in response)) {
         version = response.version
-        await pause(this.cluster.ports.clock, POLL_MS)
+        await sleep(this.cluster.ports.clock, POLL_MS)
         continue
       }
       for (const { offset, message } of response.changes) {
@@ -81,7 +81,7 @@ export class Observer {
     const { epoch, processed: offset, stored } = history
     if (epoch < 0 || epoch >= newEpoch || offset === stored) return
     this.checker.count('delayed commits')
-    if (random.float() < 0.3) await pause(clock, 50)
+    if (random.float() < 0.3) await sleep(clock, 50)
     const offsets = [{ ...id, epoch, offset, metadata: '' }]
     await commitOffsets(
       this.cluster,

@@ -2,6 +2,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { EastGuardError } from '../../base/errors.ts'
+import { sleep } from '../../base/timing.ts'
 import type { Client, ConsumerRecord } from '../../client/api.ts'
 import type {
   AssignedPartition,
@@ -10,7 +11,6 @@ import type {
   TopicPartition,
 } from '../../client/group/api.ts'
 import { isTransient } from '../../client/group/member-offsets.ts'
-import { pause } from '../../client/timing.ts'
 import type { SimProcess } from '../process.ts'
 import { connect } from '../replication/client.ts'
 import type { Simulation } from '../simulation.ts'
@@ -82,7 +82,7 @@ export class Worker {
     const history = this.checker.of(owned)
     history.onDelivered(owned.epoch, offset)
     this.checker.count('delivered')
-    const work = pause(clock, random.float() * this.plan.workMs).then(() =>
+    const work = sleep(clock, random.float() * this.plan.workMs).then(() =>
       history.onProcessed(offset),
     )
     if (this.plan.style === 'deferred') {

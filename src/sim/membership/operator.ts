@@ -2,9 +2,9 @@
 // cluster description to check that node numbers are stable and unique.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { sleep } from '../../base/timing.ts'
 import { EastGuardClient } from '../../client/client.ts'
 import { Cluster } from '../../client/network/cluster.ts'
-import { pause } from '../../client/timing.ts'
 import type { NodeId } from '../../model/ids.ts'
 import type { BrokerView, NodeRole } from '../../model/topic/metadata.ts'
 import { describeCluster } from '../../wire/native/cluster.ts'
@@ -88,7 +88,7 @@ export class Operator {
         watcher.say(`operator: cannot set ${node} to ${role}: ${error.code}`)
         if (error.code === 'UNKNOWN_BROKER' || error.code === 'METADATA_CONFLICT') break
       }
-      await pause(ports.clock, 500)
+      await sleep(ports.clock, 500)
     }
     this.pending--
   }

@@ -2,8 +2,8 @@
 // group must skip no record and never restart a partition before an acknowledged commit.
 
 import { EastGuardError } from '../../base/errors.ts'
+import { sleep } from '../../base/timing.ts'
 import type { GroupConsumer } from '../../client/group/api.ts'
-import { pause } from '../../client/timing.ts'
 import { codeOf } from '../client-error.ts'
 import type { Watcher } from '../machine.ts'
 import type { RecordChecker } from '../record-checker.ts'
@@ -66,7 +66,7 @@ export class GroupReader {
         else watcher.violation(what)
       })
       this.members.delete(member)
-      if (!this.ended) await pause(ports.clock, VISIT_MS)
+      if (!this.ended) await sleep(ports.clock, VISIT_MS)
     }
   }
 

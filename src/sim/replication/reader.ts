@@ -2,8 +2,8 @@
 // to the RecordChecker.
 
 import { type Prng, prng } from '../../base/prng.ts'
+import { sleep } from '../../base/timing.ts'
 import type { EastGuardClient } from '../../client/client.ts'
-import { pause } from '../../client/timing.ts'
 import { codeOf } from '../client-error.ts'
 import type { Watcher } from '../machine.ts'
 import type { ReadPass, RecordChecker } from '../record-checker.ts'
@@ -55,7 +55,7 @@ export class Reader {
     while (nowMs() < untilMs && !this.stop.signal.aborted) {
       if (plan.tail) await this.follow()
       else await this.pass(CLIENT_TIMEOUT_MS)
-      await pause(ports.clock, plan.tail ? 100 : this.rng.below(REST_MS_MAX))
+      await sleep(ports.clock, plan.tail ? 100 : this.rng.below(REST_MS_MAX))
     }
   }
 

@@ -2,8 +2,8 @@
 // topics, and a topic of its own whose short retention drops parents while children are created.
 
 import { type Prng, prng } from '../../base/prng.ts'
+import { sleep } from '../../base/timing.ts'
 import type { EastGuardClient } from '../../client/client.ts'
-import { pause } from '../../client/timing.ts'
 import type { Topic } from '../../core/metadata/types.ts'
 import { ASSIGNMENTS_TOPIC, OFFSETS_TOPIC } from '../../model/topic/system-topics.ts'
 import { codeOf } from '../client-error.ts'
@@ -62,7 +62,7 @@ export class Resizes {
     const { ports, nowMs, watcher, host } = this.options
     while (nowMs() < untilMs) {
       await run().catch((error: unknown) => watcher.say(`${host}: ${codeOf(error)}`))
-      await pause(ports.clock, 1 + this.rng.below(restMsMax))
+      await sleep(ports.clock, 1 + this.rng.below(restMsMax))
     }
   }
 

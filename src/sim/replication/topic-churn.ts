@@ -1,8 +1,8 @@
 // Topic churn workload: repeatedly creates, writes, reads and deletes one topic name. Deleted
 // records must never be read again and must eventually leave every disk [I15].
 
+import { sleep } from '../../base/timing.ts'
 import type { EastGuardClient } from '../../client/client.ts'
-import { pause } from '../../client/timing.ts'
 import { codeOf } from '../client-error.ts'
 import type { Machine, Watcher } from '../machine.ts'
 import type { RecordChecker } from '../record-checker.ts'
@@ -121,7 +121,7 @@ export class TopicChurn {
   }
 
   private rest(ms: number): Promise<void> {
-    return pause(this.options.ports.clock, ms)
+    return sleep(this.options.ports.clock, ms)
   }
 
   /** Describes a leftover file of a deleted topic, if any. */

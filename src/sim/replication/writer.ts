@@ -2,9 +2,9 @@
 // duplicated, so only their reads are tracked.
 
 import { type Prng, prng } from '../../base/prng.ts'
+import { sleep } from '../../base/timing.ts'
 import type { Producer, RecordPlace } from '../../client/api.ts'
 import type { EastGuardClient } from '../../client/client.ts'
-import { pause } from '../../client/timing.ts'
 import { rejectionOf } from '../client-error.ts'
 import type { Watcher } from '../machine.ts'
 import type { RecordChecker } from '../record-checker.ts'
@@ -52,7 +52,7 @@ export class Writer {
   async work(untilMs: number): Promise<void> {
     const { ports, nowMs, plan } = this.options
     while (nowMs() < untilMs) {
-      await pause(ports.clock, 1 + this.rng.below(plan.thinkMsMax))
+      await sleep(ports.clock, 1 + this.rng.below(plan.thinkMsMax))
       this.write()
     }
     await Promise.all(this.sending)

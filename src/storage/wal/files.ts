@@ -12,6 +12,7 @@
 
 import { assert } from '../../base/assert.ts'
 import { getU32 } from '../../base/bytes.ts'
+import { sleep } from '../../base/timing.ts'
 import type { Clock } from '../../ports/clock.ts'
 import { type Disk, type DiskFile, isDiskFullError } from '../../ports/disk.ts'
 import type { Log } from '../../ports/log.ts'
@@ -363,7 +364,7 @@ export class LogFiles {
       const hurry = this.stopped || this.awaited || 2 * (fileBytes - this.remaining) > at
       if (hurry || tookMs === 0 || at === fileBytes) continue
       const pauseMs = Math.min(PAUSE_MS_MAX, PAUSE_FACTOR * tookMs)
-      await new Promise<void>((resolve) => void clock.after(pauseMs, resolve))
+      await sleep(clock, pauseMs)
     }
   }
 

@@ -1,10 +1,10 @@
 // A broker and group consumers in virtual time.
 
 import assert from 'node:assert/strict'
+import { sleep } from '../../../src/base/timing.ts'
 import type { Client, ConsumerRecord } from '../../../src/client/api.ts'
 import { EastGuardClient } from '../../../src/client/client.ts'
 import type { GroupConsumer, GroupConsumerOptions } from '../../../src/client/group/api.ts'
-import { pause } from '../../../src/client/timing.ts'
 import { startServer } from '../../../src/server/server.ts'
 import { type MachineClock, trueClock } from '../../../src/sim/ports/own-clock.ts'
 import type { SimProcess } from '../../../src/sim/process.ts'
@@ -114,7 +114,7 @@ export class GroupRig {
   }
 
   pause(ms: number): Promise<void> {
-    return pause(this.world.clock, ms)
+    return sleep(this.world.clock, ms)
   }
 
   async until(condition: () => boolean, withinMs: number = 500): Promise<void> {

@@ -3,6 +3,7 @@
 // Only the leader of metadata shard 0 plans moves, because independent planners would all choose
 // the same idle broker and overload it. The balancer stores nothing and no request waits for it.
 
+import { backoffMs } from '../../../base/timing.ts'
 import { MovePlanner } from '../../../core/placement/move-planner.ts'
 import type { StripeBroker } from '../../../core/placement/striping.ts'
 import { shardOfTopic } from '../../../model/cluster/shards.ts'
@@ -29,7 +30,7 @@ export class Balancer {
   private moves: readonly MoveRange[] = []
   private plannedMs = 0
   private nextRoundMs = 0
-  private backoffMs = BACKOFF_MIN_MS
+  private failedRounds = 0
   private members = ''
 
   constructor(options: ControlOptions, load: SegmentLoad, send: Send) {
@@ -81,13 +82,13 @@ export class Balancer {
       if (open.replicas.join() !== replicas.join()) failed++
     }
     this.moves = []
-    const { backoffMs } = this
-    this.backoffMs = failed === 0 ? BACKOFF_MIN_MS : Math.min(BACKOFF_MAX_MS, 2 * backoffMs)
+    this.failedRounds = failed === 0 ? 0 : this.failedRounds + 1
     if (failed === 0) return
-    this.nextRoundMs = nowMs + backoffMs
+    const delayMs = backoffMs(this.failedRounds, BACKOFF_MIN_MS, BACKOFF_MAX_MS)
+    this.nextRoundMs = nowMs + delayMs
     this.options.ports.log.info('pausing the balancer: ranges did not move as planned', {
       failed,
-      backoffMs,
+      backoffMs: delayMs,
     })
   }
 }

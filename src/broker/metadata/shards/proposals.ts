@@ -12,6 +12,7 @@
 
 import { EMPTY } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
+import { waitAtMost } from '../../../base/timing.ts'
 import type { Result } from '../../../core/metadata/commands.ts'
 import type { ProposalId } from '../../../model/cluster/raft.ts'
 import type { NodeId } from '../../../model/ids.ts'
@@ -211,13 +212,10 @@ export class Proposals {
   /** Resolves when no proposal is pending, or after `withinMs`. */
   settled(withinMs: number): Promise<void> {
     if (this.pending.size === 0) return Promise.resolve()
-    return new Promise((resolve) => {
-      const timer = this.host.clock.after(withinMs, resolve)
-      this.onEmpty = () => {
-        timer.cancel()
-        resolve()
-      }
+    const emptied = new Promise<void>((resolve) => {
+      this.onEmpty = resolve
     })
+    return waitAtMost(this.host.clock, withinMs, emptied)
   }
 
   private forget(id: ProposalId): void {

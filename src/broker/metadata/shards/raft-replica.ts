@@ -9,6 +9,7 @@
 // Entries after the snapshot are appended to the journal again.
 
 import { EMPTY } from '../../../base/bytes.ts'
+import { sleep } from '../../../base/timing.ts'
 import { isMember } from '../../../core/raft/members.ts'
 import { Raft } from '../../../core/raft/raft.ts'
 import type { Effects, RaftOptions } from '../../../core/raft/types.ts'
@@ -99,7 +100,7 @@ export class RaftReplica {
   private install({ entries }: Effects): Promise<void> {
     const { journal } = this
     return this.runExclusive(async () => {
-      while (!(await this.trySave())) await this.pause()
+      while (!(await this.trySave())) await sleep(this.host.clock, SPACE_POLL_MS)
       this.append(entries)
       await journal.sync()
     })
@@ -119,12 +120,6 @@ export class RaftReplica {
       this.isWaitingForSpace = true
       return false
     }
-  }
-
-  private pause(): Promise<void> {
-    return new Promise((resolve) => {
-      this.host.clock.after(SPACE_POLL_MS, resolve)
-    })
   }
 
   /**

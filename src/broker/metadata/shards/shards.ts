@@ -12,6 +12,7 @@
 import { assert } from '../../../base/assert.ts'
 import { toHex } from '../../../base/bytes.ts'
 import { EastGuardError } from '../../../base/errors.ts'
+import { sleep } from '../../../base/timing.ts'
 import type { Result } from '../../../core/metadata/commands.ts'
 import { isMember } from '../../../core/raft/members.ts'
 import type { MembersChange } from '../../../core/raft/types.ts'
@@ -224,9 +225,7 @@ export class Shards {
     const deadline = clock.monotonic() + withinMs
     while (this.ended === undefined && this.groups.handAllOver()) {
       if (clock.monotonic() >= deadline) return
-      await new Promise<void>((resolve) => {
-        clock.after(HAND_OVER_POLL_MS, resolve)
-      })
+      await sleep(clock, HAND_OVER_POLL_MS)
     }
   }
 

@@ -15,8 +15,8 @@
 // also sends pongs while it receives data. The timeout counts local ticks, so that a pause of this
 // process is not blamed on the peer.
 
-import { Backoff } from '../../../base/backoff.ts'
 import { messageOf } from '../../../base/errors.ts'
+import { Backoff } from '../../../base/timing.ts'
 import { newestStart } from '../../../model/cluster/boot-history.ts'
 import type { NodeId } from '../../../model/ids.ts'
 import type { Timer } from '../../../ports/clock.ts'

@@ -1,7 +1,7 @@
 // Reading records: one page, or a stream of pages as server-sent events.
 
 import * as z from 'zod'
-import { sleep } from '../../../base/sleep.ts'
+import { sleep } from '../../../base/timing.ts'
 import { toEastGuardError } from '../../../broker/api.ts'
 import type { ApiRecordPage } from '../../../model/http-api.ts'
 import type { TopicView } from '../../../model/topic/metadata.ts'

@@ -1,3 +1,4 @@
+import { nextTurn } from '../../../base/timing.ts'
 import type { UserInfo } from '../../../model/access/types.ts'
 import { DELETE_ACLS } from '../../../wire/kafka/messages/delete-acls.ts'
 import { accessFailure, allUsers } from '../access.ts'
@@ -13,7 +14,7 @@ export const deleteAcls: Handler = handler(DELETE_ACLS, async ({ filters }, sess
   for (const filter of filters) {
     const revoked = await mapInChunks(session, users, (user) => revoke(session, filter, user))
     filterResults.push({ matchingAcls: revoked.flat() })
-    await new Promise<void>((resolve) => session.ports.clock.nextTurn(resolve))
+    await nextTurn(session.ports.clock)
   }
   return { filterResults }
 })

@@ -1,5 +1,5 @@
 import { EastGuardError } from '../../../base/errors.ts'
-import { sleep } from '../../../base/sleep.ts'
+import { sleep } from '../../../base/timing.ts'
 import { SASL_AUTHENTICATE } from '../../../wire/kafka/messages/sasl-authenticate.ts'
 import { failure } from '../errors.ts'
 import { type Handler, handler } from '../handler.ts'

@@ -1,9 +1,9 @@
 // Three brokers and a client in virtual time, with helpers for a topic named `t`.
 
 import assert from 'node:assert/strict'
+import { sleep as sleepOn } from '../../../../src/base/timing.ts'
 import type { Admin } from '../../../../src/client/api.ts'
 import { EastGuardClient } from '../../../../src/client/client.ts'
-import { pause } from '../../../../src/client/timing.ts'
 import type { RangeView } from '../../../../src/model/topic/metadata.ts'
 import type { TopicPolicy } from '../../../../src/model/topic/policy.ts'
 import type { Disk } from '../../../../src/ports/disk.ts'
@@ -47,7 +47,7 @@ export async function withTopic(
     const seeds = brokers.map(({ client: { host, port } }) => `${host}:${port}`)
     const client = new EastGuardClient({ seeds }, world.process('client').ports)
     const admin = client.admin()
-    const sleep = (ms: number): Promise<void> => pause(world.clock, ms)
+    const sleep = (ms: number): Promise<void> => sleepOn(world.clock, ms)
     while (brokers.some(({ shards }) => shards.view(0)?.members.voters.length !== 3))
       await sleep(500)
     await admin.createTopic('t', { policy: { partitions: 8, replicationFactor: 3, ...policy } })

@@ -2,12 +2,12 @@
 
 import assert from 'node:assert/strict'
 import { PassThrough } from 'node:stream'
+import { sleep } from '../../../../src/base/timing.ts'
 import { compared } from '../../../../src/cli/commands/in-sync.ts'
 import { Output } from '../../../../src/cli/output.ts'
 import { buildProgram } from '../../../../src/cli/shell/program.ts'
 import type { Admin } from '../../../../src/client/api.ts'
 import { EastGuardClient } from '../../../../src/client/client.ts'
-import { pause } from '../../../../src/client/timing.ts'
 import type { Metrics } from '../../../../src/ports/metrics.ts'
 import { startServer } from '../../../../src/server/server.ts'
 import type { RunningBroker, ServerSettings } from '../../../../src/server/types.ts'
@@ -51,7 +51,7 @@ export class ScrubCluster {
   }
 
   pause(ms: number): Promise<void> {
-    return pause(this.world.clock, ms)
+    return sleep(this.world.clock, ms)
   }
 
   /** In-sync replicas of the first segment, as describe-topic counts them. */

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
+import { sleep } from '../../../../src/base/timing.ts'
 import { EastGuardClient } from '../../../../src/client/client.ts'
-import { pause } from '../../../../src/client/timing.ts'
 import { shardOfTopic } from '../../../../src/model/cluster/shards.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import { startServer } from '../../../../src/server/server.ts'
@@ -48,7 +48,7 @@ async function startNode(world: World, host: string): Promise<Node> {
   })
   const delayWal = (ms: number): void => {
     disk.before = async ({ kind, path }) => {
-      if (kind === 'write' && path.startsWith('wal')) await pause(world.clock, ms)
+      if (kind === 'write' && path.startsWith('wal')) await sleep(world.clock, ms)
     }
   }
   const coordinates = (topicId: TopicId): boolean =>
@@ -71,7 +71,7 @@ function withCluster(body: (cluster: Cluster) => Promise<void>): Promise<void> {
   const { clock } = world
   return driven(clock, async () => {
     const nodes = await Promise.all([0, 1, 2].map((i) => startNode(world, brokerHost(i))))
-    await pause(clock, 20_000)
+    await sleep(clock, 20_000)
     const seeds = nodes.map(({ seed }) => seed)
     const client = new EastGuardClient({ seeds }, world.process('client').ports)
     const admin = client.admin()
@@ -82,7 +82,7 @@ function withCluster(body: (cluster: Cluster) => Promise<void>): Promise<void> {
     assert.ok(leader && follower)
     const producer = client.producer({ codec: 'none' })
     const send = async (_: unknown, i: number): Promise<number> => {
-      await pause(clock, 100 * i)
+      await sleep(clock, 100 * i)
       const beganMs = clock.monotonic()
       await producer.send({ topic: 't', value: 'v' })
       return clock.monotonic() - beganMs
@@ -143,9 +143,9 @@ test('a leader whose event loop stalls tolerates a similarly slow follower', () 
   withCluster(async ({ world, leader, follower, write, segments }) => {
     follower.delayWal(1800)
     const written = write(1)
-    await pause(world.clock, 100)
+    await sleep(world.clock, 100)
     leader.process.pause()
-    await pause(world.clock, 600)
+    await sleep(world.clock, 600)
     leader.process.resume({ timersFirst: true })
     assert.ok((await written) >= 1800)
     assert.deepEqual(await segments(), [3])
@@ -157,13 +157,13 @@ test('brokers that all get little CPU time neither roll nor hold elections', () 
     const starve = async ({ process }: Node, i: number): Promise<void> => {
       for (let turn = 0; turn < 20; turn++) {
         process.pause()
-        await pause(world.clock, 550 + 200 * i)
+        await sleep(world.clock, 550 + 200 * i)
         process.resume({ timersFirst: true })
-        await pause(world.clock, 5)
+        await sleep(world.clock, 5)
       }
     }
     await Promise.all([write(100), ...nodes.map(starve)])
-    await pause(world.clock, 1000)
+    await sleep(world.clock, 1000)
     assert.ok((await write(5)) < 100)
     assert.deepEqual(await segments(), [3])
     assert.deepEqual(leader.raftTerms(), terms)

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { REQUEST_TIMEOUT_MS } from '../../../../src/listeners/walrus/deadline.ts'
+import { REQUEST_TIMEOUT_MS } from '../../../../src/listeners/walrus/time-limits.ts'
 import { secured } from '../../auth/support.ts'
 import { connectAs } from '../../auth/walrus-support.ts'
 import { pipeline } from './cluster.ts'

@@ -1,0 +1,50 @@
+// Bounds broker calls, whose own timeouts may be longer than a Walrus client waits.
+
+import { EastGuardError } from '../../base/errors.ts'
+import { type Deadline, deadlineIn, remainingMs, sleep, within } from '../../base/timing.ts'
+import type { Services } from './session.ts'
+
+/** Leaves time to deliver the error within five seconds. */
+export const REQUEST_TIMEOUT_MS = 4500
+const ATTEMPT_MS = 1500
+const RETRY_MS = 50
+
+type Caller = { readonly ports: Pick<Services['ports'], 'clock'> }
+
+/** In whole milliseconds. */
+export function timeLeft({ ports }: Caller, deadline: Deadline): number {
+  return Math.floor(remainingMs(ports.clock, deadline))
+}
+
+/** Rejects with TIMEOUT after `ms`. The work itself continues. */
+export function limit<T>(
+  { ports: { clock } }: Caller,
+  ms: number,
+  waitingFor: string,
+  work: Promise<T>,
+): Promise<T> {
+  return within(clock, deadlineIn(clock, ms), waitingFor, work, timedOut)
+}
+
+/** Repeats an idempotent call that fails with a retriable error or gets no response. */
+export async function retry<T>(
+  caller: Caller,
+  deadline: Deadline,
+  waitingFor: string,
+  call: () => Promise<T>,
+): Promise<T> {
+  for (;;) {
+    try {
+      const work = call()
+      return await limit(caller, Math.min(ATTEMPT_MS, timeLeft(caller, deadline)), waitingFor, work)
+    } catch (error) {
+      const retriable = error instanceof EastGuardError && error.retriable
+      if (!retriable || timeLeft(caller, deadline) <= RETRY_MS) throw error
+      await sleep(caller.ports.clock, RETRY_MS)
+    }
+  }
+}
+
+export function timedOut(waitingFor: string): EastGuardError {
+  return new EastGuardError('TIMEOUT', `timed out waiting for ${waitingFor}`, { retriable: true })
+}
