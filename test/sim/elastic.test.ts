@@ -16,6 +16,6 @@ test('no record is lost, duplicated or reordered while ranges split and merge', 
     'group records',
     'acknowledged',
   ]) {
-    assert.ok((counts[name] ?? 0) > 2 * SEEDS, `${name}: ${counts[name]}`)
+    assert.ok((counts[name] ?? 0) > 5 * SEEDS, `${name}: ${counts[name]}`)
   }
 })
