@@ -3,6 +3,7 @@
 import { readFileSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
+import { within } from '../support/time.ts'
 import { load, type Output, run, type Sdk, withBroker } from './checkout.ts'
 import { FEATURES, withSecuredBroker } from './features.ts'
 import { fileWith, pathsIn, releases, tempDir, unpack } from './fixtures.ts'
@@ -137,6 +138,12 @@ async function brokerFacts(root: string, release: string): Promise<string[]> {
       const value = Uint8Array.of(0xff)
       await client.producer().send({ topic: 'binary', key: value, value, headers: { value } })
     }
+    const cluster = `eg-cli --json --seeds ${seeds[0]} describe-cluster`
+    await within(
+      30_000,
+      'the first load report',
+      () => !run(root, cluster).stdout.includes('"stored_bytes":null'),
+    )
     for (const command of CLIENT_COMMANDS) {
       facts.push(...outputFacts(command, run(root, `eg-cli --json --seeds ${seeds[0]} ${command}`)))
     }
