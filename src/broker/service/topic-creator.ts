@@ -3,9 +3,10 @@
 import { EastGuardError } from '../../base/errors.ts'
 import type { Placement, Topic } from '../../core/metadata/types.ts'
 import { newTopicId, TOPIC_ID_RANDOM_BYTES } from '../../model/cluster/shards.ts'
+import { BASE_FEATURE_LEVEL } from '../../model/cluster/versions.ts'
 import type { NodeId, TopicId } from '../../model/ids.ts'
 import { checkTopicName } from '../../model/topic/name.ts'
-import { minInsyncDefault, type TopicPolicy } from '../../model/topic/policy.ts'
+import { minInsyncDefault, POLICY_ROWS, type TopicPolicy } from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
 import type { LogStore } from '../../storage/types.ts'
 import type { CreateTopicRequest } from '../api/topics.ts'
@@ -101,7 +102,7 @@ export class TopicCreator {
     const policy: TopicPolicy = {
       ...defaults,
       producerIdExpiryMs: this.options.producerIdExpiryMs,
-      ...withoutDefaultLag(given, undefined),
+      ...withoutGatedDefaults(given, undefined),
       replicationFactor,
       minInsyncReplicas:
         given.minInsyncReplicas ?? Math.min(defaults.minInsyncReplicas, minInsyncMost),
@@ -167,10 +168,14 @@ export class TopicCreator {
 }
 
 /** Tools write every default back, which must also work below the key's feature level. */
-export function withoutDefaultLag(
+export function withoutGatedDefaults(
   changes: Partial<TopicPolicy>,
   current: TopicPolicy | undefined,
 ): Partial<TopicPolicy> {
-  const { maxCompactionLagMs, ...others } = changes
-  return maxCompactionLagMs === -1 && current?.maxCompactionLagMs === undefined ? others : changes
+  const kept = { ...changes }
+  for (const { property, level, default: value } of POLICY_ROWS) {
+    const isUnchanged = changes[property] === value && current?.[property] === undefined
+    if (level > BASE_FEATURE_LEVEL && isUnchanged) delete kept[property]
+  }
+  return kept
 }

@@ -24,7 +24,7 @@ import { REQUEST, STATUS_MS } from '../compaction/methods.ts'
 import { openReplicasOf, totalBytes } from '../compaction/plan.ts'
 import type { MetadataLog, TopicRef } from '../metadata/types.ts'
 import type { ServiceDeps } from './dependencies.ts'
-import { withoutDefaultLag } from './topic-creator.ts'
+import { withoutGatedDefaults } from './topic-creator.ts'
 import { findFresh, findLocal, findRoute, refused } from './topic-lookup.ts'
 
 export function topicsApi(deps: ServiceDeps): TopicsApi {
@@ -74,7 +74,7 @@ async function alter(
   const result = await metadata.propose({
     kind: 'AlterTopic',
     topicId: topic.topicId,
-    changes: withoutDefaultLag(changes, topic.policy),
+    changes: withoutGatedDefaults(changes, topic.policy),
   })
   if (!result.ok) throw refused(result)
   return result.answer.topic

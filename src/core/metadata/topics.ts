@@ -5,7 +5,12 @@
 
 import { EastGuardError } from '../../base/errors.ts'
 import { isSystemTopic, topicNameFault } from '../../model/topic/name.ts'
-import { PARTITIONS_MAX, scaledRetentionBytes, type TopicPolicy } from '../../model/topic/policy.ts'
+import {
+  PARTITIONS_MAX,
+  POLICY_ROWS,
+  scaledRetentionBytes,
+  type TopicPolicy,
+} from '../../model/topic/policy.ts'
 import { checkPolicy } from '../../model/topic/policy-check.ts'
 import { POLICY_KEYS, policyTexts } from '../../model/topic/policy-keys.ts'
 import type { CommandOf, Refusal, ResultOf } from './commands.ts'
@@ -117,7 +122,7 @@ export function alterTopic(
   // AlterTopic cannot change the partition layout, even if the command contains those keys.
   const { partitions, rangeMode, ranges } = topic.policy
   const policy = { ...topic.policy, ...command.changes, partitions, rangeMode, ranges }
-  const fault = faultOf(policy) ?? expiryChangeFault(topic.policy, policy)
+  const fault = faultOf(policy) ?? fixedKeyFault(topic.policy, policy)
   if (fault !== undefined) return { result: fault }
   if (difference(policy, topic.policy) === '') return { result: { ok: true, answer: { topic } } }
   const changed: Topic = { ...topic, version: topic.version + 1, policy }
@@ -166,11 +171,14 @@ export function protectedFault(topic: Topic, what: string): Refusal | undefined 
   })
 }
 
-/** Replicas apply a change at different log positions and would expire different producers. */
-function expiryChangeFault(before: TopicPolicy, after: TopicPolicy): Refusal | undefined {
-  const { producerIdExpiryMs: expiryMs } = before
-  if (expiryMs === undefined || expiryMs === after.producerIdExpiryMs) return undefined
-  return refuse('INVALID_POLICY', 'producer_id_expiry_ms can only be set when a topic is created')
+function fixedKeyFault(before: TopicPolicy, after: TopicPolicy): Refusal | undefined {
+  const changed = POLICY_ROWS.find(
+    ({ property, changes }) =>
+      changes === 'no' && before[property] !== undefined && before[property] !== after[property],
+  )
+  return (
+    changed && refuse('INVALID_POLICY', `${changed.name} can only be set when a topic is created`)
+  )
 }
 
 function faultOf(policy: TopicPolicy): Refusal | undefined {

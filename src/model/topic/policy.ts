@@ -141,6 +141,7 @@ const OPTIONAL_KEYS = {
     min: SECOND,
     max: 365 * DAY,
     derived: "the creating broker's key of that name",
+    // Replicas apply a change at different log positions and would expire different producers.
     changes: 'no',
     level: 1,
   },
