@@ -55,7 +55,7 @@ export const ELASTIC_MUTATIONS: readonly JudgedMutation[] = [
   },
   {
     name: 'compare the log clocks of merged ranges',
-    judge: { file: 'test/unit/core/producers/join.test.js', test: 'idle time' },
+    judge: { file: 'test/unit/core/producers/merge.test.js', test: 'idle time' },
     file: 'src/core/producers/range-state.js',
     find: 'time - side.committedTime',
     replace: '0',

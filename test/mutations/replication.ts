@@ -78,7 +78,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   ofSegments('believe an unsure answer'),
   {
     name: "let an answer outlive its sender's boot",
-    judge: dialogue('an answer of an earlier start'),
+    judge: dialogue('a fence response from an earlier boot'),
     file: 'src/core/segment/fencing.js',
     find: 'if (held === undefined || held.answer.boot >= boot)\n            return;',
     replace: 'return;',
@@ -87,7 +87,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   // Ends.
   {
     name: 'seal below a reported high watermark',
-    judge: dialogue('readable entries are missing'),
+    judge: dialogue('no seal below a reported high watermark'),
     file: 'src/core/segment/report.js',
     find: 'export function isDamaged(',
     replace: 'export function isDamaged() { return false; }\nexport function wasDamaged(',
@@ -124,7 +124,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     name: 'ignore which replicas a change was right for',
     judge: {
       file: 'test/unit/core/metadata/machine.test.js',
-      test: 'of two changes of one segment',
+      test: 'based on an outdated replica set',
     },
     file: 'src/core/metadata/segments.js',
     find: 'if (seen.length > 0 && seen.join() !== segment.replicas.join()) {',

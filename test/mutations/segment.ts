@@ -74,7 +74,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'confirm the lease of a segment that is fenced',
-    file: 'test/unit/core/segment/judge/coordinator.js',
+    file: 'test/unit/core/segment/simulation/coordinator.js',
     find: 'const withheld = care.isLeaseWithheld && open !== undefined ? [open.segment] : [];',
     replace: 'const withheld = [];',
   },
@@ -133,13 +133,13 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   },
   {
     name: 'propose before all have stored state and tail',
-    file: 'test/unit/core/segment/judge/staging.js',
+    file: 'test/unit/core/segment/simulation/staging.js',
     find: 'if (job.missing.size > 0 || job.outcome !== undefined)',
     replace: 'if (job.outcome !== undefined)',
   },
   {
     name: 'treat a staged segment as committed',
-    file: 'test/unit/core/segment/judge/staging.js',
+    file: 'test/unit/core/segment/simulation/staging.js',
     find: 'job.report(outcome);',
     replace:
       'job.report(outcome);\n' +
@@ -161,18 +161,18 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   // Restarts.
   {
     name: 'resume an open segment after a restart',
-    file: 'test/unit/core/segment/judge/process.js',
+    file: 'test/unit/core/segment/simulation/process.js',
     find: "if (token === '' && this.boot > 1)",
     replace: 'if (false)',
     also: {
-      file: 'test/unit/core/segment/judge/process.js',
+      file: 'test/unit/core/segment/simulation/process.js',
       find: 'for (const number of this.broker.disk.segments.keys())\n            this.fromBefore(number);',
       replace: '',
     },
   },
   {
     name: 'open what was staged before a restart',
-    file: 'test/unit/core/segment/judge/process.js',
+    file: 'test/unit/core/segment/simulation/process.js',
     find: '(staged === undefined || staged.boot !== this.boot)',
     replace: '(staged === undefined)',
   },

@@ -41,7 +41,7 @@ export async function sameHere(
 
 export function testRegressions(name: string, folder: string): void {
   for (const file of readdirSync(folder).filter((one) => one.endsWith('.json'))) {
-    test(`the saved plan passes: ${name}/${file}`, async () => {
+    test(`${name} simulation: the regression plan ${file} causes no violation`, async () => {
       const plan = JSON.parse(readFileSync(`${folder}/${file}`, 'utf8')) as Plan
       const { seeds, failed } = await runSeeds(name, plan.seed, 1, { runs: plan })
       const replay = `npm run sim -- --scenario ${name} --plan ${folder}/${file} --trace`

@@ -9,8 +9,8 @@ import { RangeReplica } from '../../src/broker/range/range-replica.ts'
 import type { Admin, Producer } from '../../src/client/api.ts'
 import type { EastGuardClient } from '../../src/client/client.ts'
 import { driven } from '../unit/ports/support.ts'
-import { testApart } from './apart.ts'
-import { heapBytes, Living } from './living.ts'
+import { testApart } from './isolated-test.ts'
+import { heapBytes, Living } from './soak-broker.ts'
 
 const TOPICS = Number(process.env['EASTGUARD_CHURN_TOPICS'] ?? 1500)
 const WAVE = 500

@@ -37,7 +37,7 @@ const KINDS = [
   'hand-over',
 ]
 
-test('all numbers of brokers and both modes are met, and cuts that last', () => {
+test('cluster plans cover 1 to 5 brokers and both modes, with at most 5 % clock drift', () => {
   const plans = Array.from({ length: 200 }, (_, seed) => clusterPlan(seed))
   for (let brokers = 1; brokers <= 5; brokers++) {
     assert.ok(plans.some((plan) => plan.brokers.length === brokers))
@@ -57,8 +57,9 @@ test('broker guarantees hold under network, host and clock faults', async (t) =>
   assert.ok((counts['answered'] ?? 0) > 0.8 * (counts['operations'] ?? 0))
   // Only the full seed count reaches every kind of fault.
   for (const kind of SOAK ? KINDS : []) assert.ok((counts[kind] ?? 0) > 0, `${kind} never struck`)
-  await t.test('one seed gives one story, byte for byte, here and in a worker', () =>
-    sameHere('cluster', digests, 3, 500),
+  await t.test(
+    'a cluster simulation seed gives the same trace in the main thread and in a worker',
+    () => sameHere('cluster', digests, 3, 500),
   )
 })
 

@@ -24,7 +24,7 @@ const IN_SOME_RUNS = [
   'member pause',
 ]
 
-test('readers and groups miss only what the policy allows, and what must go is removed', async () => {
+test('consumers miss only records that the topic policy removes, and expired data is deleted', async () => {
   const { counts, digests } = await findNothing('combined', SEEDS)
   for (const name of IN_EVERY_RUN) assert.ok((counts[name] ?? 0) > 100 * SEEDS, `too few ${name}`)
   for (const name of SOAK ? IN_SOME_RUNS : []) assert.ok((counts[name] ?? 0) > 0, `no ${name}`)

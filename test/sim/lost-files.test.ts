@@ -87,7 +87,7 @@ for (const loss of FILE_LOSSES) {
   })
 }
 
-test('if the loss goes undetected, the intact replica quarantines its records', async () => {
+test('if one replica loses a file undetected, the intact replica quarantines the lost records', async () => {
   const { values, quarantined } = await run(async ({ disk }) => {
     loseFiles(disk, 'deleted')
     const inventory = await readInventory(disk.mount())

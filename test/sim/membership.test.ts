@@ -40,7 +40,7 @@ const KINDS = [
   'fail-disk',
 ]
 
-test('from one broker to twenty, all there from the beginning or joining later', () => {
+test('membership plans cover 1 to 20 brokers, each later one with an earlier broker as a seed', () => {
   const plans = Array.from({ length: 5000 }, (_, seed) => membershipPlan(seed))
   for (let count = 1; count <= 20; count++) {
     assert.ok(
@@ -62,7 +62,8 @@ test('membership converges and metadata follows the ring as brokers join and lea
   assert.ok((counts['answered'] ?? 0) > 0.6 * (counts['operations'] ?? 0))
   // Only the full seed count reaches every kind of fault.
   for (const kind of SOAK ? KINDS : []) assert.ok((counts[kind] ?? 0) > 0, `${kind} never struck`)
-  await t.test('one seed gives one story, byte for byte, here and in a worker', () =>
-    sameHere('membership', digests, 2, 300),
+  await t.test(
+    'a membership simulation seed gives the same trace in the main thread and in a worker',
+    () => sameHere('membership', digests, 2, 300),
   )
 })

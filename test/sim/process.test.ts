@@ -8,7 +8,7 @@ import { End } from '../unit/ports/sim-pair.ts'
 import { driven, settle } from '../unit/ports/support.ts'
 
 for (const rate of [0.95, 1.05]) {
-  clockSuite(`own, at a rate of ${rate},`, (body) => {
+  clockSuite(`simulated machine (rate ${rate})`, (body) => {
     const world = simWorld(1)
     const machineClock = { rate, startMs: 1234.5, wallShiftMs: 0 }
     const life = world.process('a', undefined, undefined, machineClock)
@@ -43,7 +43,7 @@ async function served(): Promise<Served> {
   return { world, server, client, near, far: ends[0] as End, accepted, pass }
 }
 
-test('a paused process gets no events, then all of them in order on resuming', async () => {
+test('a paused simulated process gets no events, then all of them in order on resuming', async () => {
   const { world, server, client, near, far, accepted, pass } = await served()
   const order: string[] = []
   const { clock, datagrams } = server.ports
@@ -74,7 +74,7 @@ test('a paused process gets no events, then all of them in order on resuming', a
   assert.equal(order.at(-1), 'timer asked for later')
 })
 
-test('a resumed process handles queued events before new ones', async () => {
+test('a resumed simulated process handles queued events before new ones', async () => {
   const { server, pass } = await served()
   const order: number[] = []
   const { clock } = server.ports
@@ -91,7 +91,7 @@ test('a resumed process handles queued events before new ones', async () => {
   assert.deepEqual(order, [0, 1, 2, 3, 4, 10, 11, 12, 13, 14])
 })
 
-test('a resumed process may look at its timers first, and may be paused again while it catches up', async () => {
+test('a resumed simulated process can run its timers first and be paused again before its IO', async () => {
   const { world, server, near, far, pass } = await served()
   const order: string[] = []
   const { clock } = server.ports
@@ -113,7 +113,7 @@ test('a resumed process may look at its timers first, and may be paused again wh
   assert.ok(world.clock.monotonic() > 1000)
 })
 
-test('a timer that came due while its process was paused does not run when another event has cancelled it', async () => {
+test('a timer that came due during a simulated pause can still be cancelled on resuming', async () => {
   const { server, pass } = await served()
   const order: string[] = []
   const { clock } = server.ports
@@ -129,7 +129,7 @@ test('a timer that came due while its process was paused does not run when anoth
   assert.deepEqual(order, ['first'])
 })
 
-test("a paused process's machine takes bytes until the window is full, and the connection stays", async () => {
+test('a paused simulated process keeps its connections and buffers one window of bytes', async () => {
   const { server, near, far, pass } = await served()
   server.pause()
   near.connection.write([new Uint8Array(1_000_000)])
@@ -141,7 +141,7 @@ test("a paused process's machine takes bytes until the window is full, and the c
   assert.equal(far.bytes.length, 1_000_000)
 })
 
-test('packets for a paused process are dropped when its buffer is full', async () => {
+test('packets for a paused simulated process are dropped when its buffer is full', async () => {
   const { server, client, pass } = await served()
   let got = 0
   await server.ports.datagrams.bind({ host: 'server', port: 2 }, () => got++)
@@ -154,7 +154,7 @@ test('packets for a paused process are dropped when its buffer is full', async (
   assert.equal(got, 212)
 })
 
-test('an operation of a paused process has not happened when its machine crashes', async () => {
+test('a pending disk operation of a paused simulated process is lost in a crash', async () => {
   const world = simWorld(3)
   const pass = (ms: number): Promise<void> => world.clock.advance(ms, settle)
   const disk = world.disk()
@@ -176,7 +176,7 @@ test('an operation of a paused process has not happened when its machine crashes
   assert.deepEqual(disk.paths(), ['g'])
 })
 
-test('peers are notified of a killed process, but not of a power loss', async () => {
+test('peers of a simulated process see a reset when it is killed, but not when it loses power', async () => {
   const killed = await served()
   killed.server.kill()
   await killed.pass(10)
@@ -191,7 +191,7 @@ test('peers are notified of a killed process, but not of a power loss', async ()
   assert.match(dark.near.error ?? '', /ECONNRESET/)
 })
 
-test('clocks of two machines run apart by their rates, and a wall clock is set on one of them', async () => {
+test('simulated machine clocks drift at their own rates, and a wall clock jump affects only one', async () => {
   const world = simWorld(1)
   const slow = { rate: 0.97, startMs: 0, wallShiftMs: 0 }
   const fast = { rate: 1.02, startMs: 5000, wallShiftMs: 0 }

@@ -43,7 +43,7 @@ function damagesFiles(step: { readonly kind: string }): step is { kind: 'flip'; 
   return step.kind === 'flip' || step.kind === 'flip-log' || step.kind === 'lose-files'
 }
 
-test('a disk is lost only where every topic has three replicas, and of one broker only', () => {
+test("replication plans damage at most one broker's disk, and only at replication factor 3", () => {
   for (let seed = 0; seed < 2000; seed++) {
     const { steps, topics } = replicationPlan(seed)
     const losers = new Set<number>()
@@ -69,8 +69,9 @@ test('acknowledged records survive broker faults and match on all replicas', asy
   assert.ok((counts['looks'] ?? 0) > 10 * SEEDS)
   // Only the full seed count reaches every kind of fault.
   for (const kind of SOAK ? KINDS : []) assert.ok((counts[kind] ?? 0) > 0, `${kind} never struck`)
-  await t.test('one seed gives one story, byte for byte, here and in a worker', () =>
-    sameHere('replication', digests, 2, 300),
+  await t.test(
+    'a replication simulation seed gives the same trace in the main thread and in a worker',
+    () => sameHere('replication', digests, 2, 300),
   )
 })
 

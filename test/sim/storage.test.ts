@@ -11,7 +11,7 @@ import { runSeeds } from './seeds.ts'
 
 const SEEDS = seedCount(2000, 60)
 
-test('one seed gives one story, to the letter', async () => {
+test('a storage simulation gives the same result each time it runs with the same seed', async () => {
   for (const seed of [1, 2, 3]) {
     const once = await run(storagePlan(seed))
     const again = await run(storagePlan(seed))
@@ -20,7 +20,7 @@ test('one seed gives one story, to the letter', async () => {
   }
 })
 
-test('every fault type occurs, and runs still make progress', async () => {
+test('storage simulation plans cover every kind of step and fault', async () => {
   const kinds = new Set<string>()
   for (let seed = 1; seed <= 200; seed++) {
     for (const { kind } of storagePlan(seed).steps) kinds.add(kind)
@@ -52,7 +52,7 @@ test('disk faults lose no acknowledged records and create no spurious ones', asy
   assert.ok(acknowledged > SEEDS * 20, `${acknowledged} records were acknowledged`)
 })
 
-test('a crash at each disk operation of a workload, and again in the start that follows', async () => {
+test('a broker keeps its guarantees after a crash at any disk operation and again in recovery', async () => {
   const { troubledOperations, violations } = await run(crashWorkload())
   assert.deepEqual(violations, [])
   assert.ok(troubledOperations > 300, `${troubledOperations} operations`)

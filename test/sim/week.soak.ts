@@ -6,8 +6,8 @@
 import assert from 'node:assert/strict'
 import type { Admin, Producer } from '../../src/client/api.ts'
 import { driven } from '../unit/ports/support.ts'
-import { testApart } from './apart.ts'
-import { heapBytes, Living } from './living.ts'
+import { testApart } from './isolated-test.ts'
+import { heapBytes, Living } from './soak-broker.ts'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS
@@ -27,7 +27,7 @@ interface Sample {
 }
 
 const PROMISE =
-  'a busy and an idle topic side by side for a week leave WAL, journal, files and memory bounded'
+  'WAL, journal, files and memory stay bounded over a week with one busy and one idle topic'
 
 await testApart(import.meta.url, PROMISE, async (tell) => {
   const living = new Living(7)

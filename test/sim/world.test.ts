@@ -48,7 +48,7 @@ async function transcript(seed: number): Promise<string[]> {
   return lines
 }
 
-test('one seed gives one run, to the byte and the microsecond; another gives another', async () => {
+test('a simulated world repeats its trace exactly for one seed, and differs for another', async () => {
   const first = await transcript(1)
   assert.ok(first.length > 20)
   assert.deepEqual(await transcript(1), first)

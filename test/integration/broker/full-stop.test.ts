@@ -12,7 +12,7 @@ import {
   readAll,
   type StoredBroker,
 } from '../../support/broker/stored-broker.ts'
-import { LISTENER } from '../../unit/storage/segment/rig.ts'
+import { LISTENER } from '../../unit/storage/segment/harness.ts'
 import { settle } from '../../unit/storage/support/ports.ts'
 
 const TOKEN = 'ab'

@@ -63,7 +63,7 @@ function accepted(history: History): void {
   assert.ok(verdict.ok, verdict.ok ? '' : verdict.explanation)
 }
 
-test('a history made by overlapping any valid order is accepted', () => {
+test('the linearizability checker accepts any history made by overlapping a valid sequence', () => {
   fc.assert(
     fc.property(fc.array(anyIntent(30, 10), { maxLength: 50 }), (intents) => {
       accepted(historyOf(intents))
@@ -72,7 +72,7 @@ test('a history made by overlapping any valid order is accepted', () => {
   )
 })
 
-test('verdicts on short histories match a brute-force search', () => {
+test('the linearizability checker agrees with a brute-force search on short histories', () => {
   let ordered = 0
   let total = 0
   const intents = fc.array(anyIntent(25, 20), { minLength: 2, maxLength: 7 })
@@ -140,32 +140,32 @@ function withTopic({ history, state }: Played): {
 }
 
 const WRONG: Readonly<Record<string, (before: ReturnType<typeof withTopic>) => History>> = {
-  'a description older than a completed alteration': ({ history, topicId, a }) =>
+  'a describe result older than a completed alteration': ({ history, topicId, a }) =>
     inTurn(history, [alter(9), { kind: 'altered' }], [DESCRIBE, described(topicId, a)]),
-  'an alteration that was answered and lost': ({ history, topicId, a }) =>
+  'an acknowledged alteration that was lost': ({ history, topicId, a }) =>
     inTurn(
       history,
       [alter(9), { kind: 'altered' }],
       [alter(8), { kind: 'altered', policy: { a: 8, b: 9 } }],
       [DESCRIBE, described(topicId, a)],
     ),
-  'a second creation of a topic that is there': ({ history }) =>
+  'a second successful creation of an existing topic': ({ history }) =>
     inTurn(history, [CREATE, { kind: 'created', topicId: 'second' }]),
   'a creation refused although the name was free': ({ history }) =>
     inTurn(history, [DELETE, { kind: 'deleted' }], [CREATE, { kind: 'taken' }]),
-  'a deleted topic that is back': ({ history, topicId, a }) =>
+  'a deleted topic that reappears': ({ history, topicId, a }) =>
     inTurn(history, [DELETE, { kind: 'deleted' }], [DESCRIBE, described(topicId, a)]),
-  'a deleted topic that is back in the place of the new': ({ history, topicId }) =>
+  'a deleted topic that reappears in place of its successor': ({ history, topicId }) =>
     inTurn(
       history,
       [DELETE, { kind: 'deleted' }],
       [CREATE, { kind: 'created', topicId: 'new' }],
       [DESCRIBE, described(topicId)],
     ),
-  'two deletions of one topic': ({ history }) =>
+  'two successful deletions of one topic': ({ history }) =>
     inTurn(history, [DELETE, { kind: 'deleted' }], [DELETE, { kind: 'deleted' }]),
-  'a creation that was lost': ({ history }) => inTurn(history, [DESCRIBE, ABSENT]),
-  'a topic that is not there for an alteration': ({ history }) =>
+  'an acknowledged creation that was lost': ({ history }) => inTurn(history, [DESCRIBE, ABSENT]),
+  'an alteration that reports an existing topic as absent': ({ history }) =>
     inTurn(history, [alter(9), ABSENT]),
   'a creation that took effect twice': ({ history, topicId }) =>
     inTurn(
@@ -176,12 +176,12 @@ const WRONG: Readonly<Record<string, (before: ReturnType<typeof withTopic>) => H
       [DELETE, { kind: 'deleted' }],
       [DESCRIBE, described(topicId === 'once' ? 'other' : 'twice')],
     ),
-  'a description of another policy of the same id': ({ history, topicId }) =>
+  'a describe result with a policy that was never set': ({ history, topicId }) =>
     inTurn(history, [DESCRIBE, described(topicId, 77)]),
 }
 
 for (const [what, mutate] of Object.entries(WRONG)) {
-  test(`refused: ${what}`, () => {
+  test(`the linearizability checker rejects ${what}`, () => {
     fc.assert(
       fc.property(anyHistory, (played) => void refused(mutate(withTopic(played)))),
       { numRuns: 60 },
@@ -189,7 +189,7 @@ for (const [what, mutate] of Object.entries(WRONG)) {
   })
 }
 
-test('an operation without an answer may take effect late, and once', () => {
+test('in a linearizable history, an unanswered operation may take effect late, but only once', () => {
   const made = inTurn([], [CREATE, { kind: 'created', topicId: 't' }], [alter(2)])
   accepted(inTurn(made, [DESCRIBE, described('t')], [DESCRIBE, described('t', 2)]))
   accepted(inTurn(made, [DESCRIBE, described('t')]))
@@ -203,7 +203,7 @@ test('an operation without an answer may take effect late, and once', () => {
   accepted([...inTurn([], [alter(2)]), ...flipped])
 })
 
-test('a retry with the same token is answered as the first was, until the topic is gone', () => {
+test('in a linearizable history, a retried topic creation with its token gets the first result', () => {
   const create: Operation = { ...CREATE, token: 'k' }
   const created: Outcome = { kind: 'created', topicId: 't', policy: POLICY }
   accepted(inTurn([], [create], [create, created], [create, created]))
@@ -212,7 +212,7 @@ test('a retry with the same token is answered as the first was, until the topic 
   refused(inTurn([], [{ ...create, token: 'other' }, created], [create, created]))
 })
 
-test('a process does one thing after another, even within a millisecond', () => {
+test("in a linearizable history, a client's operations stay in order within a millisecond", () => {
   const common = { name: NAME, callMs: 5, returnMs: 5 }
   const create: Attempt = {
     ...common,
@@ -226,7 +226,7 @@ test('a process does one thing after another, even within a millisecond', () => 
   accepted([create, { ...look, process: 'b' }])
 })
 
-test('operations that end and start in the same millisecond may overlap', () => {
+test('in a linearizable history, operations that meet in one millisecond may overlap', () => {
   const create = { name: NAME, process: 'a', callMs: 0, returnMs: 5, operation: CREATE }
   const look = { name: NAME, process: 'b', callMs: 5, returnMs: 9, operation: DESCRIBE }
   accepted([
@@ -235,7 +235,7 @@ test('operations that end and start in the same millisecond may overlap', () => 
   ])
 })
 
-test('an old topic id never reappears, whichever client recreates the topic', () => {
+test('in a linearizable history, the id of a deleted topic never reappears', () => {
   const deleted = inTurn(
     [],
     [CREATE, { kind: 'created', topicId: 't' }],
@@ -246,7 +246,7 @@ test('an old topic id never reappears, whichever client recreates the topic', ()
   accepted(inTurn(deleted, [CREATE], [DESCRIBE, described('u')]))
 })
 
-test('a policy that only the condition of a creation names is compared with it', () => {
+test('in a linearizable history, ifNotExists succeeds only if the current policy matches', () => {
   const unlike: Operation = { kind: 'create', policy: { a: 5, b: 1 }, token: '', ifNotExists: true }
   const made = inTurn(
     [],
@@ -259,7 +259,7 @@ test('a policy that only the condition of a creation names is compared with it',
   refused(inTurn(made, [alter(5), { kind: 'altered' }], [unlike, { kind: 'taken' }]))
 })
 
-test('topics of different names do not explain one another', () => {
+test('the linearizability checker checks each topic name independently', () => {
   const create = inTurn([], [CREATE, { kind: 'created', topicId: 't' }])
   const other = create.map((one) => ({
     ...one,
@@ -272,19 +272,19 @@ test('topics of different names do not explain one another', () => {
   refused([...absent, ...other])
 })
 
-test('a refused attempt adds no constraint', () => {
+test('the linearizability checker treats a refused operation as having no effect', () => {
   accepted(
     inTurn([], [DELETE, { kind: 'refused' }], [CREATE, { kind: 'refused' }], [DESCRIBE, ABSENT]),
   )
 })
 
 // Always the same twenty: about one history of a thousand, as tangled as these, takes more steps than are allowed.
-test('ten processes and two hundred operations, some of them unanswered, are judged within the steps allowed', () => {
+test('the linearizability checker decides 200 concurrent operations within its step limit', () => {
   const intents = fc.array(anyIntent(45, 15, distinctOperation), { minLength: 200, maxLength: 200 })
   for (const tangled of fc.sample(intents, { numRuns: 20, seed: 1 })) accepted(historyOf(tangled))
 })
 
-test('a search that exceeds its limit is inconclusive, not a pass', () => {
+test('a linearizability search that exceeds its step limit is inconclusive, not a pass', () => {
   const intents = fc.sample(anyIntent(45, 20), { numRuns: 200, seed: 1 })
   const verdict = checkLinearizable(historyOf(intents), 50)
   assert.ok(!verdict.ok && verdict.undecided)
@@ -294,7 +294,7 @@ test('a search that exceeds its limit is inconclusive, not a pass', () => {
   )
 })
 
-test('the model allows one answer to every operation', () => {
+test('the sequential topic model allows a result for every operation in any state', () => {
   fc.assert(
     fc.property(fc.array(anyIntent(0, 10), { maxLength: 20 }), (intents) => {
       const { state } = play(intents)
@@ -303,7 +303,7 @@ test('the model allows one answer to every operation', () => {
   )
 })
 
-test('in an explanation, what is loose holds nothing up', () => {
+test('a linearizability report omits irrelevant operations made in the same millisecond', () => {
   const at = { name: NAME, callMs: 5, returnMs: 5 }
   const explanation = refused([
     { ...at, process: 'q', operation: DESCRIBE, outcome: described('t') },
@@ -321,7 +321,7 @@ test('in an explanation, what is loose holds nothing up', () => {
   assert.match(explanation, /5..5 ms {2}q .*\n.* r {2}describe -> described u .*\n.*the other 2 /)
 })
 
-test('the explanation shows only operations without which there would be an order', () => {
+test('a linearizability report lists only the operations that cause the violation', () => {
   const quick = { earlyMs: 0, lateMs: 0, fate: 'answered' } as const
   const noise = fc.sample(anyIntent(5, 0), { numRuns: 40, seed: 3 })
   const { history } = withTopic(play([...noise, { ...quick, operation: DELETE }]))

@@ -10,9 +10,9 @@ import { answered, INITIAL_STATE } from '../../../src/sim/linear/model.ts'
 import type { Operation, Outcome, PolicyValues } from '../../../src/sim/linear/types.ts'
 import { anyIntent, NAME } from './histories.ts'
 
-// The model and the metadata machine were written apart. Here they are asked the same.
+// The model and the metadata state machine are independent implementations that must agree.
 
-test('sequential results of the metadata state machine conform to the model', () => {
+test('results of the metadata state machine conform to the sequential topic model', () => {
   const seen = new Set<string>()
   fc.assert(
     fc.property(fc.array(anyIntent(0, 0), { maxLength: 30 }), (intents) => {

@@ -16,8 +16,8 @@ import {
   toHex,
 } from '../../../src/base/bytes.ts'
 
-describe('numbers in bytes', () => {
-  it('are big-endian, as DataView has them', () => {
+describe('integer encoding', () => {
+  it('is big-endian and matches DataView', () => {
     fc.assert(
       fc.property(fc.maxSafeInteger(), fc.nat(0xffff_ffff), fc.nat(0xffff), (i64, u32, u16) => {
         const view = new DataView(new ArrayBuffer(14))
@@ -51,14 +51,14 @@ describe('hexadecimal text', () => {
     )
   })
 
-  it('of an odd length, or with any other character, is refused', () => {
+  it('is rejected if it has an odd length or a non-hexadecimal character', () => {
     for (const text of ['0', '0g', ' 0', '0x', '0ä', 'é0', '-1', '00 0']) {
       assert.throws(() => fromHex(text), RangeError, text)
     }
   })
 })
 
-it('runs of bytes are compared and joined by content', () => {
+it('byte arrays are compared and concatenated as Buffer does it', () => {
   fc.assert(
     fc.property(fc.uint8Array(), fc.uint8Array(), (a, b) => {
       assert.equal(equalBytes(a, b), Buffer.compare(a, b) === 0)

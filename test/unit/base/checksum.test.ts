@@ -5,14 +5,14 @@ import fc from 'fast-check'
 import { utf8 } from '../../../src/base/bytes.ts'
 import { crc32c, crc32cOf } from '../../../src/base/checksum.ts'
 
-test('CRC32C is that of RFC 3720', () => {
+test('CRC32C matches the test vectors of RFC 3720', () => {
   assert.equal(crc32c(utf8('123456789')), 0xe3069283)
   assert.equal(crc32c(new Uint8Array(32)), 0x8a9136aa)
   assert.equal(crc32c(new Uint8Array(32).fill(0xff)), 0x62a8ab43)
   assert.equal(crc32c(new Uint8Array(0)), 0)
 })
 
-test('by table and natively, whole and continued, any run has one checksum', () => {
+test('table-driven CRC32C matches the native one, whether computed at once or incrementally', () => {
   fc.assert(
     fc.property(
       fc.uint8Array({ maxLength: 600 }),

@@ -5,8 +5,8 @@ import { ByteReader, ByteWriter, Truncated } from '../../../src/base/cursor.ts'
 
 const ASCII = fc.string({ unit: 'binary-ascii', minLength: 1, maxLength: 20 })
 
-describe('a text', () => {
-  it('is read as it was written, short or long, ASCII or not', () => {
+describe('a length-prefixed string', () => {
+  it('round-trips at any length, with or without non-ASCII characters', () => {
     for (let length = 0; length < 140; length++) {
       for (const last of ['', '\x7f', '\x80', '€']) {
         const text = 'a'.repeat(length) + last
@@ -16,13 +16,13 @@ describe('a text', () => {
     }
   })
 
-  it('keeps a byte order mark that it begins with', () => {
+  it('keeps a leading byte order mark', () => {
     const text = '\ufeffbegins'
     const bytes = new ByteWriter().text(text).finish()
     assert.equal(new ByteReader(bytes).text(), text)
   })
 
-  it('is written as UTF-8, be it short or long, of ASCII or not', () => {
+  it("is written as UTF-8, whatever its length and the buffer's capacity", () => {
     const text = fc.string({ unit: fc.oneof(ASCII, fc.string({ unit: 'binary' })), maxLength: 200 })
     fc.assert(
       fc.property(text, fc.integer({ min: 1, max: 80 }), (text, capacity) => {
@@ -34,8 +34,8 @@ describe('a text', () => {
   })
 })
 
-describe('a number below 2^53', () => {
-  it('is refused when it is negative or larger', () => {
+describe('ByteReader.u53', () => {
+  it('rejects negative values and values of 2^53 or more', () => {
     const read = (value: number): number =>
       new ByteReader(new ByteWriter().i64(value).finish()).u53()
     assert.equal(read(Number.MAX_SAFE_INTEGER), Number.MAX_SAFE_INTEGER)
@@ -45,8 +45,8 @@ describe('a number below 2^53', () => {
   })
 })
 
-describe('a writer', () => {
-  it('discards only the bytes that are rolled back', () => {
+describe('ByteWriter.truncate', () => {
+  it('discards only the bytes after the given length, and cannot extend the buffer', () => {
     const w = new ByteWriter(1).u16(0x0102).u32(7)
     w.truncate(2)
     assert.deepEqual([...w.u8(3).finish()], [1, 2, 3])

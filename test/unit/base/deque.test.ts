@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { Deque } from '../../../src/base/deque.ts'
 
-test('the queue matches a bounded array while it fills, compacts and drains', () => {
+test('a deque behaves like a bounded array while it fills, compacts and drains', () => {
   const queue = new Deque<number>(100)
   const model: number[] = []
   for (let i = 0; i < 3000; i++) {

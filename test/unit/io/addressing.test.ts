@@ -71,7 +71,7 @@ test('packets and new connections use the last good address while DNS fails or h
   assert.deepEqual(logged(), ['DNS lookup failed; using the last known address'])
 })
 
-test('a name that appears late or moves is picked up', async (t) => {
+test('the DNS cache picks up a name that appears late or changes its address', async (t) => {
   const { state, resolve, logged } = setUp(t)
   state.answer = down
   assert.match(String(await resolve()), /DNS lookup failed: EAI_AGAIN/)

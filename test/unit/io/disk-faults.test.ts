@@ -6,7 +6,7 @@ import { diskError } from '../../../src/io/disk/faults.ts'
 import { fileDisk } from '../../../src/io/disk/file-disk.ts'
 import { inTempDir } from '../ports/support.ts'
 
-test('a write that finds no room may be tried again; a sync that finds none has failed', async (t) => {
+test('ENOSPC and EDQUOT count as a full disk in a write, but as an IO failure in a sync', async (t) => {
   await inTempDir(async (dir) => {
     const disk = fileDisk(dir)
     const file = await disk.open('a', { mode: 'create-new' })
@@ -27,7 +27,7 @@ test('a write that finds no room may be tried again; a sync that finds none has 
   })
 })
 
-test('an operation waits for a free file descriptor and then completes', async (t) => {
+test('a disk operation waits for a free file descriptor and then completes', async (t) => {
   await inTempDir(async (dir) => {
     const missed: string[] = []
     const disk = fileDisk(dir, (path) => missed.push(path))

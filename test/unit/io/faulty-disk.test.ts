@@ -6,9 +6,11 @@ import { simDisk } from '../../../src/sim/ports/disk.ts'
 import { diskSuite, refused } from '../ports/disk.suite.ts'
 import { settle } from '../ports/support.ts'
 
-diskSuite('faultless faulty', (body) => body(faultyDisk(simDisk().mount(), new SimClock()).disk))
+diskSuite('fault-injecting (no faults set)', (body) =>
+  body(faultyDisk(simDisk().mount(), new SimClock()).disk),
+)
 
-test('an injected failure hits the named operations the configured number of times', async () => {
+test('an injected disk failure hits the named operations the configured number of times', async () => {
   const { disk, faults } = faultyDisk(simDisk().mount(), new SimClock())
   const [a, b] = [
     await disk.open('a', { mode: 'create' }),
@@ -21,7 +23,7 @@ test('an injected failure hits the named operations the configured number of tim
   await a.sync()
 })
 
-test('a planned failure of a sync meets a durable write, whose bytes have gone out all the same', async () => {
+test('an injected sync failure fails a durable write, although its bytes are written', async () => {
   const { disk, faults } = faultyDisk(simDisk().mount(), new SimClock())
   const plain = await disk.open('a', { mode: 'create' })
   const durable = await disk.open('a', { mode: 'write', durable: true })
@@ -32,7 +34,7 @@ test('a planned failure of a sync meets a durable write, whose bytes have gone o
   await durable.write([Uint8Array.of(3)], 2)
 })
 
-test('a full disk takes nothing new and is read as before, until it is not full', async () => {
+test('a disk set to full refuses to grow but allows reads and overwrites, until it is reset', async () => {
   const { disk, faults } = faultyDisk(simDisk().mount(), new SimClock())
   const file = await disk.open('a', { mode: 'create' })
   await file.write([Uint8Array.of(1)], 0)
@@ -48,7 +50,7 @@ test('a full disk takes nothing new and is read as before, until it is not full'
   await file.write([Uint8Array.of(2)], 1)
 })
 
-test('a slow disk applies the configured delay', async () => {
+test('an injected disk delay holds an operation for the configured time', async () => {
   const clock = new SimClock()
   const { disk, faults } = faultyDisk(simDisk().mount(), clock)
   faults.slowDown(100)
@@ -62,7 +64,7 @@ test('a slow disk applies the configured delay', async () => {
   await making
 })
 
-test('only syncs are slow when only syncs are to be, and a durable write is one', async () => {
+test('an injected sync delay slows syncs and durable writes, but not plain writes', async () => {
   const clock = new SimClock()
   const { disk, faults } = faultyDisk(simDisk().mount(), clock)
   const plain = await disk.open('a', { mode: 'create' })
@@ -84,7 +86,7 @@ test('only syncs are slow when only syncs are to be, and a durable write is one'
   await Promise.all(syncs)
 })
 
-test('a read-only disk is read and nothing else', async () => {
+test('a disk set to read-only allows reads and refuses all changes', async () => {
   const { disk, faults } = faultyDisk(simDisk().mount(), new SimClock())
   const file = await disk.open('a', { mode: 'create' })
   await file.write([Uint8Array.of(1)], 0)

@@ -6,7 +6,7 @@ import { gather } from '../../../src/io/gather.ts'
 /** Maximum number of buffers in one vectored write. */
 const IOV_MAX = 1024
 
-test('gathering keeps the bytes and their order, and never gives more than one system call takes', () => {
+test('gathering buffers keeps their bytes in order and yields at most IOV_MAX buffers', () => {
   const length = fc.oneof(fc.nat(64), fc.nat(5000), fc.nat(20_000))
   fc.assert(
     fc.property(
@@ -24,7 +24,7 @@ test('gathering keeps the bytes and their order, and never gives more than one s
   )
 })
 
-test('a large buffer passes as it is', () => {
+test('gathering joins small buffers and does not copy a large one', () => {
   const large = new Uint8Array(64 * 1024)
   const gathered = gather([new Uint8Array(10), new Uint8Array(10), large, new Uint8Array(10)])
   assert.deepEqual(

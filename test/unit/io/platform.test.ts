@@ -24,7 +24,7 @@ for (const platform of ['linux', 'darwin']) {
     }))
 }
 
-test('disk space is counted in frsize where Node reports it', async (t) => {
+test('disk space is computed from the statfs fragment size, or else from the block size', async (t) => {
   for (const [frsize, unit] of [
     [512, 512],
     [0, 4096],

@@ -36,17 +36,17 @@ function readsPerTurn(readMs: Readonly<Record<string, number>>, turns: number): 
   })
 }
 
-test('a socket is read until the budget of the turn is spent', () => {
+test('a socket is read until the time budget of the event loop turn is spent', () => {
   assert.deepEqual(readsPerTurn({ a: 0.25 }, 1), ['a'.repeat(32)])
   assert.deepEqual(readsPerTurn({ a: 4 }, 2), ['aaa', 'aaa'])
 })
 
-test('clients take turns while a broker connection is read in every turn', () => {
+test('client sockets are read round-robin, and a broker socket in every event loop turn', () => {
   const turns = readsPerTurn({ a: 10, b: 10, c: 10, P: 10 }, 5)
   assert.deepEqual(turns, ['abcP', 'aP', 'bP', 'cP', 'aP'])
 })
 
-test('slow turns delay clients but do not starve them', () => {
+test('slow event loop turns delay reads of client sockets but do not starve them', () => {
   assert.deepEqual(readsPerTurn({ a: 10, P: 60 }, 6), ['aP', 'P', 'P', 'P', 'aP', 'P'])
 })
 

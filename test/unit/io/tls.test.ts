@@ -82,7 +82,7 @@ test('expired, untrusted and wrong-host certificates are refused with their caus
   }
 })
 
-test('the server is verified by default, under servername if given', async (t) => {
+test('a TLS client verifies the server by default, against servername if given', async (t) => {
   const { address } = await echoServer(t, await issue({ name: 'b', issuer, hosts: ['b.test'] }))
   await assert.rejects(clientStreams(true).connect(address, WAIT), /not signed by a trusted/)
   const named = clientStreams({ ca: [Buffer.from(ca)], servername: 'b.test' })
@@ -125,7 +125,7 @@ test('each pre-shared key gives TLS 1.3 with ChaCha20 and an ephemeral key', asy
   assert.ok('type' in (socket.getEphemeralKeyInfo() ?? {}))
 })
 
-test('a peer with an unknown key, a wrong key or no key is refused', async (t) => {
+test('a TLS peer with an unknown, wrong or missing pre-shared key is refused', async (t) => {
   const { address, accepted, refusal } = await echoServer(t)
   const connect = (identity: string) =>
     nodeStreams.connect(address, { ...WAIT, psk: { ...NEW, identity } })
@@ -139,7 +139,7 @@ test('a peer with an unknown key, a wrong key or no key is refused', async (t) =
   assert.equal(accepted.length, 0)
 })
 
-test('a server with a certificate or no TLS cannot stand in for one with the key', async (t) => {
+test('a client with a pre-shared key refuses a server that uses a certificate or no TLS', async (t) => {
   const options = { ...WAIT, psk: OLD }
   const { address } = await echoServer(t, broker)
   await assert.rejects(nodeStreams.connect(address, options), /certificate/)
@@ -150,7 +150,7 @@ test('a server with a certificate or no TLS cannot stand in for one with the key
   await assert.rejects(nodeStreams.connect(plain.address, options), { fault: 'plaintext' })
 })
 
-test('an altered record closes the connection and is not delivered', async (t) => {
+test('an altered TLS record closes the connection and is not delivered', async (t) => {
   const { address, accepted } = await echoServer(t)
   const proxy = net.createServer((near) => {
     const far = net.connect(address).on('error', () => near.destroy())
@@ -171,7 +171,7 @@ test('an altered record closes the connection and is not delivered', async (t) =
   assert.match(await ping(connection), /closed|lost/)
 })
 
-test('a stalled handshake is dropped at its deadline', { timeout: 30_000 }, async (t) => {
+test('a stalled TLS handshake is dropped at its deadline', { timeout: 30_000 }, async (t) => {
   const { address } = await echoServer(t)
   t.mock.timers.enable({ apis: ['setTimeout'] })
   const socket = net

@@ -9,7 +9,7 @@ export function clockSuite(name: string, withClock: WithClock): void {
     test(`${name} clock: ${what}`, () => withClock(body))
   }
 
-  check('timers run in the order of their times', async (clock) => {
+  check('timers run in order of their due times', async (clock) => {
     const ran: number[] = []
     await new Promise<void>((resolve) => {
       for (const ms of [30, 1, 15]) clock.after(ms, () => ran.push(ms))
@@ -38,7 +38,7 @@ export function clockSuite(name: string, withClock: WithClock): void {
     assert.equal(ran, false)
   })
 
-  check('the next turn comes after the promises of this one', async (clock) => {
+  check('a nextTurn callback runs after pending promise callbacks', async (clock) => {
     const order: string[] = []
     await new Promise<void>((resolve) => {
       clock.nextTurn(() => {

@@ -22,7 +22,7 @@ async function heldAlive(body: () => Promise<void>): Promise<void> {
   }
 }
 
-test('virtual time runs any set of timers by due time, then by age', async () => {
+test('the simulated clock runs timers by due time, then in order of creation', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(fc.tuple(fc.nat(50), fc.boolean())), async (timers) => {
       const clock = new SimClock()
@@ -45,7 +45,7 @@ test('virtual time runs any set of timers by due time, then by age', async () =>
   )
 })
 
-test('virtual time does not pass the moment it was advanced to', async () => {
+test('the simulated clock does not run a timer before it is advanced to its due time', async () => {
   const clock = new SimClock()
   let ran = false
   clock.after(10, () => {

@@ -69,7 +69,7 @@ export function computeSuite(name: string, compute: Compute): void {
       )
     })
 
-    test(`${name} compute: ${codec} refuses a bomb without taking its memory`, async () => {
+    test(`${name} compute: ${codec} refuses a decompression bomb without allocating its size`, async () => {
       const bomb = await compute.compress(codec, new Uint8Array(256 * MIB))
       const before = process.resourceUsage().maxRSS
       await refused(compute.decompress(codec, bomb, 4 * MIB))
@@ -77,7 +77,7 @@ export function computeSuite(name: string, compute: Compute): void {
       assert.ok(grownBytes < 64 * MIB, `the peak grew by ${grownBytes} bytes`)
     })
 
-    test(`${name} compute: ${codec} takes exactly as much as is allowed`, async () => {
+    test(`${name} compute: ${codec} decompresses up to the size limit and refuses one byte more`, async () => {
       const bytes = Buffer.concat(Array(300).fill(prng(4).bytes(1001)))
       const small = await compute.compress(codec, bytes)
       assert.ok(Buffer.from(await compute.decompress(codec, small, bytes.length)).equals(bytes))

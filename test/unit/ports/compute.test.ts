@@ -32,7 +32,7 @@ for (const [name, compute] of SIDES) {
     assert.equal(Buffer.from(content).toString(), 'onetwo')
   })
 
-  test(`${name} compute: snappy is framed for Java's readers, and read with and without`, async () => {
+  test(`${name} compute: snappy is written with Java's framing, and also read without it`, async () => {
     const content = prng(1).bytes(100_000)
     const framed = Buffer.from(await compute.compress('snappy', content))
     assert.equal(framed.subarray(1, 7).toString(), 'SNAPPY')
@@ -42,7 +42,7 @@ for (const [name, compute] of SIDES) {
     assert.ok(Buffer.from(await compute.decompress('snappy', raw, 100_000)).equals(content))
   })
 
-  test(`${name} compute: a zstd frame of many small blocks is opened within its true size`, async () => {
+  test(`${name} compute: many small zstd frames are decoded with an exact size limit`, async () => {
     // One record per frame makes as many blocks as a client that flushes after each.
     const record = Buffer.from('a record of some length, like the others before it. '.repeat(20))
     const frames = Array.from({ length: 100 }, () => new Encoder(3).encodeSync(record))
@@ -53,7 +53,7 @@ for (const [name, compute] of SIDES) {
     await refused(compute.decompress('zstd', whole, bound - 1))
   })
 
-  test(`${name} compute: one zstd frame joined of many small blocks is opened in pieces`, async () => {
+  test(`${name} compute: a zstd frame of many small blocks is decoded with an exact size limit`, async () => {
     const { frame, length } = zstdFrameOfSmallBlocks(12)
     assert.ok(length < 12 * 128 * 1024)
     const back = await compute.decompress('zstd', frame, length)
@@ -61,7 +61,7 @@ for (const [name, compute] of SIDES) {
     await refused(compute.decompress('zstd', frame, length - 1))
   })
 
-  test(`${name} compute: what follows an lz4 frame or a gzip member is not ignored`, async () => {
+  test(`${name} compute: bytes after an lz4 frame or a gzip member are refused`, async () => {
     const lz4 = compressFrameSync(Buffer.from('text'))
     await refused(compute.decompress('lz4', Buffer.concat([lz4, lz4]), 1000))
     const gzip = gzipSync('text')

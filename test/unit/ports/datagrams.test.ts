@@ -52,7 +52,7 @@ datagramsSuite('simulated', (body) => {
   return driven(clock, () => body(simNetwork({ clock, seed: 1 }).datagrams('a'), 'a'))
 })
 
-test('simulated packets are lost, doubled and overtaken as the seed decides', async () => {
+test('simulated packets are lost, duplicated and reordered deterministically for a seed', async () => {
   const run = async (seed: number): Promise<number[]> => {
     const clock = new SimClock()
     const options = { clock, seed, packetLoss: 0.2, packetDoubling: 0.2 }

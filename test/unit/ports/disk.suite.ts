@@ -10,7 +10,7 @@ export function diskSuite(name: string, withDisk: WithDisk): void {
     test(`${name} disk: ${what}`, () => withDisk(body))
   }
 
-  check('what was written is read, and reads are short only at the end', async (disk) => {
+  check('written bytes are read back, and reads are short only at the end', async (disk) => {
     const file = await disk.open('a', { mode: 'create' })
     await file.write([bytes(1, 2, 3), bytes(), bytes(4, 5)], 3)
     assert.equal(await file.size(), 8)
@@ -26,7 +26,7 @@ export function diskSuite(name: string, withDisk: WithDisk): void {
   })
 
   for (const durable of [false, true]) {
-    check(`vectored writes of any sizes land whole (durable: ${durable})`, async (disk) => {
+    check(`vectored writes of any sizes are complete (durable: ${durable})`, async (disk) => {
       await disk.makeDir('v')
       let round = 0
       await fc.assert(
@@ -47,7 +47,7 @@ export function diskSuite(name: string, withDisk: WithDisk): void {
     })
   }
 
-  check('thousands of buffers in one write land in order', async (disk) => {
+  check('thousands of buffers in one write are stored in order', async (disk) => {
     const file = await disk.open('many', { mode: 'create', durable: true })
     const buffers = Array.from({ length: 5000 }, (_, i) => new Uint8Array(1 + (i % 7)).fill(i))
     await file.write(buffers, 0)
@@ -55,7 +55,7 @@ export function diskSuite(name: string, withDisk: WithDisk): void {
     await file.close()
   })
 
-  check('the modes of opening', async (disk) => {
+  check('each open mode enforces its rules on existence and writing', async (disk) => {
     await refused('not-found', disk.open('m', { mode: 'read' }))
     await refused('not-found', disk.open('m', { mode: 'write' }))
     await refused('not-found', disk.open('no/m', { mode: 'create' }))
@@ -72,7 +72,7 @@ export function diskSuite(name: string, withDisk: WithDisk): void {
     await reader.close()
   })
 
-  check('truncating cuts, and growing again shows zeros', async (disk) => {
+  check('truncate shortens a file, and extends it with zeros', async (disk) => {
     const file = await disk.open('t', { mode: 'create' })
     await file.write([bytes(1, 2, 3, 4)], 0)
     await file.truncate(2)
@@ -82,7 +82,7 @@ export function diskSuite(name: string, withDisk: WithDisk): void {
     await file.close()
   })
 
-  check('allocating writes zeros behind what is there and changes nothing of it', async (disk) => {
+  check('allocate appends zeros and never changes or shortens the content', async (disk) => {
     const file = await disk.open('al', { mode: 'create', durable: true })
     await file.write([bytes(1, 2)], 0)
     await file.allocate(3_000_001)
@@ -95,7 +95,7 @@ export function diskSuite(name: string, withDisk: WithDisk): void {
     await file.close()
   })
 
-  check('directories: made with parents, listed, renamed, removed whole', async (disk) => {
+  check('directories are created with parents, listed, renamed and removed', async (disk) => {
     await disk.makeDir('d/e/f')
     await disk.makeDir('d/e/f')
     await (await disk.open('d/e/x', { mode: 'create' })).close()
@@ -117,7 +117,7 @@ export function diskSuite(name: string, withDisk: WithDisk): void {
     await refused('not-found', disk.syncDir('g'))
   })
 
-  check('renaming onto a file replaces it; from nothing it is refused', async (disk) => {
+  check('rename replaces an existing file, and fails for a missing source', async (disk) => {
     const old = await disk.open('old', { mode: 'create' })
     await old.write([bytes(1)], 0)
     await old.close()
@@ -129,7 +129,7 @@ export function diskSuite(name: string, withDisk: WithDisk): void {
     await refused('not-found', disk.rename('new', 'old'))
   })
 
-  check('an open file lives on when its name is gone', async (disk) => {
+  check('an open file stays readable after it is removed', async (disk) => {
     const file = await disk.open('gone', { mode: 'create' })
     await file.write([bytes(7)], 0)
     await disk.remove('gone')
@@ -145,7 +145,7 @@ export function diskSuite(name: string, withDisk: WithDisk): void {
     }
   })
 
-  check('of many that want the lock at once, one has it', async (disk) => {
+  check('exactly one of many concurrent lock attempts succeeds', async (disk) => {
     const results = await Promise.allSettled(Array.from({ length: 8 }, () => disk.lock('lock')))
     const won = results.filter((r) => r.status === 'fulfilled')
     assert.equal(won.length, 1)
@@ -155,12 +155,12 @@ export function diskSuite(name: string, withDisk: WithDisk): void {
     for (const result of won) await result.value.release()
   })
 
-  check('space is told', async (disk) => {
+  check('total and free space are reported', async (disk) => {
     const { totalBytes, freeBytes } = await disk.space()
     assert.ok(totalBytes >= freeBytes && freeBytes > 0)
   })
 
-  check('no path leads out of the disk', async (disk) => {
+  check('paths outside the root directory and malformed paths are refused', async (disk) => {
     for (const path of ['/etc/hosts', '../x', 'a/../../x', 'a//b', '', 'a/./b', 'a\0b']) {
       await assert.rejects(async () => disk.open(path, { mode: 'create' }), /not a path inside/)
     }

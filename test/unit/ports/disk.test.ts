@@ -37,7 +37,7 @@ async function holder(dir: string): Promise<{ said: string; kill(): Promise<void
   }
 }
 
-test('the lock excludes other processes, names its owner, and is freed when the owner is killed', () =>
+test('the disk lock excludes other processes, names its owner, and is freed when the owner is killed', () =>
   inTempDir(async (dir) => {
     const other = await holder(dir)
     assert.equal(other.said, 'held')
@@ -48,14 +48,14 @@ test('the lock excludes other processes, names its owner, and is freed when the 
     await lock.release()
   }))
 
-test('repeated locking leaves at most one directory entry', () =>
+test('taking the disk lock repeatedly leaves only one directory entry', () =>
   inTempDir(async (dir) => {
     for (let i = 0; i < 5; i++) await (await fileDisk(dir).lock('lock')).release()
     assert.deepEqual(await readdir(join(dir, 'lock')), ['5'])
     assert.deepEqual(await readdir(dir), ['lock'])
   }))
 
-test('the lock works in a directory whose path is longer than a socket address', () =>
+test('the disk lock works in a directory whose path is longer than a socket address', () =>
   inTempDir(async (dir) => {
     const disk = fileDisk(join(dir, 'long'.repeat(40)))
     const lock = await disk.lock('lock')
@@ -63,14 +63,14 @@ test('the lock works in a directory whose path is longer than a socket address',
     await lock.release()
   }))
 
-test('a lock directory that lost its entries is reinitialised', () =>
+test('the disk lock can be taken when its directory exists but is empty', () =>
   inTempDir(async (dir) => {
     await mkdir(join(dir, 'lock'))
     await (await fileDisk(dir).lock('lock')).release()
   }))
 
 test(
-  'a directory without permission is refused as denied',
+  'opening or locking in a directory without write permission fails as denied',
   { skip: process.getuid?.() === 0 },
   () =>
     inTempDir(async (dir) => {
@@ -81,7 +81,7 @@ test(
     }),
 )
 
-test('however contenders come and go, the lock never has two owners', () =>
+test('the disk lock never has two owners under contention', () =>
   inTempDir(async (dir) => {
     let owners = 0
     let taken = 0
@@ -105,7 +105,7 @@ test('however contenders come and go, the lock never has two owners', () =>
     assert.ok(taken > 0)
   }))
 
-test('a directory that can have no children fails instead of being tried for ever', {
+test('locking fails instead of retrying forever where no directory can be created', {
   skip: process.platform !== 'linux' && 'there is no /proc',
   timeout: 10_000,
 }, async () => {

@@ -20,7 +20,7 @@ async function echo({ method, path, query }: HttpRequest): Promise<HttpResponse>
 }
 
 function httpSuite(name: string, host: string, http: Http, ask: Ask): void {
-  test(`${name} HTTP: a handler gets method, path and query, and its answer arrives`, async () => {
+  test(`${name} HTTP: a handler gets method, path and query, and its response arrives`, async () => {
     const listener = await http.serve({ host, port: 0 }, echo)
     const request = { method: 'GET', path: '/a b/ü', query: { x: '1 2', y: '' } }
     const response = await ask(listener.address, request)
@@ -52,7 +52,7 @@ httpSuite('simulated', 'a', network.http('a'), (to, request) =>
   }),
 )
 
-test('node HTTP: bad requests and failing handlers get an answer and harm nothing', async () => {
+test('node HTTP: a bad request gets 400, a failing handler 500, and the server keeps serving', async () => {
   const listener = await nodeHttp.serve({ host: '127.0.0.1', port: 0 }, async ({ path }) => {
     if (path === '/fail') throw new Error('planned')
     return { status: 200, contentType: 'text/plain', body: 'four' }

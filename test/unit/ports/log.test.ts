@@ -11,7 +11,7 @@ interface Line {
 }
 
 function logSuite(name: string, make: () => { log: Log; lines: () => Line[] }): void {
-  test(`${name} log: lines have level, message and fields, a child's too`, () => {
+  test(`${name} log: a line has a level, a message and fields, including inherited ones`, () => {
     const { log, lines } = make()
     log.debug('one')
     const child = log.child({ topic: 't' })
@@ -46,7 +46,7 @@ logSuite('simulated', () => {
   return { log, lines: () => log.lines.map((line) => ({ ...line, fields: { ...line.fields } })) }
 })
 
-test('pino log: below its level nothing is written; an error keeps its stack', () => {
+test('pino log: lines below the log level are dropped, and an error keeps its stack', () => {
   const written: string[] = []
   const log = pinoLog({ level: 'warn', text: false, write: (line) => written.push(line) })
   log.info('quiet')
@@ -57,7 +57,7 @@ test('pino log: below its level nothing is written; an error keeps its stack', (
   assert.match(err.stack, /log\.test/)
 })
 
-test('pino log: for people a line is time, level, sentence and fields', () => {
+test('pino log: a text line has the time, level, message and fields', () => {
   const written: string[] = []
   const log = pinoLog({ level: 'info', text: true, write: (line) => written.push(line) })
   log.child({ port: 2921 }).info('listening', { host: 'x' })

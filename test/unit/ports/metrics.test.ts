@@ -5,7 +5,7 @@ import type { Metrics } from '../../../src/ports/metrics.ts'
 import { simMetrics } from '../../../src/sim/ports/metrics.ts'
 
 function metricsSuite(name: string, make: () => Metrics): void {
-  test(`${name} metrics: what was counted is rendered in the Prometheus text format`, async () => {
+  test(`${name} metrics: counters, gauges and histograms render in the Prometheus text format`, async () => {
     const metrics = make()
     const counter = metrics.counter('eastguard_requests_total', 'Requests.')
     let depth = 3
@@ -29,7 +29,7 @@ function metricsSuite(name: string, make: () => Metrics): void {
     }
   })
 
-  test(`${name} metrics: two instances are apart, and a name is made once in each`, async () => {
+  test(`${name} metrics: registries are independent, and each refuses a duplicate name`, async () => {
     const [a, b] = [make(), make()]
     a.counter('c', 'C.').add(1)
     b.counter('c', 'C.').add(7)
@@ -42,7 +42,7 @@ function metricsSuite(name: string, make: () => Metrics): void {
 metricsSuite('prometheus', () => promMetrics(false))
 metricsSuite('simulated', simMetrics)
 
-test('the lag of the event loop is taken when it is asked for: no timer samples it', async () => {
+test('process metrics include the event loop lag gauge but not its sampled percentiles', async () => {
   const text = await promMetrics(true).render()
   assert.match(text, /^process_cpu_seconds_total /m)
   assert.deepEqual(text.match(/^nodejs_eventloop_lag\w+/gm), ['nodejs_eventloop_lag_seconds'])

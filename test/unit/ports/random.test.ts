@@ -6,14 +6,14 @@ import type { Random } from '../../../src/ports/random.ts'
 import { simRandom } from '../../../src/sim/ports/random.ts'
 
 function randomSuite(name: string, make: () => Random): void {
-  test(`${name} random: bytes of the length asked for, and not twice the same`, () => {
+  test(`${name} random: bytes have the requested length and differ between calls`, () => {
     const random = make()
     assert.equal(random.bytes(0).length, 0)
     assert.equal(random.bytes(33).length, 33)
     assert.notDeepEqual(random.bytes(16), random.bytes(16))
   })
 
-  test(`${name} random: floats fill [0, 1)`, () => {
+  test(`${name} random: floats are spread over [0, 1)`, () => {
     const random = make()
     const buckets = new Set<number>()
     for (let i = 0; i < 1000; i++) {
@@ -28,7 +28,7 @@ function randomSuite(name: string, make: () => Random): void {
 randomSuite('system', systemRandom)
 randomSuite('simulated', () => simRandom(prng(7)))
 
-test('one seed gives one sequence', () => {
+test('simulated random: the same seed gives the same bytes, and another seed different ones', () => {
   const [a, b, c] = [simRandom(prng(1)), simRandom(prng(1)), simRandom(prng(2))]
   const bytes = a.bytes(16)
   assert.deepEqual(bytes, b.bytes(16))

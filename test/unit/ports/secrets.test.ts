@@ -18,7 +18,7 @@ for (const [name, secrets] of SIDES) {
   const seal = (number: number, ...parts: readonly Uint8Array[]): Uint8Array =>
     concatBytes(secrets.encrypt(key, number, parts))
 
-  test(`${name} secrets: sealed data opens regardless of chunking, and is 16 bytes longer`, () => {
+  test(`${name} secrets: encryption round-trips regardless of chunking and adds 16 bytes`, () => {
     const parts = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 5 })
     const numbers = fc.nat({ max: Number.MAX_SAFE_INTEGER })
     fc.assert(
@@ -33,7 +33,7 @@ for (const [name, secrets] of SIDES) {
     )
   })
 
-  test(`${name} secrets: a changed bit, a missing byte, another number or another key opens nothing`, () => {
+  test(`${name} secrets: decryption fails for changed or truncated data, a wrong nonce or key`, () => {
     const sealed = seal(7, utf8('what is said'))
     for (let bit = 0; bit < 8 * sealed.length; bit++) {
       const changed = sealed.slice()
@@ -50,7 +50,7 @@ for (const [name, secrets] of SIDES) {
     assert.equal(secrets.decrypt(secrets.derive(SECRET, SALT, 'other use'), 7, sealed), undefined)
   })
 
-  test(`${name} secrets: a key follows from its secret, salt and label, and from nothing else`, () => {
+  test(`${name} secrets: key derivation is deterministic and depends on secret, salt and label`, () => {
     const text = fc.uint8Array({ maxLength: 40 })
     fc.assert(
       fc.property(text, text, fc.string(), (secret, salt, label) => {
@@ -65,7 +65,7 @@ for (const [name, secrets] of SIDES) {
   })
 }
 
-test('real secrets: keys and ciphers are those of the standards', () => {
+test('real secrets: HKDF and AES-GCM match the published test vectors', () => {
   // RFC 5869, test case 3; the cases 13 and 14 of the paper that describes GCM.
   const derived = nodeSecrets.derive(new Uint8Array(22).fill(0x0b), new Uint8Array(0), '')
   assert.equal(toHex(derived), '8da4e775a563c18f715f802a063c5a31b8a11f5c5ee1879ec3454e5f3c738d2d')

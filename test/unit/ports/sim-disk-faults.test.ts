@@ -10,7 +10,7 @@ import { driven } from './support.ts'
 const PAGE = 4096
 const POWER_CUT: Crash = { keepUnsynced: false }
 
-test('after a failed sync, pages stay readable and later syncs succeed, but a power cut exposes the loss', async () => {
+test('simulated disk: after a failed sync, later syncs succeed but a power cut exposes the loss', async () => {
   const fates = new Set<string>()
   for (let seed = 1; seed <= 60; seed++) {
     const sim = simDisk({ seed })
@@ -33,7 +33,7 @@ test('after a failed sync, pages stay readable and later syncs succeed, but a po
   for (const fate of fates) assert.match(fate, /^(2222|2221|2212|2211|1111|2121|1212)$/)
 })
 
-test('a page that a failed sync forgot is durable again once it is written and synced', async () => {
+test('simulated disk: a page lost by a failed sync is durable once it is rewritten and synced', async () => {
   const sim = simDisk({ seed: 2 })
   const disk = sim.mount()
   const file = await disk.open('a', { mode: 'create' })
@@ -47,7 +47,7 @@ test('a page that a failed sync forgot is durable again once it is written and s
   assert.deepEqual(sim.bytesOf('a'), filled(2 * PAGE, 2))
 })
 
-test('buffers that change under a write are caught', async () => {
+test('simulated disk: a write fails if its buffer changes before it completes', async () => {
   const file = await simDisk().mount().open('a', { mode: 'create' })
   const buffer = bytes(1, 2, 3)
   const writing = file.write([buffer], 0)
@@ -55,7 +55,7 @@ test('buffers that change under a write are caught', async () => {
   await assert.rejects(writing, /changed before it was done/)
 })
 
-test('a full disk refuses to grow until files are removed or space is added', async () => {
+test('simulated disk: a full disk refuses to grow until files are removed or space is added', async () => {
   const sim = simDisk({ capacityBytes: 100 })
   const disk = sim.mount()
   const file = await disk.open('a', { mode: 'create' })
@@ -76,7 +76,7 @@ test('a full disk refuses to grow until files are removed or space is added', as
   await other.allocate(200)
 })
 
-test('an injected fault hits the named operations the configured number of times, and can be cancelled', async () => {
+test('simulated disk: an injected fault hits the named operations a set number of times, and can be cancelled', async () => {
   const sim = simDisk()
   const disk = sim.mount()
   const [a, b] = [
@@ -102,7 +102,7 @@ test('an injected fault hits the named operations the configured number of times
   }
 })
 
-test('a write that fails leaves a prefix of it, whichever; of a durable one nothing is durable', async () => {
+test('simulated disk: a failed write leaves a random prefix, which is not durable by itself', async () => {
   for (const durable of [false, true]) {
     const lengths = new Set<number>()
     for (let seed = 1; seed <= 40; seed++) {
@@ -123,7 +123,7 @@ test('a write that fails leaves a prefix of it, whichever; of a durable one noth
   }
 })
 
-test('faults by rates follow the seed, and end when the rates do', async () => {
+test('simulated disk: random faults are deterministic for a seed, and stop when their rates are cleared', async () => {
   const run = async (seed: number): Promise<string> => {
     const sim = simDisk({ seed, faults: { write: 0.2, read: 0.1 } })
     const disk = sim.mount()
@@ -147,7 +147,7 @@ test('faults by rates follow the seed, and end when the rates do', async () => {
   assert.ok(failed('w') > 8 && failed('w') < 35 && failed('r') > 2 && failed('r') < 25, first)
 })
 
-test('slow operations take their time and are overtaken', async () => {
+test('simulated disk: slow operations take virtual time and complete out of order', async () => {
   const clock = new SimClock()
   const sim = simDisk({
     faults: { slow: 0.5, slowMs: 1000 },
@@ -169,7 +169,7 @@ test('slow operations take their time and are overtaken', async () => {
   assert.ok(clock.monotonic() > 100)
 })
 
-test('each operation can be waited for, made to fail, and found in the trace', async () => {
+test('simulated disk: a hook can delay or fail any operation, and the trace records each one', async () => {
   const sim = simDisk({ trace: true })
   const disk = sim.mount()
   const file = await disk.open('a', { mode: 'create' })

@@ -196,7 +196,7 @@ function checkContent(content: Uint8Array, { contents, id }: TrueFile, path: str
   }
 }
 
-test('synced data survives any crash, and unwritten data never appears', async () => {
+test('simulated disk: synced data survives any crash, and unwritten data never appears', async () => {
   for (let seed = 1; seed <= 400; seed++) {
     try {
       await new Life(seed).run()

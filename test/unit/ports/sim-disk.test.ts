@@ -36,7 +36,7 @@ async function outcomes(seeds: number, live: (sim: SimDisk) => Promise<void>): P
   return after
 }
 
-test('a power cut keeps what was synced, and its name only if the directory was synced', async () => {
+test('simulated disk: a power cut keeps synced data, and a file name only if its directory was synced', async () => {
   const sim = simDisk()
   const disk = sim.mount()
   const kept = await disk.open('kept', { mode: 'create' })
@@ -56,7 +56,7 @@ test('a power cut keeps what was synced, and its name only if the directory was 
   assert.deepEqual(await content(after, 'lost'), bytes())
 })
 
-test('a killed process loses nothing that it wrote; a power cut after that may', async () => {
+test('simulated disk: unsynced writes survive a process kill, but not a later power cut', async () => {
   const sim = simDisk()
   const file = await sim.mount().open('a', { mode: 'create' })
   await file.write([bytes(1)], 0)
@@ -66,7 +66,7 @@ test('a killed process loses nothing that it wrote; a power cut after that may',
   await refused('not-found', sim.mount().open('a', { mode: 'read' }))
 })
 
-test('what a killed process left unsynced is durable when the next one syncs it', async () => {
+test("simulated disk: a killed process's unsynced writes become durable when the next process syncs", async () => {
   const sim = simDisk()
   await (await sim.mount().open('a', { mode: 'create' })).write([bytes(1)], 0)
   sim.crash(KILL)
@@ -77,7 +77,7 @@ test('what a killed process left unsynced is durable when the next one syncs it'
   assert.deepEqual(sim.bytesOf('a'), bytes(1))
 })
 
-test('calls of a crashed process neither happen nor return', async () => {
+test('simulated disk: calls by a crashed process have no effect and never return', async () => {
   const sim = simDisk()
   const disk = sim.mount()
   const file = await disk.open('a', { mode: 'create' })
@@ -99,7 +99,7 @@ test('calls of a crashed process neither happen nor return', async () => {
   await (await again.lock('lock')).release()
 })
 
-test('a durable write survives; the pages of an ordinary one beside it may not', async () => {
+test('simulated disk: a durable write survives a power cut, but plain writes to the same file do not', async () => {
   const sim = simDisk()
   const disk = sim.mount()
   const durable = await disk.open('a', { mode: 'create', durable: true })
@@ -114,7 +114,7 @@ test('a durable write survives; the pages of an ordinary one beside it may not',
   assert.deepEqual([kept[0], kept[PAGE]], [0, 5])
 })
 
-test('a durable write takes no unsynced byte along that shares its page, nor the length', async () => {
+test('simulated disk: a durable write does not persist unsynced bytes in its page or the unsynced length', async () => {
   const sim = simDisk()
   const disk = sim.mount()
   const ordinary = await disk.open('a', { mode: 'create' })
@@ -127,7 +127,7 @@ test('a durable write takes no unsynced byte along that shares its page, nor the
   assert.deepEqual(sim.bytesOf('a'), bytes(...filled(100, 0), ...filled(10, 5)))
 })
 
-test('a rename is lost or kept whole, and syncing the wrong directory does not help', async () => {
+test('simulated disk: a rename is atomic, and is durable only if its source or target directory is synced', async () => {
   const run = async (sync: string): Promise<string[][]> => {
     const sim = simDisk()
     const disk = sim.mount()
@@ -147,7 +147,7 @@ test('a rename is lost or kept whole, and syncing the wrong directory does not h
   assert.deepEqual(await run('from'), [[], ['b']])
 })
 
-test('a name made, moved away and synced there does not come back', async () => {
+test('simulated disk: the old name of a file does not reappear after a synced rename and a power cut', async () => {
   const sim = simDisk()
   const disk = sim.mount()
   await disk.makeDir('to')
@@ -161,7 +161,7 @@ test('a name made, moved away and synced there does not come back', async () => 
   assert.deepEqual(await names(sim.mount(), 'to'), ['a'])
 })
 
-test('unsynced directory changes survive independently, but in order for each file', async () => {
+test('simulated disk: unsynced directory changes survive independently, but in order for each file', async () => {
   const after = await outcomes(300, async (sim) => {
     const disk = sim.mount()
     for (const path of ['old', 'gone']) await (await disk.open(path, { mode: 'create' })).close()
@@ -188,7 +188,7 @@ test('unsynced directory changes survive independently, but in order for each fi
   assert.deepEqual([...seen].sort(), expected.sort())
 })
 
-test('a directory is removed name by name, and is never gone before what is in it', async () => {
+test('simulated disk: a crash during a directory removal can leave any subset of its files', async () => {
   const seen = new Set<string>()
   for (const sim of await outcomes(200, async (disk) => {
     const mounted = disk.mount()
@@ -204,7 +204,7 @@ test('a directory is removed name by name, and is never gone before what is in i
   assert.deepEqual([...seen].sort(), ['', 'd', 'd d/a', 'd d/a d/b', 'd d/b'])
 })
 
-test("after a cut that keeps some, each sector is the old one or a new one, and synced ones don't change", async () => {
+test('simulated disk: after a power cut, each unsynced sector holds either its old or a newer content', async () => {
   const mixed = { pages: 0, sectors: 0 }
   await fc.assert(
     fc.asyncProperty(fc.nat(), fc.integer({ min: 1, max: 8 }), async (seed, pages) => {
@@ -240,7 +240,7 @@ test("after a cut that keeps some, each sector is the old one or a new one, and 
   assert.ok(mixed.pages > 0 && mixed.sectors > 0)
 })
 
-test('a page written twice, and the file length, may revert to the intermediate version', async () => {
+test('simulated disk: a page written twice, and the file length, may revert to the intermediate version', async () => {
   const after = await outcomes(200, async (sim) => {
     const disk = sim.mount()
     const file = await disk.open('a', { mode: 'create' })
@@ -254,7 +254,7 @@ test('a page written twice, and the file length, may revert to the intermediate 
   assert.ok(seen.has('1 of 1') && seen.has(`1 of ${3 * PAGE}`) && seen.has(`2 of ${3 * PAGE}`))
 })
 
-test('a sync covers only writes made before it began', async () => {
+test('simulated disk: a sync covers only writes made before it began', async () => {
   const clock = new SimClock()
   let delayMs = 0
   const sim = simDisk({ later: (run) => void clock.after(delayMs, run) })
@@ -274,7 +274,7 @@ test('a sync covers only writes made before it began', async () => {
   assert.deepEqual(sim.bytesOf('a'), bytes(1, 1))
 })
 
-test('a crash can be planned for any operation, and one seed crashes alike', async () => {
+test('simulated disk: a crash can be scheduled at any operation, and its outcome depends only on the seed', async () => {
   const run = async (at: number, seed: number): Promise<string> => {
     const sim = simDisk({ seed })
     const crashed = sim.crashAt(at, SOME)
@@ -301,7 +301,7 @@ test('a crash can be planned for any operation, and one seed crashes alike', asy
   assert.ok(endings.size > 1)
 })
 
-test('an operation that was under way at a kill was done, was not done, or was done in part', async () => {
+test('simulated disk: an operation in progress at a kill may be complete, partial or not started', async () => {
   const seen = new Map<string, Set<string>>()
   for (let seed = 1; seed <= 100; seed++) {
     const fate = async (what: string, run: (disk: Disk) => void): Promise<void> => {
@@ -326,7 +326,7 @@ test('an operation that was under way at a kill was done, was not done, or was d
   assert.deepEqual([...(seen.get('makeDir') ?? [])].sort(), ['d d/a', 'd x d/a'])
 })
 
-test('a flipped bit stays flipped through sync and crash', async () => {
+test('simulated disk: a flipped bit survives a power cut', async () => {
   const sim = simDisk()
   const disk = sim.mount()
   const file = await disk.open('a', { mode: 'create' })
@@ -342,7 +342,7 @@ test('a flipped bit stays flipped through sync and crash', async () => {
   assert.throws(() => sim.flipBit('a', 2 * PAGE, 0), /beyond the end/)
 })
 
-test('a snapshot is a disk of its own, and can be gone back to', async () => {
+test('simulated disk: a snapshot can be cloned independently or restored, with its unsynced state', async () => {
   const sim = simDisk()
   const disk = sim.mount()
   const file = await disk.open('a', { mode: 'create' })

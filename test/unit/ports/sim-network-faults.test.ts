@@ -4,7 +4,7 @@ import fc from 'fast-check'
 import { prng } from '../../../src/base/prng.ts'
 import { pair, someBytes } from './sim-pair.ts'
 
-test('a cut stalls a connection, and healing it brings every byte across, in order', async () => {
+test('simulated network: a partition stalls a connection, and all bytes arrive in order after it heals', async () => {
   const { network, near, far, pass } = await pair()
   network.cut('a', 'b')
   near.send(1, 2, 3)
@@ -18,7 +18,7 @@ test('a cut stalls a connection, and healing it brings every byte across, in ord
   assert.equal(network.counts.stalls, 1)
 })
 
-test('bytes in flight when a partition starts are retransmitted', async () => {
+test('simulated network: bytes in flight when a partition starts are retransmitted', async () => {
   const { network, near, far, pass } = await pair({ latencyMs: [10, 10] })
   near.send(1)
   await pass(5)
@@ -30,7 +30,7 @@ test('bytes in flight when a partition starts are retransmitted', async () => {
   assert.deepEqual(far.bytes, [1])
 })
 
-test('in-flight bytes arrive after retransmitted ones', async () => {
+test('simulated network: bytes sent after a partition heals arrive after the retransmitted ones', async () => {
   const { network, near, far, pass } = await pair({ latencyMs: [10, 10] })
   network.cut('a', 'b')
   near.send(1)
@@ -43,7 +43,7 @@ test('in-flight bytes arrive after retransmitted ones', async () => {
   assert.deepEqual(far.bytes, [1, 2])
 })
 
-test('a lasting partition breaks the connection at the sending end', async () => {
+test('simulated network: a long partition times out a connection at the sending end', async () => {
   const { network, near, far, pass } = await pair({ streamTimeoutMs: 8000 })
   network.cut('a', 'b')
   network.cut('b', 'a')
@@ -62,7 +62,7 @@ test('a lasting partition breaks the connection at the sending end', async () =>
   assert.equal(network.counts.timeouts, 1)
 })
 
-test('a one-way partition delivers bytes the other way until missing acknowledgements break the connection', async () => {
+test('simulated network: a one-way partition delivers in the other direction until the connection times out', async () => {
   const { network, near, far, pass } = await pair({ streamTimeoutMs: 8000 })
   network.cut('a', 'b')
   far.send(1, 2)
@@ -76,7 +76,7 @@ test('a one-way partition delivers bytes the other way until missing acknowledge
   assert.match(far.error ?? '', /ETIMEDOUT/)
 })
 
-test('acknowledgements that come late are enough', async () => {
+test('simulated network: a connection survives if acknowledgements arrive before the timeout', async () => {
   const { network, near, far, pass } = await pair({ streamTimeoutMs: 8000 })
   network.cut('a', 'b')
   far.send(1)
@@ -87,7 +87,7 @@ test('acknowledgements that come late are enough', async () => {
   assert.deepEqual([near.closes, far.closes], [0, 0])
 })
 
-test('a partitioned receiver reopens its window only after the partition heals', async () => {
+test('simulated network: a partitioned receiver reopens its window only after the partition heals', async () => {
   const { network, near, far, pass } = await pair()
   network.cut('b', 'a')
   const bytes = prng(7).bytes(400_000)
@@ -100,7 +100,7 @@ test('a partitioned receiver reopens its window only after the partition heals',
   assert.ok(Buffer.from(far.bytes).equals(bytes))
 })
 
-test('two that cannot reach each other both reach a third', async () => {
+test('simulated network: a partition between two hosts does not stop a third host from connecting', async () => {
   const { network, address, pass } = await pair()
   network.cut('a', 'b')
   network.cut('b', 'a')
@@ -118,7 +118,7 @@ test('two that cannot reach each other both reach a third', async () => {
   assert.deepEqual(outcome, ['c connected', 'cannot connect to b:1: no answer within 3000 ms'])
 })
 
-test('a call to a host that is cut off is not refused; it is made again and gets through', async () => {
+test('simulated network: a connection attempt during a partition is retried and succeeds after it heals', async () => {
   for (const [from, to] of [
     ['a', 'b'],
     ['b', 'a'],
@@ -135,7 +135,7 @@ test('a call to a host that is cut off is not refused; it is made again and gets
   }
 })
 
-test('a connection can be reset after any chosen byte', async () => {
+test('simulated network: a connection can be reset after any chosen byte', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer({ min: 1, max: 50_000 }), fc.nat(1000), async (at, seed) => {
       const { network, near, far, pass } = await pair({ seed })
@@ -152,7 +152,7 @@ test('a connection can be reset after any chosen byte', async () => {
   )
 })
 
-test('writes on a half-open connection are lost until it times out', async () => {
+test('simulated network: writes on a half-open connection are lost until it times out', async () => {
   const { network, near, far, pass } = await pair({ streamTimeoutMs: 8000 })
   assert.equal(network.halfOpen('b', 'a'), 1)
   await pass(5000)
@@ -165,7 +165,7 @@ test('writes on a half-open connection are lost until it times out', async () =>
   assert.match(near.error ?? '', /ETIMEDOUT/)
 })
 
-test('an idle endpoint eventually detects that its peer is gone', async () => {
+test('simulated network: an idle endpoint eventually detects that its peer is gone', async () => {
   const forsaken = await pair()
   forsaken.network.halfOpen('b', 'a')
   await forsaken.pass(19_000)
@@ -182,7 +182,7 @@ test('an idle endpoint eventually detects that its peer is gone', async () => {
   assert.match(restarted.near.error ?? '', /ECONNRESET/)
 })
 
-test('a machine loses power silently, and resets unknown connections after rebooting', async () => {
+test('simulated network: a host loses power silently, and resets old connections after rebooting', async () => {
   const { network, near, dial, pass } = await pair()
   network.powerOff('b')
   await pass(5000)
@@ -200,7 +200,7 @@ test('a machine loses power silently, and resets unknown connections after reboo
   await refusal
 })
 
-test('a slow link delays the bytes of its direction by their number', async () => {
+test('simulated network: a bandwidth limit slows only its own direction', async () => {
   const { network, near, far, pass } = await pair({ latencyMs: [1, 1] })
   network.change('a', 'b', { bytesPerMs: 100 })
   near.connection.write([new Uint8Array(100_000)])
@@ -212,7 +212,7 @@ test('a slow link delays the bytes of its direction by their number', async () =
   assert.equal(far.bytes.length, 100_000)
 })
 
-test('latency is that of the link, in its direction', async () => {
+test("simulated network: a link's latency applies only to its own direction", async () => {
   const { network, near, far, pass } = await pair()
   network.change('a', 'b', { latencyMs: [100, 100] })
   near.send(1)
@@ -223,7 +223,7 @@ test('latency is that of the link, in its direction', async () => {
   assert.equal(far.bytes.length, 1)
 })
 
-test('a lossy link slows a connection down and loses none of its bytes', async () => {
+test('simulated network: a lossy link slows a connection down but loses none of its bytes', async () => {
   const { network, near, far, pass } = await pair()
   network.change('a', 'b', { packetLoss: 0.3, stragglers: 0.2, stragglerMs: 50 })
   const bytes = someBytes(100_000)
@@ -235,7 +235,7 @@ test('a lossy link slows a connection down and loses none of its bytes', async (
   assert.ok(network.counts.stalls > 0)
 })
 
-test('packets are lost in a partition, duplicated and reordered', async () => {
+test('simulated network: packets are lost in a partition, and can be duplicated and reordered', async () => {
   const { network, pass } = await pair({ latencyMs: [1, 1] })
   const got: number[] = []
   await network.datagrams('b').bind({ host: 'b', port: 5 }, (packet) => got.push(packet[0] ?? -1))
@@ -271,7 +271,7 @@ test('packets are lost in a partition, duplicated and reordered', async () => {
   assert.equal(network.counts.lostPackets, 3)
 })
 
-test('bytes are lost, cut and healed at random, and still arrive once and in order, or the connection ends', async () => {
+test('simulated network: under random faults, bytes arrive once and in order or the connection fails', async () => {
   await fc.assert(
     fc.asyncProperty(fc.nat(), async (seed) => {
       const chance = prng(seed)

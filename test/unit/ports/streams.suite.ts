@@ -17,7 +17,7 @@ export function streamsSuite(name: string, withStreams: WithStreams): void {
     test(`${name} streams: ${what}`, () => withStreams(body))
   }
 
-  check('bytes arrive in order and whole, both ways at once', async (harness) => {
+  check('all bytes arrive in order, in both directions at once', async (harness) => {
     const { near, far, listener } = await pair(harness)
     const sent = prng(3).bytes(3_000_000)
     for (const end of [near, far]) {
@@ -36,28 +36,25 @@ export function streamsSuite(name: string, withStreams: WithStreams): void {
     await endBoth(near, far, listener)
   })
 
-  check(
-    'a chunk is lent: its receiver may change it, and the next one writes over it',
-    async (harness) => {
-      const { near, far, listener } = await pair(harness)
-      const sent = new Uint8Array(1000).fill(9)
-      const kept: Uint8Array[] = []
-      far.onData = (chunk) => {
-        chunk.fill(0)
-        kept.push(chunk)
-      }
-      near.connection.write([sent])
-      await far.received(1000)
-      near.connection.write([sent])
-      await far.received(2000)
-      assert.ok(sent.every((byte) => byte === 9))
-      assert.ok(far.bytes().every((byte) => byte === 9))
-      assert.notEqual(kept[0]?.[0], 9, 'what is kept of a chunk is lost')
-      await endBoth(near, far, listener)
-    },
-  )
+  check('a receiver may modify a chunk, and the next chunk reuses its buffer', async (harness) => {
+    const { near, far, listener } = await pair(harness)
+    const sent = new Uint8Array(1000).fill(9)
+    const kept: Uint8Array[] = []
+    far.onData = (chunk) => {
+      chunk.fill(0)
+      kept.push(chunk)
+    }
+    near.connection.write([sent])
+    await far.received(1000)
+    near.connection.write([sent])
+    await far.received(2000)
+    assert.ok(sent.every((byte) => byte === 9))
+    assert.ok(far.bytes().every((byte) => byte === 9))
+    assert.notEqual(kept[0]?.[0], 9, 'what is kept of a chunk is lost')
+    await endBoth(near, far, listener)
+  })
 
-  check('a receiver that pauses stops its sender, and resuming drains', async (harness) => {
+  check('a paused receiver applies backpressure until it resumes', async (harness) => {
     const { near, far, listener } = await pair(harness)
     far.connection.pause()
     const block = new Uint8Array(256 * 1024).fill(1)
@@ -76,7 +73,7 @@ export function streamsSuite(name: string, withStreams: WithStreams): void {
     await endBoth(near, far, listener)
   })
 
-  check('end sends what is queued and closes both sides without an error', async (harness) => {
+  check('end sends queued bytes and closes both sides without an error', async (harness) => {
     const { near, far, listener } = await pair(harness)
     near.connection.write([new Uint8Array(500_000).fill(5)])
     near.connection.end()
@@ -87,7 +84,7 @@ export function streamsSuite(name: string, withStreams: WithStreams): void {
     await listener.close()
   })
 
-  check('what is queued when the other side ends still arrives', async (harness) => {
+  check('bytes queued when the peer ends the connection still arrive', async (harness) => {
     const { near, far, listener } = await pair(harness)
     far.onData = () => {
       far.onData = undefined
@@ -100,7 +97,7 @@ export function streamsSuite(name: string, withStreams: WithStreams): void {
     await listener.close()
   })
 
-  check('destroy drops what is queued; each side closes once', async (harness) => {
+  check('destroy drops queued bytes, and each side closes once', async (harness) => {
     const { near, far, listener } = await pair(harness)
     far.connection.pause()
     near.connection.write([new Uint8Array(50_000_000)])
@@ -127,25 +124,28 @@ export function streamsSuite(name: string, withStreams: WithStreams): void {
     await listener.close()
   })
 
-  check('connecting to nobody names the address and the cause', async ({ streams, nobody }) => {
+  check('a refused connection reports the address and the cause', async ({ streams, nobody }) => {
     await assert.rejects(streams.connect(nobody, { timeoutMs: 5000 }), (error: Error) => {
       assert.match(error.message, new RegExp(`${nobody.host}:${nobody.port}.*refused`))
       return true
     })
   })
 
-  check('connecting can be aborted, before and during', async ({ streams, nobody, anyPort }) => {
-    const controller = new AbortController()
-    const listener = await streams.listen(anyPort, (connection) => quiet(connection))
-    const options = { timeoutMs: 5000, signal: controller.signal }
-    const connecting = streams.connect(listener.address, options)
-    controller.abort()
-    await assert.rejects(connecting, /aborted/)
-    await assert.rejects(streams.connect(nobody, options), /aborted/)
-    await listener.close()
-  })
+  check(
+    'a connection attempt can be aborted before or after it starts',
+    async ({ streams, nobody, anyPort }) => {
+      const controller = new AbortController()
+      const listener = await streams.listen(anyPort, (connection) => quiet(connection))
+      const options = { timeoutMs: 5000, signal: controller.signal }
+      const connecting = streams.connect(listener.address, options)
+      controller.abort()
+      await assert.rejects(connecting, /aborted/)
+      await assert.rejects(streams.connect(nobody, options), /aborted/)
+      await listener.close()
+    },
+  )
 
-  check('a port is taken once, and free again when its listener closed', async (harness) => {
+  check('a port in use is refused, and is free once its listener closes', async (harness) => {
     const { streams, anyPort } = harness
     const first = await streams.listen(anyPort, quiet)
     assert.ok(first.address.port > 0)

@@ -34,7 +34,7 @@ async function unusedPort(): Promise<number> {
   return listener.address.port
 }
 
-test('TCP: all writes of one turn leave in one segment', async () => {
+test('TCP: all writes of one event loop turn are sent together', async () => {
   const chunks: number[] = []
   const server = net.createServer((socket) => {
     socket.on('data', (chunk) => chunks.push(chunk.length))
@@ -80,7 +80,7 @@ test('TCP: keep-alive is enabled on idle connections', {
   await listener.close()
 })
 
-test('TCP: a reset by the other side closes with an error that names it', async () => {
+test('TCP: a reset by the peer closes the connection with an error naming the peer', async () => {
   const error = await new Promise<Error | undefined>((resolve, reject) => {
     nodeStreams
       .listen({ host: '127.0.0.1', port: 0 }, (connection) => {
@@ -108,7 +108,7 @@ const listening = new Promise<{ close(): Promise<void> }>((resolve) => {
   begun = resolve
 })
 
-test('simulated: a killed process gets no further events, and its peers see a reset', async () => {
+test('simulated streams: a killed process gets no further events, and its peers see a reset', async () => {
   const clock = new SimClock()
   const network = simNetwork({ clock, seed: 5 })
   await driven(clock, async () => {

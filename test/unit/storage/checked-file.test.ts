@@ -4,7 +4,7 @@ import { DiskError } from '../../../src/ports/disk.ts'
 import { simDisk } from '../../../src/sim/ports/disk.ts'
 import { readChecked, writeChecked } from '../../../src/storage/checked-file.ts'
 
-test('a file that cannot be written takes no space, and the old one stays', async () => {
+test('a failed write of a checksummed file keeps the old file and leaves no temporary one', async () => {
   const sim = simDisk()
   const disk = sim.mount()
   const old = Uint8Array.of(1, 2, 3)

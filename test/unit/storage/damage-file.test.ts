@@ -35,7 +35,7 @@ async function marked(sim: ReturnType<typeof simDisk>): Promise<readonly string[
   return [...(await readDamage(sim.mount())).keys()]
 }
 
-test('marks are cleared for unreplicated segments and kept for replicated ones', async () => {
+test('accepting data loss clears damage marks only for unreplicated segments', async () => {
   const sim = await listed([key(1), key(2), key(3)])
   await forgetDamage(sim.mount(), CATALOG)
   assert.deepEqual(await marked(sim), [keyText(key(2)), keyText(key(3))])
@@ -44,14 +44,14 @@ test('marks are cleared for unreplicated segments and kept for replicated ones',
   assert.deepEqual(alone.paths(), [])
 })
 
-test('discarding a copy clears its mark', async () => {
+test('discarding a segment replica clears only its own damage mark', async () => {
   const sim = await listed([key(2), key(3)])
   await forgetSegmentDamage(sim.mount(), key(3))
   await forgetSegmentDamage(sim.mount(), key(1))
   assert.deepEqual(await marked(sim), [keyText(key(2))])
 })
 
-test('an unreadable list is replaced by one naming every replicated open segment', async () => {
+test('an unreadable damage file is replaced by one that lists every replicated open segment', async () => {
   const sim = await listed([key(2)])
   sim.flipBit('damaged', 20, 2)
   assert.ok(await unreadableDamage(sim.mount()))

@@ -8,7 +8,7 @@ for (const [reserveMib, leftMib] of [
   [4, 1],
   [256, 16],
 ] as const) {
-  test(`system topics leave ${leftMib} MiB of a ${reserveMib} MiB reserve, and other topics all of it`, () => {
+  test(`system topics may use all but ${leftMib} MiB of a ${reserveMib} MiB disk reserve, other topics none`, () => {
     const space = new FreeSpace(reserveMib * MIB, simLog())
     space.bytes = reserveMib * MIB + 100
     assert.deepEqual([space.fits(100, false), space.isFull], [true, false])

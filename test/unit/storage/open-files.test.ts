@@ -33,7 +33,7 @@ test('concurrent unsynced writes and reads stay within the open file limit', () 
     assert.deepEqual({ peak, count }, { peak: 3, count: 0 })
   }))
 
-test("a sync that fails during eviction fails the file's next sync", () =>
+test("a sync that fails while an open file is evicted fails the file's next sync", () =>
   inTempDir(async (dir) => {
     const { disk, faults } = faultyDisk(fileDisk(dir), new SimClock())
     const cache = new OpenFiles(disk, 1)

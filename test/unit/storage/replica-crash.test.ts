@@ -12,7 +12,7 @@ import { type SimDisk, simDisk } from '../../../src/sim/ports/disk.ts'
 import { openLogStore } from '../../../src/storage/log-store.ts'
 import type { LogStore, SegmentLog } from '../../../src/storage/types.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import { batchOf, plain, scanAll } from './segment/rig.ts'
+import { batchOf, plain, scanAll } from './segment/harness.ts'
 import { keptLog, type ManualClock, manualClock, seededRandom } from './support/ports.ts'
 import { shuffled } from './support/shuffled.ts'
 import { CUT, KILL, settleWhileAlive, untilCrash } from './support/until-crash.ts'
@@ -328,7 +328,7 @@ test('acknowledged state survives a crash at every operation of a replica and of
   }
 })
 
-test('many lives that end anywhere add up to whole segments, the same on all replicas', async () => {
+test('a replica keeps its acknowledged entries and its digests through many random crashes', async () => {
   for (let seed = 1; seed <= seedCount(60, 10); seed++) {
     const chance = prng(seed)
     const world = new Replica(seed)

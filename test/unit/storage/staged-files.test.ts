@@ -39,7 +39,7 @@ function counting(disk: Disk, busy: Busy): Disk {
   }
 }
 
-test('states of many ranges are written and removed a few at a time, and all are there in the end', async () => {
+test('staged states of many ranges are written and removed with bounded disk concurrency', async () => {
   const busy = { now: 0, most: 0 }
   const disk = counting(simDisk().mount(), busy)
   const catalog = { topicName: () => 't', segments: () => [] }

@@ -14,7 +14,7 @@ import { type Crash, type SimDisk, simDisk } from '../../../src/sim/ports/disk.t
 import { openLogStore } from '../../../src/storage/log-store.ts'
 import type { LogStore, SegmentLog } from '../../../src/storage/types.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import { batchOf, plain, scanAll } from './segment/rig.ts'
+import { batchOf, plain, scanAll } from './segment/harness.ts'
 import { keptLog, type ManualClock, manualClock, seededRandom } from './support/ports.ts'
 import { shuffled } from './support/shuffled.ts'
 import { CUT, KILL, settleWhileAlive, untilCrash } from './support/until-crash.ts'
@@ -219,7 +219,7 @@ async function live(world: World, work: number, at: number, chance: Prng): Promi
   return ended === true
 }
 
-test('a crash at every operation, in recovery again and again, loses nothing that was durable and brings nothing back', async () => {
+test('the log store loses no durable entry and revives no dropped one after a crash at any operation', async () => {
   for (let at = 1; ; at++) {
     const chance = prng(at)
     const world = new World(at)
@@ -231,7 +231,7 @@ test('a crash at every operation, in recovery again and again, loses nothing tha
   }
 })
 
-test('many lives that end anywhere, each with other work, add up to one history', async () => {
+test('the log store matches its model after many random crashes under varying workloads', async () => {
   for (let seed = 1; seed <= seedCount(60, 10); seed++) {
     const chance = prng(seed)
     const world = new World(seed)
@@ -286,7 +286,7 @@ test('data left readable by a failed sync is not assumed durable after a restart
   }
 })
 
-test('the WAL stays within its files while segments are idle, sealed or dropped', async () => {
+test('the number of WAL files stays bounded across restarts, seals and topic deletions', async () => {
   const world = new World(1)
   for (let boot = 0; boot < 4; boot++) {
     await world.work(await world.reopen(`boot ${boot}`), prng(boot))

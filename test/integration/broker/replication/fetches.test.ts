@@ -10,7 +10,7 @@ import { nodeId } from '../../../../src/model/ids.ts'
 import type { Entry } from '../../../../src/model/segment/entry.ts'
 import { placeOfKey } from '../../../../src/model/segment/key.ts'
 import type { Fetched } from '../../../../src/wire/data/types.ts'
-import { KEY, Model, plain } from '../../../unit/storage/segment/rig.ts'
+import { KEY, Model, plain } from '../../../unit/storage/segment/harness.ts'
 import { manualClock } from '../../../unit/storage/support/ports.ts'
 
 const OTHER = nodeId('bb'.repeat(16))

@@ -14,7 +14,7 @@ import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
 import { nodeId, topicId } from '../../../../src/model/ids.ts'
 import { placeOfKey } from '../../../../src/model/segment/key.ts'
 import type { DataControlMessage, Stage } from '../../../../src/wire/data/types.ts'
-import { Model } from '../../../unit/storage/segment/rig.ts'
+import { Model } from '../../../unit/storage/segment/harness.ts'
 import { type ManualClock, manualClock } from '../../../unit/storage/support/ports.ts'
 
 const HOLDER = nodeId('aa'.repeat(16))

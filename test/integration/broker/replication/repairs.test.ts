@@ -12,7 +12,7 @@ import type { Entry } from '../../../../src/model/segment/entry.ts'
 import type { SegmentKey } from '../../../../src/model/segment/key.ts'
 import { type SimLog, simLog } from '../../../../src/sim/ports/log.ts'
 import { MemoryStore } from '../../../support/broker/memory-store.ts'
-import { LISTENER, Model, plain, until } from '../../../unit/storage/segment/rig.ts'
+import { LISTENER, Model, plain, until } from '../../../unit/storage/segment/harness.ts'
 import { manualClock } from '../../../unit/storage/support/ports.ts'
 
 const [OWN, OTHER, THIRD] = ['a', 'b', 'c'].map((digit) => nodeId(digit.repeat(32))) as [

@@ -5,7 +5,14 @@ import { test } from 'node:test'
 import { SegmentSealer } from '../../../../src/broker/range/segment-sealer.ts'
 import { type SimDisk, simDisk } from '../../../../src/sim/ports/disk.ts'
 import type { StoredSegment } from '../../../../src/storage/segment/types.ts'
-import { KEY, LISTENER, Model, type Rig, rig, until } from '../../../unit/storage/segment/rig.ts'
+import {
+  KEY,
+  LISTENER,
+  Model,
+  type Rig,
+  rig,
+  until,
+} from '../../../unit/storage/segment/harness.ts'
 import { keptLog, settle } from '../../../unit/storage/support/ports.ts'
 
 interface Stage {

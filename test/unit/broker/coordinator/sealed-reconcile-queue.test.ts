@@ -4,8 +4,8 @@ import type { LedShard } from '../../../../src/broker/coordinator/led-shard.ts'
 import { SealedReconcileQueue } from '../../../../src/broker/coordinator/sealed-reconcile-queue.ts'
 import type { Topic } from '../../../../src/core/metadata/types.ts'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
-import { idOf } from '../../core/segment/care-script.ts'
-import { World } from '../../core/segment/sealed-world.ts'
+import { idOf } from '../../core/segment/reconciler-script.ts'
+import { World } from '../../core/segment/sealed-harness.ts'
 import { manualClock } from '../../storage/support/ports.ts'
 
 test('a sealed segment makes room for others when nothing of it moves, and not for taking long', () => {

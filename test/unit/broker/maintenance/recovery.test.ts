@@ -10,7 +10,7 @@ import type { MetadataState } from '../../../../src/core/metadata/types.ts'
 import { type NodeId, nodeId, topicId } from '../../../../src/model/ids.ts'
 import { POLICY_DEFAULTS } from '../../../../src/model/topic/policy.ts'
 import { type MemoryLog, MemoryStore } from '../../../support/broker/memory-store.ts'
-import { LISTENER } from '../../storage/segment/rig.ts'
+import { LISTENER } from '../../storage/segment/harness.ts'
 
 const NODES: readonly NodeId[] = ['a', 'b', 'c'].map((digit) => nodeId(digit.repeat(32)))
 const TOPIC = topicId('1'.repeat(32))

@@ -39,7 +39,7 @@ class Log {
   }
 }
 
-test('late and repeated messages do not change ownership', () => {
+test('late and repeated group messages do not change partition ownership', () => {
   const log = new Log()
   const release = { kind: 'release', memberId: 0, partitions: [{ ...ID, epoch: 2 }] } as const
   const acquire = { kind: 'acquire', memberId: 0, partitions: [ID] } as const
@@ -63,7 +63,7 @@ test('a member id is valid only in its group, and a rejoin cannot take an instan
   assert.deepEqual(log.table.updateSince('g', 0, log.offset), { changes: [] })
 })
 
-test('limits refuse only the offending join, and abandoned groups are dropped', () => {
+test('group limits refuse only the offending join, and abandoned groups are dropped', () => {
   const log = new Log()
   for (let i = 0; i < GROUP_MEMBERS_MAX; i++) assert.equal(log.append(join(`c${i}`)), undefined)
   assert.equal(log.append(join('extra')), 'GROUP_FULL')
@@ -76,7 +76,7 @@ test('limits refuse only the offending join, and abandoned groups are dropped', 
   assert.ok(log.table.encodedBytes < 200)
 })
 
-test('garbage in the log is rejected, and the table survives encoding', () => {
+test('the group table rejects malformed records and round-trips through its encoding', () => {
   const log = new Log()
   log.append(join('a'))
   log.append({ kind: 'acquire', memberId: 0, partitions: [ID] })
@@ -96,7 +96,7 @@ test('garbage in the log is rejected, and the table survives encoding', () => {
   assert.deepEqual([copy.digest(), copy.encodedBytes], [log.table.digest(), log.table.encodedBytes])
 })
 
-test('assignments are complete, even and independent of order, and a join moves a minority', () => {
+test('partition assignment is complete, even and order-independent, and a join moves little', () => {
   const state = new GroupState()
   let before: number[] = []
   for (let size = 1; size <= 12; size++) {

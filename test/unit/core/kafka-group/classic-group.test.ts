@@ -79,7 +79,7 @@ function stablePair(leader: Partial<JoinRequest> = {}): Harness {
   return h
 }
 
-test('each new member extends the initial delay, and members vote for the protocol', () => {
+test("each new member extends a Kafka group's initial delay, and members vote for the protocol", () => {
   const h = new Harness()
   const a = h.join('a', { initialDelayMs: 3000, protocols: protocols('range', 'sticky') })
   h.advance(2000)
@@ -91,7 +91,7 @@ test('each new member extends the initial delay, and members vote for the protoc
   assert.deepEqual([a.generationId, a.leader, a.protocolName], [1, 'a', 'sticky'])
 })
 
-test('invalid joins do not disturb the group', () => {
+test('invalid joins are refused and leave a Kafka group stable', () => {
   const h = stablePair()
   const cases: [Partial<JoinRequest>, string][] = [
     [{ sessionTimeoutMs: 5999 }, 'INVALID_SESSION_TIMEOUT'],
@@ -112,7 +112,7 @@ test('invalid joins do not disturb the group', () => {
   assert.equal(h.group.snapshot().phase, 'Stable')
 })
 
-test('a follower starts a cooperative round only by changing its metadata', () => {
+test('a rejoining non-leader member starts a rebalance only if its metadata changed', () => {
   const h = stablePair()
   const old = h.member('a')
   assert.equal(h.rejoin('b').generationId, 2)
@@ -125,7 +125,7 @@ test('a follower starts a cooperative round only by changing its metadata', () =
   assert.equal(h.group.checkCommit(h.member('a'), 0), 'REBALANCE_IN_PROGRESS')
 })
 
-test('a silent member is removed when its session ends', () => {
+test('a silent Kafka group member is removed at its session timeout', () => {
   const h = stablePair()
   h.advance(5900, 'b')
   assert.equal(h.removed.length, 0)
@@ -134,7 +134,7 @@ test('a silent member is removed when its session ends', () => {
   assert.equal(h.rejoin('b').leader, 'b')
 })
 
-test('heartbeats do not let a member hold up the join or the sync phase', () => {
+test('a member that only heartbeats during a rebalance is removed at the rebalance timeout', () => {
   const h = stablePair()
   h.join('c')
   h.rejoin('a')
@@ -160,7 +160,7 @@ test('a static member restarts without a rebalance and fences its predecessor', 
   ])
 })
 
-test('a static member that misses a rebalance stays until its session ends', () => {
+test('a static member that misses a rebalance stays until its session timeout', () => {
   const h = stablePair({ groupInstanceId: 'i', sessionTimeoutMs: 30_000 })
   h.join('c')
   const b = h.rejoin('b')
@@ -172,7 +172,7 @@ test('a static member that misses a rebalance stays until its session ends', () 
   assert.deepEqual(h.removed, ['a: session timeout'])
 })
 
-test('rounds back off, and a member that keeps rejoining is expelled', () => {
+test('repeated rebalances back off, and a member that keeps rejoining is removed', () => {
   const h = stablePair()
   const durations = Array.from({ length: 9 }, () => {
     const start = h.now
@@ -193,7 +193,7 @@ test('rounds back off, and a member that keeps rejoining is expelled', () => {
   assert.equal(h.join('a', { requiresMemberId: true }).status, 'MEMBER_ID_REQUIRED')
 })
 
-test('a client that keeps joining and leaving is refused, but other clients are not', () => {
+test('a client that keeps joining and leaving a group is refused, but other clients are not', () => {
   const h = new Harness()
   h.join('a')
   for (let round = 0; round < 10; round++) {

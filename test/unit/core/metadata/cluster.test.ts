@@ -42,7 +42,7 @@ test('a node number is permanent and never reused', () => {
   assert.deepEqual(run({ kind: 'AddNode', nodeId: A }), { number: 1 })
 })
 
-test('a node is drained, comes back, and is removed for good', () => {
+test('a draining node can become a member again, but a removed node cannot', () => {
   const { state, run } = machine()
   assert.equal(run({ kind: 'SetNodeRole', nodeId: A, role: 'draining' }), 'UNKNOWN_BROKER')
   run({ kind: 'AddNode', nodeId: A })
@@ -54,7 +54,7 @@ test('a node is drained, comes back, and is removed for good', () => {
   assert.equal(state.nodes.get(A)?.role, 'removed')
 })
 
-test('all of it is in the snapshot', () => {
+test('a metadata snapshot keeps the cluster identity, node numbers and node roles', () => {
   const { state, run } = machine()
   run(FOUND)
   run({ kind: 'AddNode', nodeId: A })

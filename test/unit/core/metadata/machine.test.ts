@@ -66,7 +66,7 @@ function split(state: MetadataState, range: number, at: number, entries: number 
   })
 }
 
-test('a topic in mode auto begins with one range over all partitions, segment 1 open', () => {
+test('a topic in range mode auto starts with one range over all partitions and an open segment', () => {
   const topic = only(withTopic())
   const [range] = topic.ranges
   assert.deepEqual([range?.firstPartition, range?.endPartition], [0, 8])
@@ -74,7 +74,7 @@ test('a topic in mode auto begins with one range over all partitions, segment 1 
   assert.equal(range?.segments[0]?.state, 'open')
 })
 
-test('a topic with fixed ranges begins with contiguous tiles of even width', () => {
+test('a topic with fixed ranges starts with contiguous ranges of even width', () => {
   const state = emptyState()
   const fixed = policy({ partitions: 10, rangeMode: 'fixed', ranges: 4 })
   assert.ok(run(state, createTopic({ policy: fixed })).ok)
@@ -87,7 +87,7 @@ test('a topic with fixed ranges begins with contiguous tiles of even width', () 
   ])
 })
 
-test('an existing name is refused with its policy, and accepted when asked for with an equal one', () => {
+test('creating an existing topic fails, unless ifNotExists is set and the policy is equal', () => {
   const state = withTopic()
   const again = createTopic({ topicId: topic(2) })
   const refusal = run(state, again)
@@ -104,7 +104,7 @@ test('an existing name is refused with its policy, and accepted when asked for w
   )
 })
 
-test('a retried creation with its token gets the first result, whatever the second proposed', () => {
+test('a retried topic creation with the same token returns the first topic id', () => {
   const state = emptyState()
   run(state, createTopic({ creationToken: 'mine' }))
   const retry = run(state, createTopic({ creationToken: 'mine', topicId: topic(2) }))
@@ -113,7 +113,7 @@ test('a retried creation with its token gets the first result, whatever the seco
   refused(run(state, createTopic({ creationToken: 'yours' })), 'TOPIC_EXISTS')
 })
 
-test('invalid names, policies and placements are refused without changing state', () => {
+test('creating a topic with an invalid name, policy or placement is refused', () => {
   const state = emptyState()
   refused(run(state, createTopic({ name: 'a b' })), 'INVALID_TOPIC_NAME')
   refused(run(state, createTopic({ policy: policy({ partitions: 0 }) })), 'INVALID_POLICY')
@@ -124,7 +124,7 @@ test('invalid names, policies and placements are refused without changing state'
   assert.equal(state.topics.size, 0)
 })
 
-test('system topics are made by the system alone, and refuse deletion, more partitions and trimming', () => {
+test('clients cannot create a system topic, and it cannot be deleted, expanded or trimmed', () => {
   const state = emptyState()
   const name = '__eastguard_offsets'
   refused(run(state, createTopic({ name })), 'TOPIC_PROTECTED')
@@ -145,7 +145,7 @@ test('a deleted topic is gone by name and id, and its name can be used again', (
   assert.ok(run(state, createTopic({ topicId: topic(2) })).ok)
 })
 
-test('altering changes only the named settings and validates the result', () => {
+test('altering a topic changes only the named settings and validates the result', () => {
   const state = withTopic()
   const alter = { kind: 'AlterTopic', topicId: topic(1) } as const
   assert.ok(run(state, { ...alter, changes: { retentionMs: 5000 } }).ok)
@@ -174,7 +174,7 @@ test('added partitions form a range of their own; the old range is untouched', (
   refused(run(state, { ...add, partitions: 11 }), 'INVALID_POLICY')
 })
 
-test('a roll seals at the end, opens the successor, and its retry gets the first result', () => {
+test('a roll seals the segment and opens its successor, and a retry gets the first result', () => {
   const state = withTopic()
   const end = given(rangeOf(state, 0), 4)
   const command = {
@@ -196,7 +196,7 @@ test('a roll seals at the end, opens the successor, and its retry gets the first
   refused(run(state, { ...command, attempt: 1 }), 'METADATA_CONFLICT')
 })
 
-test('a cancelled end never commits', () => {
+test('a cancelled roll attempt cannot commit, but the next attempt can', () => {
   const state = withTopic()
   const end = given(rangeOf(state, 0), 4)
   const cancel = { kind: 'CancelEnd', topicId: topic(1), range: 0, segment: 1, attempt: 0 } as const
@@ -216,7 +216,7 @@ test('a cancelled end never commits', () => {
   refused(run(state, { ...cancel, attempt: 1 }), 'METADATA_CONFLICT')
 })
 
-test('an end of zero entries is an end; one whose offsets do not follow from it is none', () => {
+test('a roll may seal an empty segment, but not with offsets that contradict its entry count', () => {
   const state = withTopic()
   const end = given(rangeOf(state, 0), 0)
   const command = {
@@ -231,7 +231,7 @@ test('an end of zero entries is an end; one whose offsets do not follow from it 
   assert.ok(run(state, { ...command, ...end }).ok)
 })
 
-test('a split hands offsets and numbers on to both children, and its retry finds them', () => {
+test('a split passes offsets and segment numbers to both children, and a retry returns them', () => {
   const state = withTopic()
   roll(state, 0, 5)
   const end = given(rangeOf(state, 0), 3)
@@ -263,7 +263,7 @@ test('a range with one partition, or of a topic with fixed ranges, cannot be spl
   refused(split(fixed, 0, 4), 'RANGE_FIXED')
 })
 
-test('a merge joins neighbours under the greatest number; failing for one parent frees both', () => {
+test('a merge continues the highest segment number, and a stale attempt cancels it for both parents', () => {
   const state = withTopic()
   split(state, 0, 4)
   roll(state, 2, 1)
@@ -284,7 +284,7 @@ test('a merge joins neighbours under the greatest number; failing for one parent
   assert.ok(retry.ok && retry.answer.child === 3)
 })
 
-test('retention drops sealed segments oldest first along the lineage and raises log starts', () => {
+test('retention drops sealed segments oldest first across splits and raises log start offsets', () => {
   const state = withTopic()
   roll(state, 0, 5)
   split(state, 0, 4)
@@ -305,7 +305,7 @@ test('retention drops sealed segments oldest first along the lineage and raises 
   assert.deepEqual(open.ok && open.answer.dropped, [3], 'the open one stays')
 })
 
-test('runs of settled empty segments shrink to their first, and lookups skip the gaps', () => {
+test('consecutive settled empty segments are dropped except the first, and lookups skip the gaps', () => {
   const state = withTopic()
   const at = { topicId: topic(1), range: 0 }
   for (const [i, entries] of [5, 0, 0, 0, 2, 0, 0, 0, 0, 0].entries()) {
@@ -326,7 +326,7 @@ test('runs of settled empty segments shrink to their first, and lookups skip the
   )
 })
 
-test('log starts only rise', () => {
+test('a log start offset never decreases, and cannot be set for an unknown partition', () => {
   const state = withTopic()
   const set = (offset: number): void => {
     run(state, { kind: 'SetLogStart', topicId: topic(1), starts: [{ partition: 2, offset }] })
@@ -338,7 +338,7 @@ test('log starts only rise', () => {
   refused(run(state, { kind: 'SetLogStart', topicId: topic(1), starts }), 'UNKNOWN_PARTITION')
 })
 
-test('a sealed segment gains a replica before it loses one, and never the last', () => {
+test('a sealed segment can gain and lose replicas, but cannot lose its last one', () => {
   const state = withTopic()
   roll(state, 0, 1)
   const at = { kind: 'ReassignSegment', topicId: topic(1), range: 0, segment: 1, seen: [] } as const
@@ -352,7 +352,7 @@ test('a sealed segment gains a replica before it loses one, and never the last',
   refused(run(state, open), 'METADATA_CONFLICT')
 })
 
-test('of two changes of one segment that were each right for its replicas only the first takes effect', () => {
+test('a segment reassignment based on an outdated replica set is refused', () => {
   const state = withTopic()
   roll(state, 0, 1)
   const segment = { topicId: topic(1), range: 0, segment: 1 } as const
@@ -370,7 +370,7 @@ test('of two changes of one segment that were each right for its replicas only t
   assert.ok(change('drop', node(3), seen).ok, 'asked again')
 })
 
-test('producer ids are given out once, in blocks', () => {
+test('producer ids are allocated in blocks that do not overlap', () => {
   const state = emptyState()
   const first = run(state, { kind: 'AllocateProducerIds', count: 100 })
   const second = run(state, { kind: 'AllocateProducerIds', count: 1 })
@@ -379,7 +379,7 @@ test('producer ids are given out once, in blocks', () => {
   refused(run(state, { kind: 'AllocateProducerIds', count: 0 }), 'INTERNAL')
 })
 
-test('apply names the topics that changed, and only those', () => {
+test('applying a metadata command reports only the topics that changed', () => {
   const state = withTopic()
   const end = given(rangeOf(state, 0), 1)
   const command = {

@@ -10,7 +10,7 @@ function encoded(partitions: number): Uint8Array {
   return w.finish()
 }
 
-test('a repeated policy is shared, but a truncated or overwritten one is parsed again', () => {
+test('the policy decoder reuses a repeated policy, but parses truncated or changed bytes again', () => {
   const bytes = encoded(3)
   assert.equal(POLICY.read(new ByteReader(bytes)), POLICY.read(new ByteReader(encoded(3))))
   assert.throws(() => POLICY.read(new ByteReader(bytes, 0, bytes.length - 1)), Truncated)

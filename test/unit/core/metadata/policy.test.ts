@@ -25,7 +25,7 @@ const SNAPSHOT_4 = bytes([
   '0000000000000000000000',
 ])
 
-test('commands and snapshots with the positional policy encoding are read', () => {
+test('metadata commands and snapshots with the policy encoding of release 0.0.1 are decoded', () => {
   const create = createTopic({ policy: policy({ partitions: 2 }) })
   assert.deepEqual(decodeCommand(CREATE_TOPIC_1), create)
   assert.deepEqual(decodeCommand(ALTER_TOPIC_1), {

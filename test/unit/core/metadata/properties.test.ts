@@ -18,7 +18,7 @@ import { randomCommand, randomRun } from './support.ts'
 const seeds = fc.integer({ min: 0, max: 2 ** 31 })
 const STEPS = 120
 
-test('I9: active ranges tile every topic, segment numbers are dense and offsets never go back, at every index', () => {
+test('I9: after every command, ranges cover each topic, segment numbers are dense and offsets never decrease', () => {
   fc.assert(
     fc.property(seeds, (seed) => {
       const state = emptyState()
@@ -30,7 +30,7 @@ test('I9: active ranges tile every topic, segment numbers are dense and offsets 
   )
 })
 
-test('any command but AllocateProducerIds, applied twice, has the effect of once', () => {
+test('every metadata command except AllocateProducerIds is idempotent', () => {
   fc.assert(
     fc.property(seeds, (seed) => {
       const state = emptyState()
@@ -48,7 +48,7 @@ test('any command but AllocateProducerIds, applied twice, has the effect of once
   )
 })
 
-test('a snapshot and the commands after it give the same state as all commands, to the byte', () => {
+test('a metadata snapshot plus later commands gives the same bytes as applying all commands', () => {
   fc.assert(
     fc.property(seeds, fc.integer({ min: 0, max: STEPS }), (seed, cut) => {
       const state = emptyState()
@@ -66,7 +66,7 @@ test('a snapshot and the commands after it give the same state as all commands, 
   )
 })
 
-test('commands keep their meaning through their bytes', () => {
+test('metadata commands round-trip through their encoding', () => {
   fc.assert(
     fc.property(seeds, (seed) => {
       randomRun(emptyState(), seed, STEPS, (command) => {
@@ -77,7 +77,7 @@ test('commands keep their meaning through their bytes', () => {
   )
 })
 
-test('bytes that are no command or snapshot are refused as such, and change nothing', () => {
+test('corrupt metadata commands and snapshots throw only Truncated and leave a valid state', () => {
   fc.assert(
     fc.property(seeds, fc.uint8Array({ maxLength: 200 }), (seed, noise) => {
       const chance = prng(seed)
@@ -95,7 +95,7 @@ test('bytes that are no command or snapshot are refused as such, and change noth
   )
 })
 
-test('I11: every offset above the log start lies in exactly the segment that the partition had it in', () => {
+test('I11: lookup finds exactly one segment for every offset from the log start on', () => {
   fc.assert(
     fc.property(seeds, (seed) => {
       const state = emptyState()
@@ -108,7 +108,7 @@ test('I11: every offset above the log start lies in exactly the segment that the
   )
 })
 
-test('a compaction commit moves no log start and no open segment', () => {
+test('a compaction commit changes no log start offset and no open segment', () => {
   let commits = 0
   const view = ({ logStartOffsets, active }: Topic) => [
     logStartOffsets,
@@ -136,7 +136,7 @@ test('a compaction commit moves no log start and no open segment', () => {
   assert.ok(commits > 50, `only ${commits} commits`)
 })
 
-test('a drop that is applied at any later index deletes only offsets that its proposer chose', () => {
+test('a delayed DropSegments command deletes only the offsets that its proposer chose', () => {
   let caught = 0
   for (let seed = 0; seed < seedCount(400, 60); seed++) {
     const state = emptyState()

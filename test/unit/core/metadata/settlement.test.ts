@@ -45,7 +45,7 @@ function settle(digest: string, segment: number = 1) {
   return { kind: 'SettleSegment', topicId: topic(1), range: 0, segment, digest } as const
 }
 
-test('no replica leaves an unsettled segment, since the others may lack its last entries', () => {
+test('a replica cannot be dropped from a sealed segment until the segment is settled', () => {
   const state = withTopic()
   roll(state, 3, 1)
   const at = { kind: 'ReassignSegment', topicId: topic(1), range: 0, segment: 1, seen: [] } as const
@@ -56,7 +56,7 @@ test('no replica leaves an unsettled segment, since the others may lack its last
   assert.ok(run(state, drop).ok)
 })
 
-test('a roll records the tail holders; settling releases the tail and keeps the digest', () => {
+test('a roll records which replicas hold the uncommitted tail, and settling replaces that with a digest', () => {
   const state = withTopic()
   roll(state, 5, 3)
   const tail = { from: 3, holders: [node(1)], token: 'next' }
@@ -69,7 +69,7 @@ test('a roll records the tail holders; settling releases the tail and keeps the 
   assert.equal(sealedOne(state)?.digest, 'digest')
 })
 
-test('settling requires a sealed segment and a digest', () => {
+test('settling a segment requires that it is sealed and that a digest is given', () => {
   const state = withTopic()
   refused(run(state, settle('digest')), 'METADATA_CONFLICT')
   roll(state, 1, 1)
@@ -79,7 +79,7 @@ test('settling requires a sealed segment and a digest', () => {
   assert.ok(run(state, settle('digest')).ok)
 })
 
-test('a tail is within the sealed entries and shares the token of its state; an empty tail is omitted', () => {
+test('a roll is refused if its tail is out of bounds or has no token; an empty tail is omitted', () => {
   const state = withTopic()
   refused(roll(state, 2, 3), 'INTERNAL')
   refused(roll(state, 2, -1), 'INTERNAL')
@@ -88,7 +88,7 @@ test('a tail is within the sealed entries and shares the token of its state; an 
   assert.equal(sealedOne(state)?.tail, undefined)
 })
 
-test('a roll from a log of before there were tails left nothing out', () => {
+test('a version 1 RollSegment command decodes with an empty tail', () => {
   const bytes = Buffer.from(ROLL_1, 'hex')
   const command = decodeCommand(bytes)
   assert.ok(command.kind === 'RollSegment')
@@ -97,7 +97,7 @@ test('a roll from a log of before there were tails left nothing out', () => {
   assert.deepEqual(command.placement, placement('t'))
 })
 
-test('a legacy replica change without expected replicas applies unconditionally', () => {
+test('a version 1 ReassignSegment command, without expected replicas, applies unconditionally', () => {
   const state = withTopic()
   roll(state, 3, 1)
   const command = decodeCommand(Buffer.from(REASSIGN_1, 'hex'))
@@ -107,7 +107,7 @@ test('a legacy replica change without expected replicas applies unconditionally'
   assert.deepEqual(sealedOne(state)?.replicas, [node(1), node(2)])
 })
 
-test('a snapshot of before there were tails is the state that its commands make now', () => {
+test('a version 2 metadata snapshot decodes to the state that the same commands produce today', () => {
   const state = emptyState()
   run(state, { kind: 'AddNode', nodeId: node(1) })
   run(state, createTopic({ policy: policy({ partitions: 2 }) }))
@@ -144,7 +144,7 @@ test('the size of a settled segment is kept by the log and by snapshots', () => 
   assert.equal(sealedOne(decodeSnapshot(encodeSnapshot(state)))?.bytes, 2 ** 33)
 })
 
-test('a legacy settlement decodes without a size', () => {
+test('older SettleSegment commands and snapshots decode without a segment size', () => {
   const command = '1001aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa1000000000000000000000001000164'
   const snapshot = [
     '00030000000000000003000000000000000100000000010000000000000001aaaaaaaaaaaaaaaaaaaaaaaaaaaaaa',

@@ -88,7 +88,7 @@ function committedAt(offset: number): Log {
   return log
 }
 
-test('a claim fences the previous owner even while it is uncommitted', () => {
+test('a partition claim fences the previous owner even while the claim is uncommitted', () => {
   const log = committedAt(5)
   const snapshot = log.state.encode()
   log.append(claim(2))
@@ -98,7 +98,7 @@ test('a claim fences the previous owner even while it is uncommitted', () => {
   assert.equal(log.offset, 5)
 })
 
-test('an offset moves back only with the rewind flag [I12]', () => {
+test('a committed offset moves back only with the rewind flag [I12]', () => {
   const log = committedAt(5)
   log.run(commit(1, 3))
   log.run(commit(2, 4))
@@ -107,7 +107,7 @@ test('an offset moves back only with the rewind flag [I12]', () => {
   assert.equal(log.offset, 3)
 })
 
-test('a commit that includes an unclaimed partition changes nothing', () => {
+test('an offset commit that includes an unclaimed partition changes nothing', () => {
   const log = committedAt(5)
   const offsets = [0, 1].map((partition) => ({
     ...AT,
@@ -120,7 +120,7 @@ test('a commit that includes an unclaimed partition changes nothing', () => {
   assert.equal(log.offset, 5)
 })
 
-test('a reset or a deletion fences earlier members', () => {
+test('an offset reset or a group deletion fences earlier members', () => {
   const log = committedAt(5)
   assert.equal(log.run(reset(1, 2)), 'ok')
   assert.equal(log.run(commit(1, 9)), 'STALE_EPOCH')
@@ -131,7 +131,7 @@ test('a reset or a deletion fences earlier members', () => {
   assert.equal(log.offset, -1)
 })
 
-test('a claim cancels a concurrent reset, deletion or expiry', () => {
+test('a partition claim makes a concurrent offset reset, group deletion or expiry fail', () => {
   const log = committedAt(5)
   log.run(claim(2))
   assert.equal(log.run(reset(1, 0)), 'GROUP_ACTIVE')
@@ -140,7 +140,7 @@ test('a claim cancels a concurrent reset, deletion or expiry', () => {
   assert.equal(log.offset, 5)
 })
 
-test('garbage and oversized groups are rejected without affecting other groups', () => {
+test('malformed offset commands and oversized groups are rejected without affecting other groups', () => {
   const log = committedAt(5)
   const valid = encodeCommand(commit(1, 9), 0)
   for (let length = 0; length < valid.length; length++) {
@@ -164,7 +164,7 @@ test('garbage and oversized groups are rejected without affecting other groups',
   assert.equal(log.offset, 6)
 })
 
-test('snapshots, splits and merges preserve the state under random commands', () => {
+test('snapshots, splits and merges preserve the offset store under random commands', () => {
   const random = prng(1)
   const [plain, moved] = [new Log(), new Log()]
   for (let step = 0; step < 150; step++) {
@@ -191,11 +191,11 @@ test('snapshots, splits and merges preserve the state under random commands', ()
   }
 })
 
-test('the digest covers the offsets', () => {
+test('the range state digest changes with a committed offset', () => {
   assert.notEqual(committedAt(5).state.digest(), committedAt(6).state.digest())
 })
 
-test('a snapshot with a truncated or unknown section is rejected', () => {
+test('a range state snapshot with a truncated or unknown section is rejected', () => {
   const bytes = committedAt(5).state.encode()
   assert.throws(() => RangeState.decode(bytes, 1000), Truncated)
   for (let length = 0; length < bytes.length; length++) {
@@ -203,7 +203,7 @@ test('a snapshot with a truncated or unknown section is rejected', () => {
   }
 })
 
-test('a state without sections has the bytes and digest of release 0.0.1', () => {
+test('a range state without sections has the bytes and digest of release 0.0.1', () => {
   const state = new RangeState(3, [7], 1000, TYPES)
   assert.equal(
     toHex(state.encode()),

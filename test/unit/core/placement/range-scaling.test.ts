@@ -32,7 +32,7 @@ test('a range splits at the median of its load', () => {
   assert.deepEqual(decideScaling(rangesOf([400, 399], [0]), POLICY), [])
 })
 
-test('only cold neighbours merge, and -1 turns decisions off', () => {
+test('only adjacent cold ranges merge, and a setting of -1 disables merging', () => {
   const ranges = rangesOf([0, 100, 99, 0, 0], [0, 1, 2, 3, 4])
   assert.deepEqual(decideScaling(ranges, POLICY), [
     { kind: 'merge', left: 2, right: 3, coldMs: 60_000, bytesPerSecond: 99 },
@@ -73,7 +73,7 @@ test('a steady load never undoes a split or a merge, and respects max_ranges', (
   }
 })
 
-test('a burst is averaged over its window, and prevents a merge at once', () => {
+test("a write burst is averaged over the split window and immediately resets the range's cold time", () => {
   const window = new RateWindow(0)
   assert.deepEqual(window.advance(60_000, POLICY), { rates: [], coldMs: 60_000 })
   window.add([{ partition: 3, bytes: 5000 }])

@@ -25,7 +25,7 @@ const anyBrokers = fc
   )
   .map((all) => all.map((one, i) => broker(i, one)))
 
-test('as many as are asked for, each once, whenever there are so many', () => {
+test('segment placement picks the requested number of distinct brokers, in any input order', () => {
   fc.assert(
     fc.property(anyBrokers, fc.integer({ min: 1, max: 5 }), fc.string(), (brokers, count, salt) => {
       const placed = placeSegment(brokers, { count, salt })
@@ -36,7 +36,7 @@ test('as many as are asked for, each once, whenever there are so many', () => {
   )
 })
 
-test('healthy replicas of the previous segment stay, and only vacancies are filled', () => {
+test('segment placement keeps the previous replicas that are still available', () => {
   fc.assert(
     fc.property(anyBrokers, fc.uniqueArray(fc.nat(9), { maxLength: 3 }), (brokers, seats) => {
       const keep = seats.map(idOf)
@@ -51,7 +51,7 @@ test('healthy replicas of the previous segment stay, and only vacancies are fill
   )
 })
 
-test('no two on one host while there are hosts enough', () => {
+test('segment placement puts replicas on different hosts when there are enough', () => {
   fc.assert(
     fc.property(anyBrokers, (brokers) => {
       const labelled = brokers.filter(({ host }) => host !== '')
@@ -63,7 +63,7 @@ test('no two on one host while there are hosts enough', () => {
   )
 })
 
-test('another rack, when the hosts are different anyway', () => {
+test('segment placement prefers a different rack to a less loaded broker', () => {
   const brokers = [
     broker(0, { rack: 'r1', held: 0 }),
     broker(1, { rack: 'r1', held: 1 }),
@@ -72,7 +72,7 @@ test('another rack, when the hosts are different anyway', () => {
   assert.deepEqual(placeSegment(brokers, { count: 2, salt: 'x' }).toSorted(), [idOf(0), idOf(2)])
 })
 
-test('the least loaded are taken, and the one that leads least leads', () => {
+test('segment placement picks the least loaded brokers, and as leader the one leading least', () => {
   const brokers = [
     broker(0, { held: 2, led: 0 }),
     broker(1, { held: 1, led: 1 }),
@@ -82,14 +82,14 @@ test('the least loaded are taken, and the one that leads least leads', () => {
   assert.deepEqual(placeSegment(brokers, { count: 2, salt: 'x' }), [idOf(2), idOf(1)])
 })
 
-test('the requested leader is chosen even if it already leads the most', () => {
+test('segment placement uses the requested leader even if it already leads the most', () => {
   const brokers = [broker(0, { led: 9 }), broker(1), broker(2)]
   const keep = [idOf(0), idOf(1)]
   const placed = placeSegment(brokers, { count: 3, keep, first: idOf(0), salt: 'x' })
   assert.deepEqual(placed, [idOf(0), idOf(1), idOf(2)])
 })
 
-test('equal brokers share many ranges out among themselves', () => {
+test('segment placement spreads leadership over equally loaded brokers', () => {
   const brokers = [0, 1, 2, 3, 4].map((i) => broker(i))
   const led = new Map<NodeId, number>()
   for (let range = 0; range < 500; range++) {

@@ -85,7 +85,7 @@ function trouble(world: World, chance: Prng): void {
   }
 }
 
-test('no step leaves less than a quorum alive, and the steps end at the members that are wanted', () => {
+test('shard reconfiguration keeps a live quorum at every step and reaches the target members', () => {
   for (let seed = 1; seed <= seedCount(400); seed++) {
     const chance = prng(seed)
     const [first] = IDS as [NodeId]
@@ -127,7 +127,7 @@ test('no step leaves less than a quorum alive, and the steps end at the members 
   }
 })
 
-test('a live voter is not removed while a dead one remains and another failure would lose the quorum', () => {
+test('a shard keeps its live voters while a dead one remains and another failure would lose quorum', () => {
   const [a, b, c, d, e] = IDS as [NodeId, NodeId, NodeId, NodeId, NodeId]
   const members = { voters: [a, b, c, d, e], learners: [] }
   const facts = { members, self: a, copies: COPIES, gone: () => false }
@@ -143,7 +143,7 @@ test('a live voter is not removed while a dead one remains and another failure w
   })
 })
 
-test('a dead voter is removed only once it has been replaced', () => {
+test('a dead shard voter is removed only once it has been replaced', () => {
   const [a, b, c, d] = IDS as [NodeId, NodeId, NodeId, NodeId]
   const members = { voters: [a, b, c], learners: [] }
   const alive = new Set([a, b])

@@ -93,7 +93,7 @@ test('100 brokers share 10,000 skewed ranges within 20 % and then stop moving th
   assertEven()
 })
 
-test('measurement noise does not keep ranges moving', () => {
+test('noise in load measurements does not make the balancer keep moving ranges', () => {
   const brokers = brokersOf(5)
   const ranges = Array.from({ length: 40 }, (_, i) => rangeOn([0, 1, 2], (20 * MIB) / (i + 2)))
   const table = tableOf(ranges)
@@ -107,7 +107,7 @@ test('measurement noise does not keep ranges moving', () => {
   assert.deepEqual(moves.slice(100).filter(Boolean), [])
 })
 
-test('a single hot range is not passed around', () => {
+test('the balancer does not move a single hot range', () => {
   assert.equal(balance(tableOf([rangeOn([0, 1, 2], 100 * MIB)]), brokersOf(6), 60), 0)
 })
 
@@ -117,20 +117,20 @@ test('a planned roll keeps the leader and avoids busy brokers', () => {
   assert.deepEqual(new Striping(table, brokersOf(3)).next(range, 2, ''), [0, 2].map(idOf))
 })
 
-test('a planned roll prefers more free space, but not on the same host', () => {
+test('a planned roll prefers brokers with more free space, but never two on one host', () => {
   const range = rangeOn([0, 1])
   const brokers = brokersOf(5).map((one, i) => ({ ...one, host: `h${i % 4}`, freeBytes: 1000 + i }))
   assert.deepEqual(new Striping(tableOf([range]), brokers).next(range, 2, ''), [0, 3].map(idOf))
 })
 
-test('a broker that is low on space gives up replicas', () => {
+test('the balancer moves replicas off a broker that is low on space', () => {
   const brokers = brokersOf(4).map((one, i) => ({ ...one, freeBytes: i === 0 ? 20 : 1000 }))
   const table = tableOf(Array.from({ length: 40 }, (_, i) => rangeOn([i % 4, (i + 1) % 4])))
   balance(table, brokers, 60)
   assert.ok(table.of(idOf(0)).held <= 5)
 })
 
-test('the balancer leaves rotating leaders and ranges with a lost replica alone', () => {
+test('the balancer skips ranges with a rotating leader or a lost replica', () => {
   const ranges = Array.from({ length: 6 }, () => [rangeOn([0, 1, 2], 0, true), rangeOn([0, 1, 9])])
   assert.equal(balance(tableOf(ranges.flat()), brokersOf(3), 60), 0)
 })

@@ -45,14 +45,14 @@ test('an unknown producer must begin at sequence 0', () => {
   assert.equal(one.check(7, 0, -5), 'OUT_OF_ORDER_SEQUENCE')
 })
 
-test('the next sequence is accepted, a gap is not', () => {
+test("a producer's next sequence number is accepted, but a gap is out of order", () => {
   const one = leader()
   one.store(7, 0, 0, 3)
   assert.equal(one.check(7, 0, 3), 'accept')
   assert.equal(one.check(7, 0, 4), 'OUT_OF_ORDER_SEQUENCE')
 })
 
-test('the last five batches answer with their offsets, older ones without', () => {
+test("retries of a producer's last five batches get their offsets; older ones are duplicates", () => {
   const one = leader()
   for (let i = 0; i < 6; i++) one.store(7, 0, 2 * i, 2)
   assert.equal(one.check(7, 0, 0, 2), 'DUPLICATE_SEQUENCE')
@@ -61,14 +61,14 @@ test('the last five batches answer with their offsets, older ones without', () =
   }
 })
 
-test('a batch that overlaps what is stored but brings something new is out of order', () => {
+test("a batch that partly overlaps a producer's stored sequence numbers is out of order", () => {
   const one = leader()
   one.store(7, 0, 0, 4)
   assert.equal(one.check(7, 0, 2, 4), 'OUT_OF_ORDER_SEQUENCE')
   assert.equal(one.check(7, 0, 1, 2), 'DUPLICATE_SEQUENCE')
 })
 
-test('a pending batch is neither new nor stored: its retry gets its entry, and the next may follow it', () => {
+test('a retry of an uncommitted batch refers to its pending entry, and the next batch is accepted', () => {
   const one = leader()
   one.append(7, 0, 0, 2)
   one.append(7, 0, 2, 2)
@@ -83,7 +83,7 @@ test('a pending batch is neither new nor stored: its retry gets its entry, and t
   assert.deepEqual(one.check(7, 0, 2, 2), seenAt(2))
 })
 
-test('the table moves at commit, never at append', () => {
+test('the encoded producer state changes on commit, not on append', () => {
   const one = leader()
   one.store(7, 0, 0)
   const before = one.state.encode()
@@ -95,7 +95,7 @@ test('the table moves at commit, never at append', () => {
   assert.notDeepEqual(one.state.encode(), before)
 })
 
-test('a newer epoch begins at 0 and fences the older, pending or not', () => {
+test('a new producer epoch starts at sequence 0 and fences the old epoch even before it commits', () => {
   const one = leader()
   one.store(7, 0, 0)
   assert.equal(one.check(7, 1, 1), 'OUT_OF_ORDER_SEQUENCE')
@@ -108,7 +108,7 @@ test('a newer epoch begins at 0 and fences the older, pending or not', () => {
   assert.equal(one.check(7, 1, 1), 'accept')
 })
 
-test('sequences wrap after 2^31 - 1', () => {
+test('producer sequence numbers wrap after 2^31 - 1', () => {
   const one = leader()
   one.store(7, 0, 0, MOST - 1)
   one.store(7, 0, MOST - 1, 2)
@@ -123,13 +123,13 @@ test('sequences wrap after 2^31 - 1', () => {
   assert.equal(across.check(8, 0, 2), 'accept')
 })
 
-test('a sequence that the epoch has not used is never called a duplicate', () => {
+test('a sequence number that the producer epoch has not used is out of order, not a duplicate', () => {
   const one = leader()
   one.store(7, 0, 0, 5)
   assert.equal(one.check(7, 0, MOST), 'OUT_OF_ORDER_SEQUENCE')
 })
 
-test('an idle producer leaves by log time, and is then unknown rather than out of order', () => {
+test('an idle producer expires by log time and then gets UNKNOWN_PRODUCER_ID', () => {
   const one = leader()
   one.store(7, 0, 0, 1, 100)
   one.store(5, 0, 0, 1, 100 + EXPIRY_MS - 1)
@@ -141,7 +141,7 @@ test('an idle producer leaves by log time, and is then unknown rather than out o
   assert.equal(one.check(7, 0, 0), 'accept')
 })
 
-test('log time never goes back, and entries without a producer move it too', () => {
+test("a range's log time never decreases, and batches without a producer id advance it", () => {
   const one = leader()
   one.store(7, 0, 0, 1, 100)
   one.store(-1, -1, -1, 1, 100 + EXPIRY_MS)
@@ -150,7 +150,7 @@ test('log time never goes back, and entries without a producer move it too', () 
   assert.equal(one.state.logTimeMs, 100 + EXPIRY_MS)
 })
 
-test('a range remembers so many producers, in whichever partitions; then the one idle for longest leaves', () => {
+test('a full producer table evicts the producer that has been idle longest, in any partition', () => {
   const table = new ProducerTable(3, 4)
   let greatest = -1
   const store = (partition: number, id: number, first: number): void => {
@@ -167,13 +167,13 @@ test('a range remembers so many producers, in whichever partitions; then the one
   assert.deepEqual(known, [false, true, true])
 })
 
-test('an encoded state does not exceed its size estimate', () => {
+test('the encoded size of a range state matches its estimate', () => {
   const one = leader()
   for (let i = 0; i < 6; i++) for (const id of [1, 2]) one.store(id, 0, i)
   assert.equal(one.state.encode().length, one.state.encodedBytesMax)
 })
 
-test('a producer that expires with a batch pending comes back when that commits', () => {
+test('a producer that expires with an uncommitted batch is restored when the batch commits', () => {
   const one = leader()
   one.store(7, 0, 0, 1, 0)
   one.append(-1, -1, -1, 1, EXPIRY_MS)
@@ -185,7 +185,7 @@ test('a producer that expires with a batch pending comes back when that commits'
   assert.equal(one.check(7, 0, 2), 'accept')
 })
 
-test('entries out of order in number or offset are refused by assertion', () => {
+test('range state asserts that entry numbers and offsets are dense and the partition is in range', () => {
   const state = new RangeState(4, [0], EXPIRY_MS)
   const made: Made = { partition: 4, id: -1, epoch: -1, first: -1, count: 2 }
   assert.throws(() => state.append(entryOf(made, 1, 0)), /entry numbers are dense/)

@@ -134,14 +134,14 @@ function refold(run: Run, state: RangeState, from: number): RangeState {
   return state
 }
 
-test('I10: every verdict is the one of a model that remembers everything', () => {
+test('I10: producer sequence checks agree with a model that stores every batch', () => {
   fc.assert(
     fc.property(seeds, (seed) => void drive(seed, 150, true)),
     { numRuns: seedCount(400) },
   )
 })
 
-test('a state folds from entries alone: leader, follower and recovery end with equal bytes', () => {
+test("replaying a range's entries rebuilds the same state bytes and digest as the leader has", () => {
   fc.assert(
     fc.property(seeds, (seed) => {
       const run = drive(seed, 120, false)
@@ -155,7 +155,7 @@ test('a state folds from entries alone: leader, follower and recovery end with e
   )
 })
 
-test('a decoded state behaves like the original', () => {
+test('a decoded range state applies later entries like the original', () => {
   fc.assert(
     fc.property(seeds, fc.nat(120), (seed, cut) => {
       const run = drive(seed, 120, false)
@@ -170,7 +170,7 @@ test('a decoded state behaves like the original', () => {
   )
 })
 
-test('split then join is the identity, and each part gives the same verdicts as the whole', () => {
+test('a split range state checks batches like the whole, and merging restores its digest', () => {
   fc.assert(
     fc.property(seeds, fc.integer({ min: 1, max: PARTITIONS - 1 }), (seed, cut) => {
       const { state } = drive(seed, 120, false)
@@ -191,7 +191,7 @@ test('split then join is the identity, and each part gives the same verdicts as 
   )
 })
 
-test('states that differ in a single byte have different digests', () => {
+test('range states that differ in a single byte have different digests', () => {
   fc.assert(
     fc.property(seeds, (seed) => {
       const { state } = drive(seed, 60, false)
@@ -208,7 +208,7 @@ test('states that differ in a single byte have different digests', () => {
   )
 })
 
-test('decoding rejects truncated input, trailing bytes and an unknown version', () => {
+test('range state decoding rejects truncated input, trailing bytes and an unknown version', () => {
   fc.assert(
     fc.property(seeds, fc.uint8Array({ minLength: 1, maxLength: 100 }), (seed, noise) => {
       const bytes = drive(seed, 30, false).state.encode()
@@ -223,7 +223,7 @@ test('decoding rejects truncated input, trailing bytes and an unknown version', 
 })
 
 // The encoding has no checksum of its own, so a changed byte can yield another valid state.
-test('corrupt input is either rejected with a typed error or decoded in full', () => {
+test('a corrupt range state is either rejected with a typed error or decoded in full', () => {
   fc.assert(
     fc.property(seeds, fc.uint8Array({ maxLength: 100 }), (seed, noise) => {
       const random = prng(seed)

@@ -50,13 +50,13 @@ function levelReadBy(type: SectionType<Highest>, byte: number): number {
   return read.get(type, 0).level
 }
 
-test('a section keeps its released format until a record of a higher level is applied', () => {
+test('a range state section keeps its old format until a record of a higher feature level applies', () => {
   assert.equal(levelReadBy(RELEASED, 1), 1)
   assert.equal(levelReadBy(CURRENT, 2), 2)
   assert.throws(() => levelReadBy(RELEASED, 2), Truncated)
 })
 
-test('a batch needs the highest level among the sections that it concerns', () => {
+test('a batch requires the highest feature level of the state sections that it affects', () => {
   const added: SectionType = { ...RELEASED, levels: [3], appliesTo: ([byte]) => byte === 0 }
   const levels = [0, 1, 2].map((byte) => batchLevel([CURRENT, added], Uint8Array.of(byte)))
   assert.deepEqual(levels, [3, 1, 2])

@@ -32,7 +32,7 @@ function verdicts(state: RangeState, spans: readonly string[]): Verdict[] {
   return spans.map((span) => state.sources.check(0, batchOf(span), 4096))
 }
 
-test('positions count while uncommitted, and survive a snapshot', () => {
+test('pipeline source positions detect duplicates before commit and after a snapshot', () => {
   const state = stateWith(batchOf('0.0-2.0 a'), batchOf('3.0-5.1 a'))
   const spans = ['3.0-5.1 a', '5.1-6.0 a', '5.2-6.0 a', '0.0-0.0 b']
   state.commit(1)
@@ -54,7 +54,7 @@ test('positions count while uncommitted, and survive a snapshot', () => {
     ])
 })
 
-test('malformed positions and sources over the limit are refused', () => {
+test('malformed pipeline source positions and sources over the size limit are refused', () => {
   const long = 'a'.repeat(1500)
   const spans = ['junk', '2.0-1.0 a', `0.0-0.0 b${long}`, `1.0-1.0 ${long}`]
   assert.deepEqual(verdicts(stateWith(batchOf(`0.0-0.0 ${long}`)), spans), [
@@ -65,7 +65,7 @@ test('malformed positions and sources over the limit are refused', () => {
   ])
 })
 
-test('an ordinary batch with a copied header adds no section', () => {
+test('a non-pipeline batch with a source header adds no section to the range state', () => {
   const state = stateWith(batchOf('0.0-9.0 a', -1))
   state.commit(1)
   assert.ok(state.sections.isEmpty)

@@ -1,7 +1,7 @@
 // Seeded simulation of a Raft group, with up to 5% clock drift, partitions, and message loss,
 // duplication, delay and reordering. Clients propose and read; operators change membership and
-// transfer leadership. Safety (truth.ts) is checked throughout. Liveness is checked after fault
-// injection (trouble.ts) stops, when at most one fault remains.
+// transfer leadership. safety-checker.ts runs throughout. Liveness is checked after
+// fault-injector.ts stops, when at most one fault remains.
 //
 //   |<-- faults -->|<-- recovery -->|<-- stable leader, connected members catch up -->|
 
@@ -13,6 +13,8 @@ import type { NodeId } from '../../../../src/model/ids.ts'
 import { SimClock } from '../../../../src/sim/ports/clock.ts'
 import { emptyDisk, NOBODY } from './disk.ts'
 import { Machine, type World } from './driver.ts'
+import { makePeace, makeTrouble, seize, spread } from './fault-injector.ts'
+import { describe, memberId, name } from './format-message.ts'
 import {
   MACHINES,
   PEACE_LASTS,
@@ -21,9 +23,7 @@ import {
   profileOf,
   TROUBLE_LASTS,
 } from './profile.ts'
-import { describe, memberId, name } from './story.ts'
-import { makePeace, makeTrouble, seize, spread } from './trouble.ts'
-import { Truth } from './truth.ts'
+import { Truth } from './safety-checker.ts'
 
 export interface RaftRun {
   readonly violations: readonly string[]

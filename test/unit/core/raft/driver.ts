@@ -25,9 +25,9 @@ import {
   type State,
   store,
 } from './disk.ts'
+import { describeMembers, name } from './format-message.ts'
 import type { Profile } from './profile.ts'
-import { describeMembers, name } from './story.ts'
-import type { Truth } from './truth.ts'
+import type { Truth } from './safety-checker.ts'
 
 export interface World {
   readonly clock: SimClock

@@ -8,7 +8,7 @@ import { runRaft } from './cluster.ts'
 
 const SEEDS = seedCount(500)
 
-test('one leader per term, one history, no acknowledged write lost, no stale read, and recovery after faults', () => {
+test('Raft keeps one leader per term and one log, loses no write, reads no stale data and recovers', () => {
   let [acknowledged, reads, leaders, conflicts] = [0, 0, 0, 0]
   for (let seed = 1; seed <= SEEDS; seed++) {
     const run = runRaft(seed)
@@ -22,6 +22,6 @@ test('one leader per term, one history, no acknowledged write lost, no stale rea
   assert.ok(leaders > SEEDS * 4 && conflicts > SEEDS * 2)
 })
 
-test('one seed gives one story', () => {
+test('a Raft simulation gives the same result each time it runs with the same seed', () => {
   assert.deepEqual(runRaft(7), runRaft(7))
 })

@@ -14,7 +14,7 @@ import type { Effects, MembersChange, RaftOptions } from '../../../../src/core/r
 import type { Members, Message } from '../../../../src/model/cluster/raft.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
 import { type Disk, emptyDisk, isDirty, NOBODY, store } from './disk.ts'
-import { describe, describeEntries, describeMembers, memberId, name } from './story.ts'
+import { describe, describeEntries, describeMembers, memberId, name } from './format-message.ts'
 
 const ELECTION_MS = 300
 

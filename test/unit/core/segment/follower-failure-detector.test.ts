@@ -35,7 +35,7 @@ class Leaders {
   }
 }
 
-test('segments of a busy peer get four time-outs, then roll at ten per second', () => {
+test('segments waiting for a busy follower get four timeouts, then roll at ten per second', () => {
   const leaders = new Leaders()
   const segments = [0, 1, 2].map(() => leaders.waitingFor([B]))
   assert.deepEqual(
@@ -44,7 +44,7 @@ test('segments of a busy peer get four time-outs, then roll at ten per second', 
   )
 })
 
-test('segments of a silent peer roll without a rate limit', () => {
+test('segments waiting for a silent follower roll without a rate limit', () => {
   const leaders = new Leaders()
   const segments = [0, 1, 2].map(() => leaders.waitingFor([B]))
   assert.deepEqual(
@@ -53,7 +53,7 @@ test('segments of a silent peer roll without a rate limit', () => {
   )
 })
 
-test("a late acknowledgement stretches the time-outs of other peers, but not the sender's", () => {
+test("a follower's late acknowledgement extends the timeouts of other followers, but not its own", () => {
   for (const [late, expectedMs] of [
     [B, 750],
     [C, 1600],
@@ -66,14 +66,14 @@ test("a late acknowledgement stretches the time-outs of other peers, but not the
   }
 })
 
-test('the time-out doubles when all followers are late', () => {
+test('the follower timeout doubles when all followers are late', () => {
   const leaders = new Leaders()
   const segment = leaders.waitingFor([B, C])
   assert.equal(leaders.failsAfter(segment), 1500)
   assert.equal(segment.failedReplicas.length, 2)
 })
 
-test('the time-out doubles for ten seconds after another peer timed out', () => {
+test('the follower timeout doubles for ten seconds after another follower timed out', () => {
   const leaders = new Leaders()
   assert.equal(leaders.failsAfter(leaders.waitingFor([B])), 750)
   assert.equal(leaders.failsAfter(leaders.waitingFor([C])), 1500)
@@ -81,7 +81,7 @@ test('the time-out doubles for ten seconds after another peer timed out', () => 
   assert.equal(leaders.failsAfter(leaders.waitingFor([B])), 750)
 })
 
-test('slow local syncs stretch the time-out up to a limit, and only while they last', () => {
+test('slow syncs on the leader extend the follower timeout up to a limit, while they last', () => {
   const leaders = new Leaders()
   const times = [100, 500, 5000, 0].map((syncAgeMs) => {
     leaders.now += 4000
@@ -91,7 +91,7 @@ test('slow local syncs stretch the time-out up to a limit, and only while they l
   assert.deepEqual(times, [750, 2000, 6000, 750])
 })
 
-test("a follower's time-out starts when the leader has synced the entry", () => {
+test("a follower's timeout starts when the leader has synced the entry", () => {
   const leaders = new Leaders()
   const segment = leaders.waitingFor([B], 0)
   assert.equal(leaders.failsAfter(segment), undefined)
@@ -99,7 +99,7 @@ test("a follower's time-out starts when the leader has synced the entry", () => 
   assert.equal(leaders.failsAfter(segment), 750)
 })
 
-test('a closed connection shortens the time-out until it is reopened', () => {
+test('a closed connection shortens the follower timeout until it is reopened', () => {
   const leaders = new Leaders()
   leaders.detector.onLinkChanged(B, false, leaders.now)
   assert.equal(leaders.failsAfter(leaders.waitingFor([B])), 250)

@@ -14,7 +14,7 @@ const step = fc.record({
   pick: fc.nat(3),
 })
 
-test('a lease ends at its broker before the coordinator counts it as ended, whatever is lost or late and however clocks run', () => {
+test('a lease expires on the broker within the grace period, despite message loss and clock drift', () => {
   const { leaseTtlMs, leaseGraceMs } = SEGMENT_TIMING
   fc.assert(
     fc.property(

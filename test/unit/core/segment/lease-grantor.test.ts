@@ -5,12 +5,12 @@ import { LeaseGrantor } from '../../../../src/core/segment/lease-grantor.ts'
 import { LeaseTable } from '../../../../src/core/segment/lease-table.ts'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
 import { topicId } from '../../../../src/model/ids.ts'
-import { idOf } from './care-script.ts'
+import { idOf } from './reconciler-script.ts'
 
 const KEY = { topicId: topicId('0'.repeat(32)), range: 0, segment: 1 }
 const A = idOf('A')
 
-test('a lease ends at its broker before the coordinator counts it as ended, whatever is lost or late', () => {
+test('a granted lease expires on the broker before the coordinator treats it as expired', () => {
   const step = fc.record({
     afterMs: fc.nat(400),
     kind: fc.constantFrom('ask', 'take', 'reply', 'lose'),
@@ -52,7 +52,7 @@ test('a lease ends at its broker before the coordinator counts it as ended, what
   )
 })
 
-test('a coordinator counts from its election before it has confirmed anyone', () => {
+test("a new coordinator assumes that every broker's lease was renewed at its election", () => {
   const desk = new LeaseGrantor(SEGMENT_TIMING)
   assert.equal(desk.lastConfirmedMs(7, A), Number.POSITIVE_INFINITY)
   desk.onElected(7, 500)
@@ -64,7 +64,7 @@ test('a coordinator counts from its election before it has confirmed anyone', ()
   assert.equal(desk.lastConfirmedMs(7, A), 2000)
 })
 
-test('nothing is confirmed to an earlier start, or to a broker whose disk is stuck, or of a shard that is not led', () => {
+test('no lease is granted to an earlier boot, to a broker with a stuck disk, or for a shard not led', () => {
   const desk = new LeaseGrantor(SEGMENT_TIMING)
   desk.onElected(7, 0)
   const ask = { from: A, boot: 3, oldestSyncMs: 0, shards: [7, 8] }

@@ -3,7 +3,7 @@
 // Runs segment simulations. On a violation, prints the last --lines of the trace and exits 1.
 
 import { parseArgs } from 'node:util'
-import { runSegment } from './judge/world.ts'
+import { runSegment } from './simulation/world.ts'
 
 const { values } = parseArgs({
   options: { seed: { type: 'string' }, count: { type: 'string' }, lines: { type: 'string' } },

@@ -12,21 +12,21 @@ function verdicts(lagAt: (nowMs: number) => number): readonly string[] {
   return all.filter((verdict, at) => verdict !== all[at - 1])
 }
 
-test('a leader that trails a busy log by less than a lease keeps its leases', () => {
+test('a leader whose metadata lags by less than the lease duration is not flagged', () => {
   assert.deepEqual(
     verdicts(() => 1500),
     ['none'],
   )
 })
 
-test('a leader that advances but stays more than a lease behind gets no further lease', () => {
+test('a leader whose metadata advances but lags by more than the lease duration is flagged', () => {
   assert.deepEqual(
     verdicts(() => 2500),
     ['none', 'detected', 'ongoing'],
   )
 })
 
-test('a leader gets leases again once its lag is short', () => {
+test('a leader is no longer flagged once its metadata lag is short again', () => {
   const recovering = verdicts((nowMs) => (nowMs < 10_000 ? 5000 : 50))
   assert.deepEqual(recovering, ['none', 'detected', 'ongoing', 'none'])
 })

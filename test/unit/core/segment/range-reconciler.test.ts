@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
-import { CareScript, idOf, nameOf } from './care-script.ts'
+import { CareScript, idOf, nameOf } from './reconciler-script.ts'
 
 const { leaseGraceMs } = SEGMENT_TIMING
 
@@ -18,7 +18,7 @@ function names(nodes: readonly string[]): string {
   return nodes.map((node) => nameOf(node as ReturnType<typeof idOf>)).join('')
 }
 
-test('an answer of a broker that holds no replica counts for nothing', () => {
+test('the coordinator ignores a fence response from a broker that holds no replica', () => {
   const script = fenced()
   script.answers('D', 9)
   script.answers('A', 2)
@@ -27,7 +27,7 @@ test('an answer of a broker that holds no replica counts for nothing', () => {
   assert.equal(script.last('stage').end, 2)
 })
 
-test('an answer before any fence, or from an earlier start, counts for nothing', () => {
+test('the coordinator ignores a fence response sent before the fence or by an earlier boot', () => {
   const script = new CareScript()
   script.answers('B', 9)
   script.lives('B', true)
@@ -40,7 +40,7 @@ test('an answer before any fence, or from an earlier start, counts for nothing',
   assert.equal(script.last('stage').end, 3)
 })
 
-test('a later response may raise the end of a replica, but a reordered one cannot lower it', () => {
+test("a later fence response may raise a replica's log end, but a reordered one cannot lower it", () => {
   const script = fenced()
   script.answers('A', 4)
   script.answers('B', 6)
@@ -50,7 +50,7 @@ test('a later response may raise the end of a replica, but a reordered one canno
   assert.equal(script.last('stage').to, idOf('B'))
 })
 
-test('an empty segment has an end: zero, which is not the same as unknown', () => {
+test('the coordinator seals an empty segment at 0, but only after its replicas respond', () => {
   const script = fenced()
   script.passes(2000)
   assert.equal(script.all('stage').length, 0)
@@ -60,7 +60,7 @@ test('an empty segment has an end: zero, which is not the same as unknown', () =
   assert.equal(script.last('roll').end, 0)
 })
 
-test('the coordinator waits briefly for a live replica, and not at all for a dead one', () => {
+test('after fencing, the coordinator waits for a live replica but not for a dead one', () => {
   const script = fenced()
   script.dies('C')
   script.answers('A', 4)
@@ -88,7 +88,7 @@ test('the coordinator waits for a recently active leader, but not for a silent o
   assert.equal(heard.all('stage').length, 0)
 })
 
-test('the tail begins at the greatest high watermark that anyone reported, sure or not', () => {
+test("staging copies entries from the highest reported high watermark, even a damaged replica's", () => {
   const script = fenced()
   script.answers('A', 9, { unsure: 'damage', highWatermark: 5 })
   script.answers('B', 8, { highWatermark: 3 })
@@ -96,7 +96,7 @@ test('the tail begins at the greatest high watermark that anyone reported, sure 
   assert.equal(script.last('stage').tailFrom, 5)
 })
 
-test('a high watermark that is reported late still forbids a lower end', () => {
+test('a high watermark reported during staging prevents a seal below it', () => {
   const script = fenced()
   script.answers('A', 4)
   script.answers('B', 5)
@@ -109,7 +109,7 @@ test('a high watermark that is reported late still forbids a lower end', () => {
   assert.match(script.care.trouble ?? '', /^damaged/)
 })
 
-test('a high watermark that was reported by a replica that is gone still forbids a lower end', () => {
+test('a high watermark reported by a replica that has since died prevents a seal below it', () => {
   const script = fenced()
   script.answers('B', 7, { highWatermark: 7 })
   script.dies('B')
@@ -119,7 +119,7 @@ test('a high watermark that was reported by a replica that is gone still forbids
   assert.equal(script.all('roll').length + script.all('stage').length, 0)
 })
 
-test('nothing is proposed before all have stored, and nothing for a token that was given up', () => {
+test('a roll is not proposed before staging completes, or for an abandoned staging token', () => {
   const script = fenced()
   for (const name of ['A', 'B', 'C']) script.answers(name, 3)
   const { token, to } = script.last('stage')
@@ -135,7 +135,7 @@ test('nothing is proposed before all have stored, and nothing for a token that w
   assert.equal(script.all('roll').length, 0)
 })
 
-test('only the holder can confirm that staging is complete', () => {
+test('only the broker that was asked to stage can confirm that staging is complete', () => {
   const script = fenced()
   for (const name of ['A', 'B', 'C']) script.answers(name, 3)
   const { token, to } = script.last('stage')
@@ -145,7 +145,7 @@ test('only the holder can confirm that staging is complete', () => {
   assert.equal(script.all('roll').length, 0)
 })
 
-test('a leader that may hold a lease is waited for', () => {
+test("a fail-over waits until the dead leader's lease has expired", () => {
   const script = new CareScript()
   script.passes(1000)
   script.silent()
@@ -161,7 +161,7 @@ test('a leader that may hold a lease is waited for', () => {
   assert.equal(script.all('roll').length, 1)
 })
 
-test('a fence withholds the lease: no confirmation counts any more', () => {
+test("the coordinator withholds a fenced segment's lease until the roll commits", () => {
   const script = new CareScript()
   assert.equal(script.care.isLeaseWithheld, false)
   script.silent()
@@ -180,7 +180,7 @@ test('a fence withholds the lease: no confirmation counts any more', () => {
   assert.equal(script.care.isLeaseWithheld, false)
 })
 
-test('a leader with a damaged disk may still lead: its lease is waited for', () => {
+test('a fail-over waits for the lease of a leader that reports a damaged disk', () => {
   const script = new CareScript()
   script.passes(500)
   script.unfit('A', 'damaged')
@@ -191,7 +191,7 @@ test('a leader with a damaged disk may still lead: its lease is waited for', () 
   assert.equal(script.all('roll').length, 0)
 })
 
-test('a leader restart ends its lease if its previous start was seen', () => {
+test('a fail-over does not wait for the lease of a leader that is known to have restarted', () => {
   const script = new CareScript()
   script.passes(500)
   script.dies('A')
@@ -204,7 +204,7 @@ test('a leader restart ends its lease if its previous start was seen', () => {
   assert.equal(script.all('roll').length, 1)
 })
 
-test('an end reported by a leader before its restart is not trusted', () => {
+test('a segment end reported by a leader before its restart is not trusted', () => {
   const script = new CareScript()
   script.passes(500)
   script.gives('A', { end: 9, highWatermark: 2 })
@@ -217,7 +217,7 @@ test('an end reported by a leader before its restart is not trusted', () => {
   assert.notEqual(script.last('stage').to, idOf('A'))
 })
 
-test('an end is taken from the leader alone, and under the present attempt', () => {
+test('the coordinator accepts a roll request only from the leader and for the current attempt', () => {
   const script = new CareScript()
   script.passes(100)
   script.gives('B', { end: 9 })
@@ -226,7 +226,7 @@ test('an end is taken from the leader alone, and under the present attempt', () 
   assert.equal(script.all('stage').length, 0)
 })
 
-test('while a roll may yet be applied, no other end is proposed under that attempt', () => {
+test("while a roll's outcome is unknown, no different roll is proposed for the same attempt", () => {
   const script = fenced()
   for (const name of ['A', 'B', 'C']) script.answers(name, 3)
   script.stored()
@@ -243,7 +243,7 @@ test('while a roll may yet be applied, no other end is proposed under that attem
   assert.equal(script.last('roll').end, 4)
 })
 
-test('a proposal that is refused is followed by another with another token', () => {
+test('a refused roll is proposed again with a new staging token', () => {
   const script = fenced()
   for (const name of ['A', 'B', 'C']) script.answers(name, 3)
   script.stored()
@@ -254,7 +254,7 @@ test('a proposal that is refused is followed by another with another token', () 
   assert.notEqual(first?.placement.token, second?.placement.token)
 })
 
-test('no successor opens on fewer brokers than min_insync_replicas', () => {
+test('no successor segment opens on fewer brokers than min_insync_replicas', () => {
   const script = new CareScript({ brokers: 3, minInsync: 3 })
   script.passes(100)
   script.dies('C')
@@ -266,7 +266,7 @@ test('no successor opens on fewer brokers than min_insync_replicas', () => {
   assert.match(script.care.trouble ?? '', /^too few brokers/)
 })
 
-test('a healthy leader and followers stay, and only the vacancy is filled', () => {
+test('a roll replaces only the failed follower and keeps the other replicas', () => {
   for (const failed of ['B', 'C']) {
     const script = new CareScript({ brokers: 6 })
     script.passes(100)
@@ -275,14 +275,14 @@ test('a healthy leader and followers stay, and only the vacancy is filled', () =
   }
 })
 
-test('recently failed brokers are used if there would otherwise be too few', () => {
+test('a roll reuses recently failed brokers if there would otherwise be too few', () => {
   const script = new CareScript({ brokers: 3, minInsync: 3 })
   script.passes(100)
   script.gives('A', { end: 3 }, 'B')
   assert.equal(names(script.last('stage').replicas).split('').sort().join(''), 'ABC')
 })
 
-test('when too few brokers remain, the one that failed longest ago is chosen first', () => {
+test('when a roll must reuse a failed broker, it picks the one that failed longest ago', () => {
   const script = new CareScript({ brokers: 3 })
   script.passes(100)
   script.gives('A', { end: 3 }, 'C')
@@ -292,7 +292,7 @@ test('when too few brokers remain, the one that failed longest ago is chosen fir
   assert.equal(names(script.last('stage').replicas), 'AC')
 })
 
-test('a range is idle when healthy, or when under-replicated with no spare broker', () => {
+test('the range reconciler is idle when healthy, or when under-replicated with no spare broker', () => {
   const script = new CareScript()
   script.passes(100)
   assert.equal(script.care.idle, true)
@@ -309,7 +309,7 @@ test('a range is idle when healthy, or when under-replicated with no spare broke
   assert.equal(alone.care.idle, false)
 })
 
-test('a flapping follower is left out for longer each time', () => {
+test('a follower that keeps failing is excluded from new segments for longer, up to a limit', () => {
   const script = new CareScript({ brokers: 3 })
   const pauses: number[] = []
   script.passes(100)
@@ -331,7 +331,7 @@ test('a flapping follower is left out for longer each time', () => {
   assert.ok((pauses.at(-1) as number) < 15_000)
 })
 
-test('a sure answer of a broker that is lost counts for nothing until it is back', () => {
+test("a dead broker's fence response is not used until the broker returns", () => {
   const script = fenced()
   script.answers('B', 5)
   script.dies('B')
@@ -371,7 +371,7 @@ test('an operator can force-seal a segment with an uncertain end, and the loss i
   assert.equal(script.last('roll').why, 'forced')
 })
 
-test('an end is not forced if a reliable response exists or arrives during staging', () => {
+test('a forced end is abandoned if an undamaged replica responds during staging', () => {
   const script = fenced()
   script.answers('A', 9, { unsure: 'damage', highWatermark: 7 })
   script.dies('B')
@@ -390,7 +390,7 @@ test('an end is not forced if a reliable response exists or arrives during stagi
   assert.equal(script.last('stage').end, 8)
 })
 
-test('an operator may end a segment of which something that was readable is gone', () => {
+test('an operator can force-seal a segment that has lost committed entries', () => {
   const script = fenced()
   script.answers('A', 4, { unsure: 'damage', highWatermark: 7 })
   script.answers('B', 5)
@@ -413,7 +413,7 @@ test('a follower fenced by an earlier coordinator is immediately eligible for th
   assert.equal(names(script.last('stage').replicas), 'ABC')
 })
 
-test('a broker that missed the fence is kept out of the successor for a while, even if not declared dead', () => {
+test('a broker that missed the fence is excluded from new segments for a while, even if not dead', () => {
   const script = new CareScript({ brokers: 3 })
   script.passes(100)
   script.silent()
@@ -430,7 +430,7 @@ test('a broker that missed the fence is kept out of the successor for a while, e
   assert.equal(script.last('ask-end').why, 'under-replicated')
 })
 
-test('the outcome of an earlier proposal does not affect the current one', () => {
+test('the late outcome of an earlier roll proposal does not affect the current proposal', () => {
   const script = fenced()
   for (const name of ['A', 'B', 'C']) script.answers(name, 3)
   script.stored()
@@ -445,7 +445,7 @@ test('the outcome of an earlier proposal does not affect the current one', () =>
   assert.equal(script.all('stage').length, 1)
 })
 
-test('a leader that repeatedly cancels its roll because handover fails is replaced', () => {
+test('a leader that repeatedly cancels its roll because staging fails is replaced', () => {
   const script = new CareScript()
   script.gives('A', { end: 3 }, 'B')
   script.notStored('C')

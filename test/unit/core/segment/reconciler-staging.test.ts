@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
-import { CareScript } from './care-script.ts'
+import { CareScript } from './reconciler-script.ts'
 
 const { stageTimeoutMs } = SEGMENT_TIMING
 
@@ -14,7 +14,7 @@ function fenced(): CareScript {
   return script
 }
 
-test('a holder that needs long gets longer each time, when there is no other', () => {
+test('the staging timeout doubles on each retry when only one replica can be the source', () => {
   const script = fenced()
   script.answers('A', 5)
   script.answers('B', 1, { unsure: 'damage' })
@@ -29,7 +29,7 @@ test('a holder that needs long gets longer each time, when there is no other', (
   assert.deepEqual(lasted.slice(0, 4), [1, 2, 4, 8])
 })
 
-test('staging that makes progress does not time out, and other attempts start alongside it', () => {
+test('staging does not time out while it makes progress, and stops blocking other stagings', () => {
   const script = fenced()
   for (const name of ['A', 'B', 'C']) script.answers(name, 5)
   const { to, token } = script.last('stage')

@@ -4,12 +4,12 @@ import assert from 'node:assert/strict'
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { test } from 'node:test'
-import { CARE_DIALOGUES } from './care-dialogues.ts'
-import { LEASE_DIALOGUES } from './lease-dialogues.ts'
-import { SEALED_DIALOGUES } from './sealed-dialogues.ts'
+import { LEASE_DIALOGUES } from './lease-transcript-scripts.ts'
+import { CARE_DIALOGUES } from './range-transcript-scripts.ts'
+import { SEALED_DIALOGUES } from './sealed-transcript-scripts.ts'
 
 const DIALOGUES = { ...CARE_DIALOGUES, ...SEALED_DIALOGUES, ...LEASE_DIALOGUES }
-const DIR = 'test/unit/core/segment/care-transcripts'
+const DIR = 'test/unit/core/segment/transcripts/coordinator'
 const rewrite = process.env['REWRITE_TRANSCRIPTS'] === '1'
 
 const fileOf = (name: string): string => `${name.replaceAll(' ', '-')}.txt`
@@ -17,7 +17,7 @@ const fileOf = (name: string): string => `${name.replaceAll(' ', '-')}.txt`
 if (rewrite) mkdirSync(DIR, { recursive: true })
 
 for (const [name, play] of Object.entries(DIALOGUES)) {
-  test(`the coordinator of a range, as a dialogue: ${name}`, () => {
+  test(`coordinator transcript: ${name}`, () => {
     const told = `${play().lines.join('\n')}\n`
     const path = join(DIR, fileOf(name))
     if (rewrite) writeFileSync(path, told)
@@ -25,7 +25,7 @@ for (const [name, play] of Object.entries(DIALOGUES)) {
   })
 }
 
-test('every transcript of the coordinator has a script', () => {
+test('every coordinator transcript has a script', () => {
   const known = new Set(Object.keys(DIALOGUES).map(fileOf))
   const others = readdirSync(DIR).filter((file) => file.endsWith('.txt') && !known.has(file))
   if (rewrite) for (const file of others) rmSync(join(DIR, file))

@@ -14,14 +14,14 @@ function leader(): SegmentLeader {
   return new SegmentLeader({ followers: [B, C], attempt: 0, timing: SEGMENT_TIMING })
 }
 
-test('a leader appends nothing while an end of its own may commit', () => {
+test('a segment leader cannot append while its roll is pending', () => {
   const segment = leader()
   segment.roll('full')
   assert.equal(segment.mode, 'frozen')
   assert.throws(() => segment.onAppended(0), AssertionFailed)
 })
 
-test('a leader does not cancel a segment end during the handover to its successor', () => {
+test('a segment leader does not cancel its roll while the roll timeout keeps being extended', () => {
   const segment = leader()
   const { frozenTimeoutMs } = SEGMENT_TIMING
   segment.roll('full')
@@ -35,7 +35,7 @@ test('a leader does not cancel a segment end during the handover to its successo
   assert.equal(segment.wantsCancel, true)
 })
 
-test('a leader resumes under the new attempt number and uses it for its next end', () => {
+test('a segment leader resumes when the attempt number rises, and uses it for its next roll', () => {
   const segment = leader()
   segment.onMetadataChanged({ state: 'open', attempt: 3 })
   segment.roll('full')
@@ -74,7 +74,7 @@ test('a long-idle follower gets the full timeout for the next entry', () => {
   )
 })
 
-test('time in which the leader stood still counts against no follower', () => {
+test('a pause of the leader process does not count towards follower timeouts', () => {
   const segment = leader()
   segment.onAppended(0)
   segment.onDurable(1)
@@ -90,7 +90,7 @@ test('time in which the leader stood still counts against no follower', () => {
   )
 })
 
-test('a leader asks to cancel its end only if it can resume', () => {
+test('a segment leader asks to cancel a stalled roll only if no follower has failed', () => {
   const cancels = (fails: boolean): boolean => {
     const segment = leader()
     segment.onAppended(0)
@@ -123,7 +123,7 @@ test('a follower accepts nothing after its fence and reports only durable fences
   assert.deepEqual(segment.answer, { end: 1, highWatermark: 0 })
 })
 
-test('a restarted follower reports a high watermark past its log end but does not serve up to it', () => {
+test('a restarted follower reports a high watermark past its log end but serves only to the end', () => {
   const options = { leader: A, next: 1, fencedByRestart: true, highWatermark: 2 }
   const segment = new SegmentFollower(options)
   assert.equal(segment.highWatermark, 1)

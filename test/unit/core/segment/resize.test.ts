@@ -40,7 +40,7 @@ function kinds(resize: Resize, nowMs: number): string[] {
   return resize.tick(nowMs).map(({ kind }) => kind)
 }
 
-test('a merge commits once, after the joined state is staged', () => {
+test('a range merge commits once, after the merged state is staged', () => {
   const resize = merging()
   assert.equal(resize.onLeaderEnd(1, 7, { ...END, attempt: 1 }), false)
   assert.deepEqual(kinds(resize, 0), ['ask-end'])

@@ -4,12 +4,12 @@ import fc from 'fast-check'
 import { SEGMENT_TIMING } from '../../../../src/core/segment/types.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
 import { seedCount } from '../../../support/seed-count.ts'
-import { idOf, nameOf } from './care-script.ts'
-import { PART, WHOLE, World } from './sealed-world.ts'
+import { idOf, nameOf } from './reconciler-script.ts'
+import { PART, WHOLE, World } from './sealed-harness.ts'
 
 const { repairDelayMs } = SEGMENT_TIMING
 
-test('a segment is settled when all of its replicas are whole and agree, and not before', () => {
+test('a segment is settled only when all its replicas are complete and their digests match', () => {
   const world = new World('ABC', 'ABC')
   world.holds.set(idOf('C'), PART)
   world.passes(30_000)
@@ -21,7 +21,7 @@ test('a segment is settled when all of its replicas are whole and agree, and not
   assert.equal(world.care.idle, true)
 })
 
-test('a replica that is away for a moment is waited for: the segment is not settled without it', () => {
+test('settling a segment waits for a replica that is briefly down', () => {
   const world = new World('ABCD', 'ABC')
   world.dead.add(idOf('C'))
   world.passes(repairDelayMs - 1000)
@@ -31,7 +31,7 @@ test('a replica that is away for a moment is waited for: the segment is not sett
   assert.deepEqual(world.told, ['settle d'])
 })
 
-test('a replica that is lost is replaced, and dropped only when the new one has proven itself', () => {
+test('a lost replica is dropped only after its replacement is complete with the right digest', () => {
   const world = new World('ABCD', 'ABC', 'd')
   world.dead.add(idOf('C'))
   world.passes(repairDelayMs + 5000)
@@ -58,7 +58,7 @@ test('an unsettled segment is settled by the surviving replicas before a lost on
   assert.deepEqual(world.told, ['settle d', 'add D', 'drop C'])
 })
 
-test('digests that differ are not put to a vote', () => {
+test('differing replica digests raise an alarm and are not resolved by majority', () => {
   const world = new World('ABC', 'ABC')
   world.holds.set(idOf('C'), { kind: 'whole', digest: 'other' })
   world.passes(60_000)
@@ -67,7 +67,7 @@ test('digests that differ are not put to a vote', () => {
   assert.match(world.care.trouble ?? '', /differ/)
 })
 
-test('a problem is reported only while it lasts', () => {
+test('a sealed segment is reported as unavailable or divergent only while that lasts', () => {
   const world = new World('ABC', 'ABC', 'd')
   for (const name of 'ABC') world.dead.add(idOf(name))
   world.passes(1000)
@@ -84,7 +84,7 @@ test('a problem is reported only while it lasts', () => {
   assert.equal(world.care.idle, true)
 })
 
-test('a replica that is damaged is waited for, and named', () => {
+test('a segment is not settled until its damaged replica is complete again', () => {
   const world = new World('ABC', 'ABC')
   world.holds.set(idOf('C'), { kind: 'damaged', why: 'a bad checksum' })
   world.passes(20_000)
@@ -94,7 +94,7 @@ test('a replica that is damaged is waited for, and named', () => {
   assert.deepEqual(world.told, ['settle d'])
 })
 
-test('a drained broker is replaced at once or, with no replacement, removed once the other copies are complete', () => {
+test("a draining broker's replica is replaced, or with no spare dropped once the others are complete", () => {
   const world = new World('ABCD', 'ABC', 'd')
   world.leaving.add(idOf('C'))
   world.passes(1000)
@@ -113,7 +113,7 @@ test('a drained broker is replaced at once or, with no replacement, removed once
   assert.deepEqual(small.told, ['drop C'])
 })
 
-test('a drained broker keeps its copy while others are away, however long', () => {
+test('a draining broker keeps its replica for as long as the only spare broker is down', () => {
   const world = new World('ABCD', 'ABC', 'd')
   world.dead.add(idOf('D'))
   world.leaving.add(idOf('C'))
@@ -124,7 +124,7 @@ test('a drained broker keeps its copy while others are away, however long', () =
   assert.deepEqual(world.told, ['add D'])
 })
 
-test('a drained broker keeps its copy for as long as its replacement has no space', () => {
+test('a draining broker keeps its replica for as long as its replacement has no space', () => {
   const world = new World('ABCDE', 'ABC', 'd')
   world.leaving.add(idOf('C'))
   world.full.add(idOf('E'))
@@ -148,7 +148,7 @@ test('an under-replicated segment gains replicas when brokers join', () => {
   assert.deepEqual(world.told, ['add C'])
 })
 
-test('when a replaced broker returns, one replica is dropped and three verified ones remain', () => {
+test('when a lost broker returns, its incomplete replacement replica is dropped', () => {
   const world = new World('ABCD', 'ABC', 'd')
   world.dead.add(idOf('C'))
   world.passes(repairDelayMs + 1000)
@@ -158,7 +158,7 @@ test('when a replaced broker returns, one replica is dropped and three verified 
   assert.deepEqual(world.told, ['add D', 'drop D'])
 })
 
-test('a new replica that does not become whole is replaced in its turn', () => {
+test('a replacement replica that never completes is itself replaced', () => {
   const world = new World('ABCDE', 'ABC', 'd')
   world.dead.add(idOf('C'))
   world.holds.set(idOf('E'), WHOLE)
@@ -170,7 +170,7 @@ test('a new replica that does not become whole is replaced in its turn', () => {
   assert.deepEqual(world.view.segment.replicas.map(nameOf), ['A', 'B', 'E'])
 })
 
-test('a drop that is proposed while another may still commit cannot follow it', () => {
+test('of two concurrent replica drops for a segment, the second is refused', () => {
   const world = new World('ABCD', 'ABCD', 'd')
   world.waiting = []
   world.passes(3000)
@@ -181,7 +181,7 @@ test('a drop that is proposed while another may still commit cannot follow it', 
   assert.equal(world.view.segment.replicas.length, 3)
 })
 
-test('a report from before a replica restarted is not trusted', () => {
+test("a replica's verification from before its restart is not trusted", () => {
   const world = new World('ABCD', 'ABC', 'd')
   world.leaving.add(idOf('C'))
   world.holds.set(idOf('D'), WHOLE)
@@ -193,7 +193,7 @@ test('a report from before a replica restarted is not trusted', () => {
   assert.deepEqual(world.told, ['add D'])
 })
 
-test('under churn, no drop leaves too few complete copies, and the segment recovers', () => {
+test('under broker churn, no drop leaves too few complete replicas, and the segment recovers', () => {
   const event = fc.record({
     kind: fc.constantFrom(
       'die',

@@ -9,7 +9,7 @@ const ITSELF = { kind: 'sync-refused', reason: 'itself' } as const
 const NODE_A = nodeId('a'.repeat(32))
 const NODE_B = nodeId('b'.repeat(32))
 
-test('a broker listed under another name is elected, until a voter stops answering', () => {
+test('a seed listed under another name is elected founder, until a voter stops answering', () => {
   const a = new Bootstrap(NODE_A, { host: '10.0.0.1', port: 1 }, [A, B])
   const b = new Bootstrap(NODE_B, B, [B, { host: 'A', port: 1 }])
   b.record(A, a.answer())
@@ -22,7 +22,7 @@ test('a broker listed under another name is elected, until a voter stops answeri
   assert.equal(a.elected, false)
 })
 
-test('an address that leads each broker to itself elects neither', () => {
+test('no founder is elected when a seed address leads each broker to itself', () => {
   const loopback = { host: '127.0.0.1', port: 1 }
   const a = new Bootstrap(NODE_A, A, [loopback, A, B])
   const b = new Bootstrap(NODE_B, B, [loopback, A, B])

@@ -18,8 +18,8 @@ import {
   writeSyncRequest,
 } from '../../../../src/wire/swim/sync.ts'
 import { addressOf, brief, Machine } from './machine.ts'
+import { Truth } from './membership-checker.ts'
 import { Network } from './network.ts'
-import { Truth } from './truth.ts'
 
 const CLUSTER = { id: clusterId('c'.repeat(32)), foundedMs: 1_000_000, shards: 64 }
 

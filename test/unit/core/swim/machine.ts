@@ -14,7 +14,7 @@ import type { ClusterIdentity, Profile } from '../../../../src/model/cluster/swi
 import { type NodeId, nodeId } from '../../../../src/model/ids.ts'
 import { HINT_BYTES, updateBytes } from '../../../../src/wire/swim/fields.ts'
 import { packetCapacity } from '../../../../src/wire/swim/packet.ts'
-import { Observed, type Truth } from './truth.ts'
+import { Observed, type Truth } from './membership-checker.ts'
 
 export const SIZES: PacketSizes = { room: packetCapacity, update: updateBytes, hint: HINT_BYTES }
 

@@ -5,9 +5,9 @@ import { test } from 'node:test'
 import { Swim } from '../../../../src/core/swim/swim.ts'
 import { SWIM_SETTINGS } from '../../../../src/core/swim/types.ts'
 import type { Packet, SyncRequest } from '../../../../src/model/cluster/swim.ts'
-import { at, Bench, idOf, memberOf, NAMED, news, OTHER_CLUSTER, profileOf } from './bench.ts'
+import { at, Bench, idOf, memberOf, NAMED, news, OTHER_CLUSTER, profileOf } from './harness.ts'
 
-test('the view is unstable while a relevant member is suspect, and its version changes when one is gone', () => {
+test('the SWIM view is unstable while a member is suspect, and its version changes on a death', () => {
   const bench = new Bench()
   bench.hear(1, [
     news(memberOf(1, 'alive')),
@@ -33,7 +33,7 @@ test('the view is unstable while a relevant member is suspect, and its version c
   )
 })
 
-test('another address is another view; another load is not', () => {
+test("the SWIM view version changes with a member's address, but not with its load", () => {
   const bench = new Bench()
   bench.hear(1, [news(memberOf(1, 'alive'))])
   const { version } = bench.swim.view()
@@ -46,7 +46,7 @@ test('another address is another view; another load is not', () => {
   assert.equal(bench.swim.view().version, version + 1)
 })
 
-test('a flapping member is damped, and suspecting it does not change the view', () => {
+test('a flapping SWIM member is damped, and suspecting it leaves the view stable', () => {
   const bench = new Bench()
   bench.hear(1, [
     news(memberOf(1, 'alive')),
@@ -67,7 +67,7 @@ test('a flapping member is damped, and suspecting it does not change the view', 
   )
 })
 
-test('a flapping member is excluded and reported, but can return', () => {
+test('a flapping SWIM member is excluded and reported, and returns after the maximum delay', () => {
   const bench = new Bench({ flapForgivenMs: 3_600_000 })
   bench.hear(1, [news(memberOf(1, 'alive')), news(memberOf(3, 'alive'))])
   let boot = 1
@@ -79,7 +79,7 @@ test('a flapping member is excluded and reported, but can return', () => {
   assert.ok(bench.swim.view().members.every(({ held }) => !held))
 })
 
-test('when many members flap, a network fault is assumed and few are damped', () => {
+test('when many SWIM members flap, a network fault is assumed and few are damped', () => {
   const bench = new Bench()
   const others = [1, 2, 3, 4]
   for (let boot = 1; boot < 6; boot++) {
@@ -91,7 +91,7 @@ test('when many members flap, a network fault is assumed and few are damped', ()
   assert.equal(bench.swim.view().members.filter(({ held }) => held).length, 1)
 })
 
-test('the dead are forgotten after long, and the oldest of too many, and not learned again', () => {
+test('dead SWIM members are forgotten by age and count, and gossip does not add them back', () => {
   const bench = new Bench({ deadMax: 3, forgetMs: 1_000_000 })
   for (let n = 1; n <= 5; n++) {
     bench.hear(9, [news(memberOf(n, 'alive'))])
@@ -110,7 +110,7 @@ test('the dead are forgotten after long, and the oldest of too many, and not lea
   assert.equal(bench.events.filter(({ kind }) => kind === 'forgotten').length, 5)
 })
 
-test('the dead are probed again with pauses that grow up to a bound', () => {
+test('dead SWIM members are probed with a bounded backoff', () => {
   const bench = new Bench()
   bench.hear(9, [news(memberOf(1, 'alive'))])
   bench.hear(9, [news(memberOf(1, 'dead'))])
@@ -127,7 +127,7 @@ test('the dead are probed again with pauses that grow up to a bound', () => {
   assert.ok((pauses.at(-1) ?? 0) >= 0.75 * SWIM_SETTINGS.deadProbeMaxMs - 100)
 })
 
-test('deaths reported by a sync or by a peer that considers this member dead start as suspicions; others are accepted', () => {
+test('a death learned from a state sync, or from a peer that thinks this member dead, is only a suspicion', () => {
   const bench = new Bench()
   bench.hear(9, [
     news(memberOf(1, 'alive')),
@@ -142,7 +142,7 @@ test('deaths reported by a sync or by a peer that considers this member dead sta
   assert.equal(bench.stateOf(2), 'dead')
 })
 
-test('a ping for another node is not answered: that node is not here', () => {
+test('a SWIM ping addressed to another node id is not acknowledged', () => {
   const bench = new Bench()
   bench.hear(1, [news(memberOf(1, 'alive'))], { kind: 'ping', sequence: 5, to: idOf(4) })
   assert.ok(bench.sent.every(({ packet }) => packet.body.kind !== 'ack'))
@@ -151,7 +151,7 @@ test('a ping for another node is not answered: that node is not here', () => {
   assert.ok(bench.sent.some(({ packet }) => packet.body.kind === 'ack'))
 })
 
-test('a delayed refusal of an earlier start does not stop the member', () => {
+test('a SWIM member stops on a refusal of its current boot, but not of an earlier boot', () => {
   const bench = new Bench()
   bench.hear(1, [], { kind: 'refused', refused: { boot: 0, nonce: 5 }, boot: 1 })
   assert.ok(bench.events.every(({ kind }) => kind !== 'refused'))
@@ -160,7 +160,7 @@ test('a delayed refusal of an earlier start does not stop the member', () => {
   assert.equal(bench.swim.nextTick, Number.POSITIVE_INFINITY)
 })
 
-test('a member that is refused while leaving counts as departed', () => {
+test('a SWIM member that is refused while leaving counts as departed', () => {
   const bench = new Bench()
   bench.hear(1, [news(memberOf(1, 'alive'))])
   bench.swim.leave(bench.now)
@@ -170,7 +170,7 @@ test('a member that is refused while leaving counts as departed', () => {
   assert.deepEqual(bench.events.at(-1), { kind: 'departed' })
 })
 
-test('a member ignores its own packets returned from the address of a dead member', () => {
+test('a SWIM member ignores packets from itself', () => {
   const bench = new Bench()
   bench.receive({
     cluster: NAMED,
@@ -184,7 +184,7 @@ test('a member ignores its own packets returned from the address of a dead membe
   assert.equal(bench.sent.length, 0)
 })
 
-test('load is gossiped periodically, and an address immediately', () => {
+test('load changes are gossiped periodically, and address changes immediately', () => {
   const bench = new Bench()
   const { swim } = bench
   const incarnations = (): number => swim.table.self.incarnation
@@ -202,7 +202,7 @@ test('load is gossiped periodically, and an address immediately', () => {
   assert.equal(incarnations(), 3)
 })
 
-test('a packet carries a bounded number of hints, and all are eventually sent', () => {
+test('a SWIM packet carries a bounded number of leader hints, and all are eventually sent', () => {
   const bench = new Bench()
   bench.hear(1, [news(memberOf(1, 'alive'))])
   for (let shard = 0; shard < 100; shard++) {
@@ -218,7 +218,7 @@ test('a packet carries a bounded number of hints, and all are eventually sent', 
   assert.ok([...times.values()].every((count) => count === SWIM_SETTINGS.retransmits))
 })
 
-test('a seed that swallows everything delays no other, and is tried again', () => {
+test('a joining SWIM member tries and retries every seed when none responds', () => {
   const bench = new Bench()
   const swim = new Swim({ ...bench.swim.options, cluster: undefined, node: idOf(5) }, bench.now)
   swim.join([at(1), at(2), at(3), at(4)], bench.now)
@@ -233,7 +233,7 @@ test('a seed that swallows everything delays no other, and is tried again', () =
   }
 })
 
-test('pings for others are bounded', () => {
+test('a SWIM member relays a bounded number of indirect pings', () => {
   const bench = new Bench()
   for (let sequence = 0; sequence < 300; sequence++) {
     bench.hear(1, [], { kind: 'ping-request', sequence, target: idOf(7), address: at(7) })
@@ -242,7 +242,7 @@ test('pings for others are bounded', () => {
   assert.equal(bench.swim.counters.dropped, 44)
 })
 
-test('when a member presumed dead returns, other deaths are no longer gossiped', () => {
+test('when a SWIM member presumed dead returns, other deaths are no longer gossiped', () => {
   const bench = new Bench()
   bench.hear(9, [news(memberOf(1, 'alive')), news(memberOf(2, 'alive'))])
   bench.hear(9, [news(memberOf(1, 'dead')), news(memberOf(2, 'dead'))])
@@ -254,7 +254,7 @@ test('when a member presumed dead returns, other deaths are no longer gossiped',
   assert.ok(told.every(({ member }) => member.state !== 'dead'))
 })
 
-test('a probe missed before a restart does not count against the restarted member', () => {
+test('a SWIM probe missed before a restart does not count against the restarted member', () => {
   const bench = new Bench()
   bench.hear(9, [news(memberOf(1, 'alive')), news(memberOf(2, 'alive'))])
   const asks = (n: number): boolean =>
@@ -270,7 +270,7 @@ function asked(cluster: SyncRequest['cluster'], change: Partial<SyncRequest> = {
   return { kind: 'sync', cluster, from: idOf(1), boot: 1, nonce: 1, updates, hints: [], ...change }
 }
 
-test('a sync is answered to the cluster and to newcomers, and refused with the reason to others', () => {
+test('a SWIM state sync is served to members and new brokers, and otherwise refused with a reason', () => {
   const bench = new Bench()
   const { swim } = bench
   const reason = (request: SyncRequest): string => {
@@ -289,7 +289,7 @@ test('a sync is answered to the cluster and to newcomers, and refused with the r
   assert.equal(reason(asked(NAMED)), 'no-member')
 })
 
-test('a stranger is asked for all it knows, unless it is known by then, and not too many are', () => {
+test('a SWIM member requests a state sync from senders that stay unknown, up to a limit', () => {
   const bench = new Bench()
   const stranger = (n: number): Packet => ({
     cluster: NAMED,

@@ -7,7 +7,7 @@ import { runSwim } from './run.ts'
 
 const SEEDS = seedCount(72)
 
-test('no phantom members, false deaths or missed failures, and membership converges after faults', () => {
+test('SWIM has no phantom members, false deaths or missed failures, and converges after faults', () => {
   const detected: number[] = []
   let [suspicions, deaths] = [0, 0]
   for (let seed = 1; seed <= SEEDS; seed++) {
@@ -24,6 +24,6 @@ test('no phantom members, false deaths or missed failures, and membership conver
   if (SOAK) assert.ok(suspicions > SEEDS * 20 && deaths > SEEDS * 10)
 })
 
-test('one seed gives one story', () => {
+test('a SWIM simulation gives the same result each time it runs with the same seed', () => {
   assert.deepEqual(runSwim(24), runSwim(24))
 })

@@ -94,8 +94,8 @@ function same(read: readonly StoredRecord[], given: readonly Given[], offset: nu
   )
 }
 
-describe('a batch of records', () => {
-  it('is accepted by a broker and round-trips at any position', () => {
+describe('a record batch', () => {
+  it('passes validation and round-trips at any base offset', () => {
     fc.assert(
       fc.property(records, fc.maxSafeNat(), fc.nat(0x7fff_ffff), (given, offset, segment) => {
         const batch = build(given, { producerId: 9, producerEpoch: 3, baseSequence: 77 })
@@ -115,7 +115,7 @@ describe('a batch of records', () => {
     )
   })
 
-  it('without a producer says so', () => {
+  it('has -1 as producer id, epoch and base sequence by default', () => {
     const batch = build([{ key: null, value: null, headers: [], timestamp: 5 }])
     assert.deepEqual([producerId(batch), producerEpoch(batch), baseSequence(batch)], [-1, -1, -1])
   })
@@ -140,7 +140,7 @@ describe('a batch of records', () => {
     )
   })
 
-  it('never exceeds the limit that its builder was given, but for a first record', () => {
+  it("never exceeds the builder's size limit, unless it has a single record", () => {
     fc.assert(
       fc.property(records, fc.integer({ min: 62, max: 20_000 }), (given, limit) => {
         const builder = new BatchBuilder()
@@ -157,7 +157,7 @@ describe('a batch of records', () => {
     )
   })
 
-  it('takes back its records compressed', () => {
+  it('round-trips with compressed records', () => {
     fc.assert(
       fc.property(records, (given) => {
         const builder = new BatchBuilder()
@@ -173,7 +173,7 @@ describe('a batch of records', () => {
     )
   })
 
-  it('with the broker time in it gives that time for every record', () => {
+  it("with log append time gives every record the batch's max timestamp", () => {
     const batch = build([
       { key: null, value: null, headers: [], timestamp: 5 },
       { key: null, value: null, headers: [], timestamp: 9 },
@@ -186,7 +186,7 @@ describe('a batch of records', () => {
     )
   })
 
-  it('gives views and not copies', () => {
+  it('is decoded without copying keys and values', () => {
     const batch = build([
       { key: Buffer.from('k'), value: Buffer.from('v'), headers: [], timestamp: 1 },
     ])
@@ -196,8 +196,8 @@ describe('a batch of records', () => {
   })
 })
 
-describe('a run of batches', () => {
-  it('is split into what it was made of', () => {
+describe('a sequence of record batches', () => {
+  it('is split into the original batches', () => {
     fc.assert(
       fc.property(fc.array(records, { maxLength: 4 }), (groups) => {
         const batches = groups.map((group) => build(group))
@@ -211,7 +211,7 @@ describe('a run of batches', () => {
     )
   })
 
-  it('that is cut off within a batch is refused', () => {
+  it('is refused if it ends within a batch', () => {
     const one = build([{ key: null, value: Buffer.from('abc'), headers: [], timestamp: 1 }])
     const bytes = Buffer.concat([one, one])
     for (let length = 1; length < bytes.length; length++) {
@@ -221,7 +221,7 @@ describe('a run of batches', () => {
   })
 })
 
-describe('damaged bytes', () => {
+describe('a corrupt record batch', () => {
   const orRefused = (read: () => void): void => {
     try {
       read()
@@ -230,7 +230,7 @@ describe('damaged bytes', () => {
     }
   }
 
-  it('are records or DECODE_FAILED, never anything else', () => {
+  it('either decodes or throws DECODE_FAILED', () => {
     const damage = fc.array(fc.tuple(fc.nat(), fc.nat(0xff)), { minLength: 1, maxLength: 5 })
     fc.assert(
       fc.property(records, damage, (given, changes) => {
@@ -247,7 +247,7 @@ describe('damaged bytes', () => {
     )
   })
 
-  it('of a section that was decompressed likewise, at every truncation', () => {
+  it('throws DECODE_FAILED if its decompressed records are truncated at any point', () => {
     fc.assert(
       fc.property(records, (given) => {
         const batch = build(given)
@@ -263,13 +263,13 @@ describe('damaged bytes', () => {
     )
   })
 
-  it('cannot make the reader take memory for records that are not there', () => {
+  it('throws DECODE_FAILED if it declares far more records than it holds', () => {
     const batch = build([{ key: null, value: null, headers: [], timestamp: 1 }])
     batch.set([0x7f, 0xff, 0xff, 0xff], 57)
     assert.throws(() => readRecords(batch), { code: 'DECODE_FAILED' })
   })
 
-  it('change the checksum at any position after the checksum field', () => {
+  it('fails validation when any byte from the checksum field on is changed', () => {
     fc.assert(
       fc.property(records, fc.nat(), fc.integer({ min: 1, max: 255 }), (given, at, change) => {
         const batch = build(given)

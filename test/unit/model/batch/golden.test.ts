@@ -50,10 +50,10 @@ const FROM_KAFKA =
 
 const bytes = (text: string): Uint8Array => Buffer.from(text)
 
-describe('a batch, byte by byte', () => {
+describe('the record batch format', () => {
   const golden = TWO_RECORDS.map(([hex]) => hex).join('')
 
-  it('is written as computed by hand', () => {
+  it('is written as the expected bytes', () => {
     const builder = new BatchBuilder()
     builder.append(bytes('k'), bytes('v'), [], 1000)
     builder.append(
@@ -69,7 +69,7 @@ describe('a batch, byte by byte', () => {
     assert.equal(toHex(batch), golden)
   })
 
-  it('is read as computed by hand', () => {
+  it('is read from the expected bytes', () => {
     const records = readRecords(fromHex(golden))
     assert.deepEqual(
       records.map((r) => [r.offset, r.timestamp, r.key && toHex(r.key), r.value && toHex(r.value)]),
@@ -88,7 +88,7 @@ describe('a batch, byte by byte', () => {
     )
   })
 
-  it('has the checksum that the polynomial gives', () => {
+  it('has a checksum that matches a bitwise CRC32C', () => {
     for (const hex of [golden, FROM_KAFKA]) {
       const batch = fromHex(hex)
       const stored = new DataView(batch.buffer).getUint32(17)
@@ -97,7 +97,7 @@ describe('a batch, byte by byte', () => {
     }
   })
 
-  it('is read when Kafka wrote it', () => {
+  it('is read from bytes that Apache Kafka wrote', () => {
     const [batch] = batchesIn(fromHex(FROM_KAFKA))
     assert.ok(batch !== undefined)
     assert.equal(leaderEpoch(batch), 1)

@@ -28,8 +28,8 @@ function boastful(): Uint8Array {
   return b
 }
 
-describe('batches that a broker refuses', () => {
-  it('nothing, when it is good', () => {
+describe('batch header validation', () => {
+  it('accepts a valid batch up to the size limit', () => {
     assert.equal(batchFault(batch(), LIMIT), undefined)
     assert.equal(batchFault(batch(), batch().length), undefined)
   })
@@ -37,21 +37,26 @@ describe('batches that a broker refuses', () => {
   const cases: readonly (readonly [string, Uint8Array, number, string])[] = [
     ['larger than the topic allows', batch(), batch().length - 1, 'BATCH_TOO_LARGE'],
     ['shorter than its header', batch().subarray(0, 60), LIMIT, 'CORRUPT_BATCH'],
-    ['of another magic', changed(16, 1), LIMIT, 'UNSUPPORTED_BATCH'],
-    ['with bytes behind it', Buffer.concat([batch(), Buffer.alloc(1)]), LIMIT, 'CORRUPT_BATCH'],
-    ['cut off', batch().subarray(0, batch().length - 1), LIMIT, 'CORRUPT_BATCH'],
-    ['of a codec that does not exist', changed(22, 5), LIMIT, 'UNSUPPORTED_BATCH'],
-    ['of a transaction', changed(22, 0x10), LIMIT, 'UNSUPPORTED_BATCH'],
+    ['of another magic version', changed(16, 1), LIMIT, 'UNSUPPORTED_BATCH'],
+    ['followed by extra bytes', Buffer.concat([batch(), Buffer.alloc(1)]), LIMIT, 'CORRUPT_BATCH'],
+    ['that is truncated', batch().subarray(0, batch().length - 1), LIMIT, 'CORRUPT_BATCH'],
+    ['of an unknown codec', changed(22, 5), LIMIT, 'UNSUPPORTED_BATCH'],
+    ['that is transactional', changed(22, 0x10), LIMIT, 'UNSUPPORTED_BATCH'],
     ['that is a control batch', changed(22, 0x20), LIMIT, 'UNSUPPORTED_BATCH'],
-    ['with attributes from the future', changed(21, 0x80), LIMIT, 'UNSUPPORTED_BATCH'],
+    ['that has unknown attributes', changed(21, 0x80), LIMIT, 'UNSUPPORTED_BATCH'],
     ['without records', changed(57, 0, 0, 0, 0), LIMIT, 'CORRUPT_BATCH'],
-    ['of fewer than no records', changed(57, 0xff, 0xff, 0xff, 0xff), LIMIT, 'CORRUPT_BATCH'],
+    [
+      'that has a negative record count',
+      changed(57, 0xff, 0xff, 0xff, 0xff),
+      LIMIT,
+      'CORRUPT_BATCH',
+    ],
     ['whose count and last offset differ', changed(57, 0, 0, 0, 3), LIMIT, 'CORRUPT_BATCH'],
-    ['with no room for its count', boastful(), LIMIT, 'CORRUPT_BATCH'],
+    ['too short for its record count', boastful(), LIMIT, 'CORRUPT_BATCH'],
     ['of a negative length', changed(8, 0xff, 0xff, 0xff, 0xff), LIMIT, 'CORRUPT_BATCH'],
   ]
   for (const [what, bytes, most, code] of cases) {
-    it(`one ${what}: ${code}`, () => {
+    it(`refuses a batch ${what} with ${code}`, () => {
       assert.equal(batchFault(bytes, most)?.code, code)
     })
   }

@@ -18,7 +18,7 @@ function sample(): Uint8Array {
   return builder.finish()
 }
 
-test('validation agrees with the decoder on every single-byte change of the records', () => {
+test('batch validation agrees with the decoder on every single-byte change of the records', () => {
   let accepted = 0
   for (let at = BATCH_HEADER_BYTES; at < sample().length; at++) {
     for (let byte = 0; byte < 256; byte++) {
@@ -36,12 +36,12 @@ test('validation agrees with the decoder on every single-byte change of the reco
   assert.ok(accepted > 1000)
 })
 
-test('bytes after the last record are refused', () => {
+test('batch validation refuses bytes after the last record', () => {
   const twoOfThree = withByte(withByte(sample(), 60, 2), 26, 1)
   assert.match(validateProducedBatch(twoOfThree, 1000)?.message ?? '', /follow the last record/)
 })
 
-test('a max timestamp that is too low or too high is corrected', () => {
+test('batch validation corrects a max timestamp that is too low or too high', () => {
   for (const wrong of [-1, 899, 901]) {
     const batch = withMaxTimestamp(sample(), wrong)
     assert.equal(validateProducedBatch(batch, 1000), undefined)

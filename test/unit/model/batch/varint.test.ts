@@ -42,7 +42,7 @@ function reader(bytes: Uint8Array): VarintReader {
 }
 
 describe('variable-length integers', () => {
-  it('are written by the definition, are as long as foretold, and are read back', () => {
+  it('match the zigzag encoding, have the predicted length and round-trip', () => {
     fc.assert(
       fc.property(long, (value) => {
         const b = new Uint8Array(12)
@@ -55,7 +55,7 @@ describe('variable-length integers', () => {
     )
   })
 
-  it('of 32 bits likewise', () => {
+  it('of 32 bits match the zigzag encoding, have the predicted length and round-trip', () => {
     fc.assert(
       fc.property(int, (value) => {
         const b = new Uint8Array(6)
@@ -68,7 +68,7 @@ describe('variable-length integers', () => {
     )
   })
 
-  it('that are cut off are refused', () => {
+  it('are refused when truncated', () => {
     fc.assert(
       fc.property(long, (value) => {
         const whole = byDefinition(value)
@@ -81,7 +81,7 @@ describe('variable-length integers', () => {
     )
   })
 
-  it('with more bits than their kind has are refused', () => {
+  it('are refused when they overflow their type', () => {
     const refuse = (bytes: number[], read: (r: VarintReader) => number): void => {
       assert.throws(() => read(reader(Uint8Array.from(bytes))), { code: 'DECODE_FAILED' })
     }
@@ -94,7 +94,7 @@ describe('variable-length integers', () => {
     )
   })
 
-  it('of 32 bits take the least and the greatest', () => {
+  it('of 32 bits decode the minimum and maximum values', () => {
     assert.equal(reader(Uint8Array.of(0xff, 0xff, 0xff, 0xff, 0x0f)).varint(), -0x8000_0000)
     assert.equal(reader(Uint8Array.of(0xfe, 0xff, 0xff, 0xff, 0x0f)).varint(), 0x7fff_ffff)
   })

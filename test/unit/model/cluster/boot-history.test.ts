@@ -20,29 +20,29 @@ function starts(text: string): Starts {
   return [first, ...later]
 }
 
-describe('a start that was met', () => {
+describe('the last boot that a peer saw', () => {
   const cases: readonly (readonly [string, string, boolean, string])[] = [
-    ['7a', '7a', true, 'is the one that speaks'],
-    ['7a', '5a 6a 7a', true, 'is the one that speaks, and others were before'],
-    ['5a', '5a 6a 7a', true, 'is the first that is told'],
-    ['6a', '5a 6a 7a', true, 'is one before it'],
-    ['7a', '5a 6a', false, 'is later than all'],
-    ['7a', '5a 6a 7b', false, 'has the number of the one that speaks and another id'],
-    ['7a', '7b', false, 'has the number of the only one that is told and another id'],
-    ['7a', '6a 7b 8b 9b', false, 'has the number of one before and another id'],
-    ['7a', '7b 8b 9b', false, 'has the number of the first that is told and another id'],
-    ['7a', '6a 8a', false, 'falls into a gap of what is told'],
-    ['7a', '8b 9b', true, 'is further back than what is told: its number alone decides'],
-    ['1a', '8b', true, 'is much further back'],
+    ['7a', '7a', true, 'is the current and only boot'],
+    ['7a', '5a 6a 7a', true, 'is the current boot of several'],
+    ['5a', '5a 6a 7a', true, 'is the oldest listed boot'],
+    ['6a', '5a 6a 7a', true, 'is an earlier listed boot'],
+    ['7a', '5a 6a', false, 'is later than all listed boots'],
+    ['7a', '5a 6a 7b', false, 'has the current boot count but another id'],
+    ['7a', '7b', false, 'has the only listed count but another id'],
+    ['7a', '6a 7b 8b 9b', false, 'has an earlier listed count but another id'],
+    ['7a', '7b 8b 9b', false, 'has the oldest listed count but another id'],
+    ['7a', '6a 8a', false, 'falls between two listed boots'],
+    ['7a', '8b 9b', true, 'is just older than all listed boots'],
+    ['1a', '8b', true, 'is much older than all listed boots'],
   ]
   for (const [met, told, past, what] of cases) {
-    it(`${past ? 'is in the past' : 'is not in the past'} when it ${what}`, () => {
+    it(`${past ? 'matches' : 'does not match'} a broker's boot history when it ${what}`, () => {
       assert.equal(isInBootHistory(newestStart(starts(met)), starts(told)), past)
     })
   }
 })
 
-describe('the starts of a directory and of its copies', () => {
+describe('the boot history of a data directory', () => {
   let drawn = 0
   function startAgain(before: readonly Start[], times: number): readonly Start[] {
     let all = before
@@ -56,7 +56,7 @@ describe('the starts of a directory and of its copies', () => {
   }
   const told = (all: readonly Start[]): Starts => all as unknown as Starts
 
-  it('let a peer that saw a later start reject a disk copy, unless the copy has restarted too often', () => {
+  it('lets a peer that saw a later boot reject a disk copy', () => {
     const holds = fc.property(
       fc.nat(80),
       fc.integer({ min: 1, max: 80 }),
@@ -75,7 +75,7 @@ describe('the starts of a directory and of its copies', () => {
     fc.assert(holds)
   })
 
-  it('never speak against a directory that was not copied', () => {
+  it('never causes a directory that was not copied to be rejected', () => {
     const holds = fc.property(fc.integer({ min: 1, max: 80 }), fc.nat(80), (before, since) => {
       const then = startAgain([], before)
       const now = startAgain(then, since)

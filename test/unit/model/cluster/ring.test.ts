@@ -22,7 +22,7 @@ function counts(lists: readonly (readonly NodeId[])[]): ReadonlyMap<NodeId, numb
   return found
 }
 
-test('every shard has as many holders as it should, all different, as far as there are brokers', () => {
+test('the ring gives each shard three distinct brokers, or all brokers if there are fewer', () => {
   for (const count of [0, 1, 2, 3, 4, 7]) {
     for (const holders of shardPlan(nodes(count), SHARDS, 3, VNODES)) {
       assert.equal(holders.length, Math.min(3, count))
@@ -31,7 +31,7 @@ test('every shard has as many holders as it should, all different, as far as the
   }
 })
 
-test('shards and their leading are even, within a fifth of the mean', () => {
+test('the ring balances shard replicas and leaders to within 20 % of the mean', () => {
   for (const count of [2, 3, 4, 5, 8, 20]) {
     const plan = shardPlan(nodes(count), SHARDS, 3, VNODES)
     for (const [lists, each] of [
@@ -47,7 +47,7 @@ test('shards and their leading are even, within a fifth of the mean', () => {
   }
 })
 
-test('with few shards, no broker exceeds the bound for any ids', () => {
+test('with few shards, the ring keeps every broker within the load bound for any node ids', () => {
   const ids = fc.uniqueArray(fc.uint8Array({ minLength: 16, maxLength: 16 }), {
     minLength: 3,
     maxLength: 7,
@@ -68,14 +68,14 @@ test('with few shards, no broker exceeds the bound for any ids', () => {
   )
 })
 
-test('the order in which brokers are listed does not matter', () => {
+test('shard assignment does not depend on the order of the brokers', () => {
   const property = fc.property(fc.shuffledSubarray([...nodes(9)], { minLength: 9 }), (shuffled) => {
     assert.deepEqual(shardPlan(shuffled, SHARDS, 3, 32), shardPlan(nodes(9), SHARDS, 3, 32))
   })
   fc.assert(property, { numRuns: 20 })
 })
 
-test('adding a broker leaves most assignments unchanged', () => {
+test('adding a broker leaves most shard assignments unchanged', () => {
   const before = shardPlan(nodes(5), SHARDS, 3, VNODES)
   const after = shardPlan(nodes(6), SHARDS, 3, VNODES)
   let moved = 0
@@ -86,7 +86,7 @@ test('adding a broker leaves most assignments unchanged', () => {
   assert.ok(moved < (SHARDS * 3) / 3, `${moved} moved`)
 })
 
-test('replicas are on different hosts and racks where possible', () => {
+test("the ring puts a shard's replicas on different hosts where possible", () => {
   const six = [
     node(1, 'h1', 'r1'),
     node(2, 'h1', 'r1'),

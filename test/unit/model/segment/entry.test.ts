@@ -44,7 +44,7 @@ function stored(p: Of<typeof place>, e: Of<typeof entry>): Uint8Array {
   return bytes
 }
 
-it('an entry round-trips at any position', () => {
+it('a segment entry round-trips at any buffer position', () => {
   fc.assert(
     fc.property(place, entry, fc.nat(50), (p, e, at) => {
       const bytes = new Uint8Array(at + ENVELOPE_BYTES + e.batch.length + 9)
@@ -58,7 +58,7 @@ it('an entry round-trips at any position', () => {
   )
 })
 
-it('no byte of envelope or batch start can change unseen', () => {
+it("a changed byte in an entry's envelope or at the start of its batch is detected", () => {
   fc.assert(
     fc.property(place, entry, fc.nat(), fc.integer({ min: 1, max: 255 }), (p, e, at, change) => {
       const bytes = stored(p, e)
@@ -69,7 +69,7 @@ it('no byte of envelope or batch start can change unseen', () => {
   )
 })
 
-it('an entry that is cut off is none', () => {
+it('a truncated segment entry is not decoded', () => {
   fc.assert(
     fc.property(place, entry, (p, e) => {
       const bytes = stored(p, e)

@@ -5,7 +5,7 @@ import { TailCache } from '../../../../src/storage/cache/tail.ts'
 
 const PLACE = { topicIdBytes: new Uint8Array(16), range: 0, segment: 0 }
 
-import { batchOf } from '../segment/rig.ts'
+import { batchOf } from '../segment/harness.ts'
 
 function entry(entryNumber: number): Parameters<TailCache['push']>[0] {
   const spot = { entryNumber, partition: 0, baseOffset: entryNumber, recordCount: 1, logTimeMs: 0 }
@@ -13,7 +13,7 @@ function entry(entryNumber: number): Parameters<TailCache['push']>[0] {
   return { ...spot, highWatermark: 0, leastKeyHash: 0, greatestKeyHash: 1, batch }
 }
 
-test('segments added and removed below the limit do not leak budget', () => {
+test("the cache's eviction queue stays bounded as segments are added and removed", () => {
   const budget = new CacheBudget(1024 * 1024)
   const stays = new TailCache(budget, PLACE, 0)
   stays.push(entry(0))

@@ -26,7 +26,7 @@ function append(budget: CacheBudget, tail: TailCache, bytes: number): Entry {
   return entry
 }
 
-test('entries that were read stay intact while their pages are recycled', () => {
+test('entries read from the cache stay intact when their pages are recycled', () => {
   const budget = new CacheBudget(MIB)
   const segments = [0, 1, 2].map(() => ({
     tail: new TailCache(budget, PLACE, 0),
@@ -47,7 +47,7 @@ test('entries that were read stay intact while their pages are recycled', () => 
   assert.equal(budget.bytes, 0)
 })
 
-test('large batches are copied only to use pages that would otherwise be idle', () => {
+test('the cache copies large batches only to use pages that would otherwise be idle', () => {
   const budget = new CacheBudget(8 * MIB)
   const tail = new TailCache(budget, PLACE, 0)
   assert.equal(append(budget, tail, 100_000), tail.slice(0, 1)[0])

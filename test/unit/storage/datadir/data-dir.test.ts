@@ -82,7 +82,7 @@ async function copyFile(disk: Disk, from: string, to: string): Promise<void> {
   await file.close()
 }
 
-test('the first start makes an identity, and each later one keeps it and counts', async () => {
+test('a data directory keeps its node id and cluster across starts, and counts each boot', async () => {
   const disk = simDisk().mount()
   const first = await start(disk)
   assert.ok(first.fresh)
@@ -98,7 +98,7 @@ test('the first start makes an identity, and each later one keeps it and counts'
   await second.close()
 })
 
-test('a directory in use is refused, and free again after close', async () => {
+test('a data directory in use is refused, and can be opened again after it is closed', async () => {
   const disk = simDisk().mount()
   const first = await start(disk)
   await refuses(open(disk), 'DATA_DIR_IN_USE', /in use/)
@@ -106,7 +106,7 @@ test('a directory in use is refused, and free again after close', async () => {
   await (await start(disk)).close()
 })
 
-test('a start that fails gives the lock back', async () => {
+test('a failed start releases the data directory lock', async () => {
   const disk = simDisk().mount()
   await (await start(disk)).close()
   await disk.remove('wal')
@@ -115,7 +115,7 @@ test('a start that fails gives the lock back', async () => {
 })
 
 for (const part of ['journal', 'wal', 'node.json']) {
-  test(`a directory whose ${part} was taken away is refused`, async () => {
+  test(`a data directory whose ${part} is missing is refused`, async () => {
     const disk = simDisk().mount()
     await (await start(disk)).close()
     await disk.remove(part)
@@ -124,7 +124,7 @@ for (const part of ['journal', 'wal', 'node.json']) {
 }
 
 for (const part of ['journal', 'wal']) {
-  test(`a ${part} restored from an earlier start, or of another node, is refused`, async () => {
+  test(`a ${part} directory from an earlier boot or from another node is refused`, async () => {
     const disk = simDisk().mount()
     await (await start(disk)).close()
     await copyDir(disk, part, 'backup')
@@ -150,7 +150,7 @@ for (const part of ['journal', 'wal']) {
   })
 }
 
-test('a node.json restored from an earlier start is refused', async () => {
+test('a node.json restored from an earlier boot is refused', async () => {
   const disk = simDisk().mount()
   await (await start(disk)).close()
   await copyFile(disk, 'node.json', 'backup')
@@ -159,7 +159,7 @@ test('a node.json restored from an earlier start is refused', async () => {
   await refuses(open(disk), 'DATA_DIR_MISMATCH', /node.json restored/)
 })
 
-test('a newer format is distinguished from a damaged node.json', async () => {
+test('a node.json of a newer format is reported differently from a damaged one', async () => {
   const disk = simDisk().mount()
   await (await start(disk)).close()
   const text = fromUtf8(await readWhole(disk, 'node.json'))
@@ -183,7 +183,7 @@ test('a newer format is distinguished from a damaged node.json', async () => {
   await (await start(disk)).close()
 })
 
-test('an unwritable disk is reported as the cause', async () => {
+test('a read-only or forbidden data directory is refused with that cause', async () => {
   const disk = simDisk().mount()
   for (const fault of ['read-only', 'denied'] as const) {
     const broken: Disk = Object.assign(Object.create(disk) as Disk, {
@@ -193,7 +193,7 @@ test('an unwritable disk is reported as the cause', async () => {
   }
 })
 
-test('a start that crashes at any operation, again and again, never bricks the directory', async () => {
+test('repeated crashes during start leave a usable data directory with the same node id', async () => {
   for (let round = 1; round <= 120; round++) {
     const sim = simDisk({ seed: round })
     const chance = prng(round)
@@ -216,7 +216,7 @@ test('a start that crashes at any operation, again and again, never bricks the d
   }
 })
 
-test('the same crash at each operation of one start in turn leaves a directory that starts', async () => {
+test('a crash at any disk operation of a restart leaves a data directory that starts', async () => {
   for (let operation = 1; ; operation++) {
     const sim = simDisk({ seed: operation })
     await (await start(sim.mount())).close()
@@ -235,7 +235,7 @@ const startOf = (bootCount: number, id: number = bootCount): Start => ({
   id: id.toString(16).padStart(16, '0'),
 })
 
-test('each start has an id of its own, and the last ones are kept', async () => {
+test('each boot gets a unique id, and the data directory keeps the most recent ones', async () => {
   const disk = simDisk().mount()
   const ids: string[] = []
   for (let boot = 1; boot <= STARTS_MAX + 3; boot++) {
@@ -257,7 +257,7 @@ test('each start has an id of its own, and the last ones are kept', async () => 
   assert.equal(new Set(ids).size, ids.length)
 })
 
-test('the newest start of each node that was met is remembered over restarts', async () => {
+test('the latest known boot of each peer is kept across restarts', async () => {
   const disk = simDisk().mount()
   const first = await start(disk)
   assert.equal(first.met(peer(1)), undefined)
@@ -274,7 +274,7 @@ test('the newest start of each node that was met is remembered over restarts', a
   await second.close()
 })
 
-test('only changes are written, and changes during a write go into the next one', async () => {
+test('peer boots are written to node.json only when they change, and in batches', async () => {
   const sim = simDisk({ trace: true })
   const dir = await start(sim.mount())
   const writes = (): number => sim.trace.filter(({ kind }) => kind === 'rename').length
@@ -286,7 +286,7 @@ test('only changes are written, and changes during a write go into the next one'
   assert.equal(writes(), 0)
 })
 
-test('writes of node.json that are asked for at once do not overtake one another', async () => {
+test('concurrent writes of node.json leave the latest state on disk', async () => {
   for (let round = 1; round <= 30; round++) {
     const sim = simDisk({ seed: round })
     const dir = await start(sim.mount())
@@ -304,7 +304,7 @@ test('writes of node.json that are asked for at once do not overtake one another
   }
 })
 
-test('the least recently seen peers are evicted at the limit', async () => {
+test('node.json evicts the least recently seen peers at its limit', async () => {
   const disk = simDisk().mount()
   const dir = await start(disk)
   const all = Array.from({ length: 4097 }, (_, i) => peer(i))
@@ -320,7 +320,7 @@ test('the least recently seen peers are evicted at the limit', async () => {
   await again.close()
 })
 
-test('a start that could not be kept is not taken for kept when it is met again', async () => {
+test('a peer boot that could not be saved on a full disk is saved when next reported', async () => {
   const sim = simDisk()
   const dir = await start(sim.mount())
   sim.fail({ operation: 'write', path: 'node.json', fault: 'full' })
@@ -331,7 +331,7 @@ test('a start that could not be kept is not taken for kept when it is met again'
   assert.deepEqual(again.met(peer(1)), startOf(5))
 })
 
-test('a directory that was refused as an older copy does not start again, and says why', async () => {
+test('a data directory that a peer refused as an older copy stays refused, with that reason', async () => {
   const disk = simDisk().mount()
   const dir = await start(disk)
   await dir.refuse(peer(1))
@@ -351,7 +351,7 @@ test('a directory that was refused as an older copy does not start again, and sa
   assert.equal(fromUtf8(await readWhole(disk, 'node.json')), before)
 })
 
-test('a crash at any operation while starting or saving peers loses no durable state and allows a restart', async () => {
+test('a crash during start or while saving peer boots loses no durable state', async () => {
   for (let operation = 1; ; operation++) {
     const sim = simDisk({ seed: operation })
     const first = await start(sim.mount())
@@ -392,7 +392,7 @@ test('a crash at any operation while starting or saving peers loses no durable s
   }
 })
 
-test('a crash while recording a refusal leaves a directory that starts or reports the refusal', async () => {
+test("a crash while recording a peer's refusal leaves a data directory that starts or reports it", async () => {
   for (let operation = 1; ; operation++) {
     const sim = simDisk({ seed: operation })
     await (await start(sim.mount())).close()

@@ -100,7 +100,7 @@ function compare(journal: Journal, truth: Truth): void {
   truth.acked = found.size
 }
 
-test('each shard recovers its own records and snapshots across many restarts', async () => {
+test("the journal recovers each shard's records and snapshots across many restarts", async () => {
   const sim = simDisk({ seed: 1 })
   const truth: Truth = { shards: [], acked: 0 }
   const chance = prng(1)
@@ -113,7 +113,7 @@ test('each shard recovers its own records and snapshots across many restarts', a
   }
 })
 
-test('snapshots free the log: it takes a bounded number of files', async () => {
+test('snapshots keep the number of journal files bounded', async () => {
   const sim = simDisk({ seed: 2 })
   const journal = await open(sim.mount(), 1)
   const chance = prng(2)
@@ -133,7 +133,7 @@ test('snapshots free the log: it takes a bounded number of files', async () => {
 })
 
 for (const keepUnsynced of [true, false, 'some'] as const) {
-  test(`a crash at any operation (unsynced kept: ${keepUnsynced}) keeps synced records and invents none`, async () => {
+  test(`a journal crash at any point keeps synced records and invents none (unsynced kept: ${keepUnsynced})`, async () => {
     for (let operation = 1; ; operation += 1 + (operation % 3)) {
       const sim = simDisk({ seed: operation })
       const truth: Truth = { shards: [], acked: 0 }
@@ -150,7 +150,7 @@ for (const keepUnsynced of [true, false, 'some'] as const) {
   })
 }
 
-test('a crashed recovery can be repeated with the same result, and its output is durable', async () => {
+test('repeated crashes during journal recovery and writes lose no synced records', async () => {
   for (let seed = 1; seed <= seedCount(150); seed++) {
     const sim = simDisk({ seed })
     const truth: Truth = { shards: [], acked: 0 }
@@ -169,7 +169,7 @@ test('a crashed recovery can be repeated with the same result, and its output is
   }
 })
 
-test('damage is reported, never skipped: in a snapshot, in what was carried, in the log', async () => {
+test('the journal reports damage in a snapshot, the carried-over records or the log', async () => {
   const sim = simDisk({ seed: 4 })
   const disk = sim.mount()
   const chance = prng(4)
@@ -224,7 +224,7 @@ function isDamage(error: unknown): boolean {
   return error instanceof EastGuardError && error.code === 'DAMAGED'
 }
 
-test('topics without metadata are damage, unless other brokers may keep it', async () => {
+test('an empty journal beside topic data is refused, unless other brokers may have the metadata', async () => {
   const disk = simDisk().mount()
   await disk.makeDir('topics/orders-0123456789abcdef0123456789abcdef')
   await assert.rejects(open(disk, 1), /is empty, but topics\/ has data for 1/)

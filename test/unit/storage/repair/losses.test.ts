@@ -12,7 +12,7 @@ const HISTORY: fc.Arbitrary<readonly (readonly [number, number, boolean])[]> = f
   { maxLength: 24 },
 )
 
-test('gaps match the lost data, and filling them leaves entries and offsets dense', () => {
+test('gaps found by repair match the lost data, and filling them leaves entries and offsets dense', () => {
   fc.assert(
     fc.property(HISTORY, fc.boolean(), (history, endKnown) => {
       const firstOffsets = [10, 0, 7]

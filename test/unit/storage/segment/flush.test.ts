@@ -15,7 +15,7 @@ import {
   rig,
   scanAll,
   until,
-} from './rig.ts'
+} from './harness.ts'
 
 const OTHER = { ...KEY, range: 1 }
 
@@ -50,7 +50,7 @@ test('entries above the high watermark are not flushed, and pin the WAL', async 
   await r.engine.close()
 })
 
-test('long-uncommitted entries are flushed to release the WAL, but are not served', async () => {
+test('entries that stay uncommitted are flushed to release the WAL, but are not served', async () => {
   const r = rig(simDisk().mount())
   const segment = r.engine.create(KEY, LISTENER)
   const model = new Model()
@@ -78,7 +78,7 @@ test('long-uncommitted entries are flushed to release the WAL, but are not serve
   await r.engine.close()
 })
 
-test('however many segments were written, few of their files are open', async () => {
+test('at most 1024 segment files stay open, however many segments are written', async () => {
   const disk = counted(simDisk().mount())
   const r = rig(disk)
   for (let segment = 0; segment < 1200; segment++) {
@@ -91,7 +91,7 @@ test('however many segments were written, few of their files are open', async ()
   assert.equal(disk.openFiles, 0)
 })
 
-test('a full block is written without being asked for, an old entry after its time', async () => {
+test('a segment is flushed automatically when an entry is old or a block is full', async () => {
   const disk = simDisk({ trace: true })
   const r = rig(disk.mount())
   const segment = r.engine.create(KEY, LISTENER)
@@ -113,7 +113,7 @@ test('a full block is written without being asked for, an old entry after its ti
   await r.engine.close()
 })
 
-test('segments that wait since the same moment are written a few at a time, all of them in time', async () => {
+test('flushes of segments that are due together are spread out, and all finish in time', async () => {
   const disk = simDisk({ trace: true })
   const r = rig(disk.mount(), {
     flushAgeMs: 10_000,
@@ -137,7 +137,7 @@ test('segments that wait since the same moment are written a few at a time, all 
   await r.engine.close()
 })
 
-test('a WAL with too many files has the segments of its oldest file flushed, however little they hold', async () => {
+test('a WAL with too many files forces a flush of the segments in its oldest file', async () => {
   const r = rig(simDisk().mount(), { flushAgeMs: 1_000_000 })
   const idle = r.engine.create(KEY, LISTENER)
   const busy = r.engine.create(OTHER, LISTENER)
@@ -150,7 +150,7 @@ test('a WAL with too many files has the segments of its oldest file flushed, how
   await r.engine.close()
 })
 
-test('without space the entries stay readable, other segments go on, and writing resumes by itself', async () => {
+test('a flush that hits a full disk keeps entries readable, spares other segments and resumes', async () => {
   const disk = simDisk({ trace: true })
   const r = rig(disk.mount())
   const poor = r.engine.create(KEY, LISTENER)
@@ -186,7 +186,7 @@ test('without space the entries stay readable, other segments go on, and writing
   await r.engine.close()
 })
 
-test('a failed sync is final: nothing is released, nothing is tried again', async () => {
+test('a failed segment sync is fatal: it is not retried and the WAL is not released', async () => {
   for (const operation of ['sync', 'syncDir'] as const) {
     const disk = simDisk({ trace: true })
     const r = rig(disk.mount())
@@ -204,7 +204,7 @@ test('a failed sync is final: nothing is released, nothing is tried again', asyn
   }
 })
 
-test('a file that hangs does not keep the others from being written', async () => {
+test('a hanging write to one segment file does not block flushes of other segments', async () => {
   const disk = simDisk({ trace: true })
   const r = rig(disk.mount())
   const stuck = r.engine.create(KEY, LISTENER)
@@ -294,7 +294,7 @@ for (const [cause, options] of [
   ['a full block', { blockBytes: 4096, unflushedBytesMax: 1 << 20 }],
   ['memory use', { blockBytes: 1 << 20, unflushedBytesMax: 8192 }],
 ] as const) {
-  test(`a flush caused by ${cause} leaves nothing unsynced`, async () => {
+  test(`a flush caused by ${cause} syncs the segment and releases the WAL`, async () => {
     const r = rig(simDisk().mount(), { ...options, cacheBytes: 1 << 21 })
     const segment = r.engine.create(KEY, LISTENER)
     appendAll(r, segment, [new Model().make(0, 5000)])

@@ -15,7 +15,7 @@ import {
   rig,
   scanAll,
   until,
-} from './rig.ts'
+} from './harness.ts'
 
 type Step =
   | { do: 'append'; partition: number; bytes: number; records: number; timestamp: number }
@@ -89,7 +89,7 @@ const LOOKED_UP_WHILE_WRITTEN: Step[] = [
   { do: 'time', partition: 3, timestamp: 0 },
 ]
 
-test('reads match the model after any appends, commits, flushes and evictions', async () => {
+test('segment reads match a model after any appends, commits, flushes and evictions', async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 5, maxLength: 80 }), async (steps) => {
       // A cache that holds hardly more than what is unflushed: most reads come from the file.
@@ -159,7 +159,7 @@ test('reads match the model after any appends, commits, flushes and evictions', 
   )
 })
 
-test('an index that is missing, cut short, overwritten or of another time gives the same reads', async () => {
+test('a missing, truncated or corrupt segment index is rebuilt and gives the same reads', async () => {
   const sim = simDisk({ trace: true })
   const disk = sim.mount()
   const first = rig(disk)
@@ -209,7 +209,7 @@ test('an index that is missing, cut short, overwritten or of another time gives 
 })
 
 for (const perFlush of [64, 640, 6400]) {
-  test(`one partition of 64, flushed every ${perFlush} entries: at most 4x its bytes are read`, async () => {
+  test(`reading 1 of 64 partitions flushed every ${perFlush} entries reads at most 4x its bytes`, async () => {
     const disk = counted(simDisk().mount())
     const big = { cacheBytes: 1 << 24, unflushedBytesMax: 1 << 23, blockBytes: 1 << 20 }
     const first = rig(disk, big)
@@ -243,7 +243,7 @@ for (const perFlush of [64, 640, 6400]) {
   })
 }
 
-test('memory keeps its budget, and nothing leaves it before it is in the file', async () => {
+test('the cache keeps unflushed entries, and evicted entries are read from the segment file', async () => {
   const sim = simDisk({ trace: true })
   const disk = sim.mount()
   const r = rig(disk, { cacheBytes: 40_000, unflushedBytesMax: 30_000, blockBytes: 2000 })
@@ -272,7 +272,7 @@ test('memory keeps its budget, and nothing leaves it before it is in the file', 
   await r.engine.close()
 })
 
-test('a reader of the tail touches no disk', async () => {
+test('reading the newest entries of a segment does not read the disk', async () => {
   const sim = simDisk({ trace: true })
   const disk = sim.mount()
   const r = rig(disk)
@@ -289,7 +289,7 @@ test('a reader of the tail touches no disk', async () => {
   await r.engine.close()
 })
 
-test('a recovered tail above the high watermark is in the file and is not served', async () => {
+test('recovered entries above the high watermark are not served', async () => {
   const sim = simDisk({ trace: true })
   const disk = sim.mount()
   const first = rig(disk)
@@ -315,7 +315,7 @@ test('a recovered tail above the high watermark is in the file and is not served
   await r.engine.close()
 })
 
-test('many readers of one partition at once, each at its own pace, see all of it', async () => {
+test('concurrent readers of one partition each get every entry in order', async () => {
   const sim = simDisk({ trace: true })
   const disk = sim.mount()
   const r = rig(disk, { cacheBytes: 40_000, unflushedBytesMax: 30_000 })

@@ -1,4 +1,4 @@
-// Segment files after a crash, a truncation or a flipped bit: what is served is right, or it is an error [I8].
+// Segment files after a crash, a truncation or a flipped bit: a read returns correct data or fails [I8].
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -12,7 +12,7 @@ import { inspectSegment } from '../../../../src/storage/segment/inspect.ts'
 import type { StoredSegment } from '../../../../src/storage/segment/types.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import { CUT, KILL, settleWhileAlive, untilCrash } from '../support/until-crash.ts'
-import { appendAll, BASE, KEY, LISTENER, Model, plain, type Rig, rig, scanAll } from './rig.ts'
+import { appendAll, BASE, KEY, LISTENER, Model, plain, type Rig, rig, scanAll } from './harness.ts'
 
 const LOG = `${BASE}.log`
 
@@ -28,7 +28,7 @@ function inWal(r: Rig): readonly Entry[] {
   return r.wal.records.filter(({ lsn }) => lsn >= r.wal.released).map(({ entry }) => entry)
 }
 
-test('crashed at any operation, by kill or power cut, and again while recovering: every synced entry is there', async () => {
+test('a segment keeps every synced entry after a crash at any operation and again in recovery', async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.integer({ min: 1, max: 60 }),
@@ -97,7 +97,7 @@ async function cutTo(disk: Disk, path: string, length: number): Promise<void> {
   await file.truncate(length)
 }
 
-test('the last block, not yet synced, may end at any byte: the WAL fills it up again', async () => {
+test('an unsynced last block that is truncated at any byte is rebuilt from the WAL', async () => {
   const sim = simDisk()
   const disk = sim.mount()
   const model = await written(disk, 2)
@@ -118,7 +118,7 @@ test('the last block, not yet synced, may end at any byte: the WAL fills it up a
   }
 })
 
-test('any failed sync aborts recovery, even of the index, which may refer to replaced blocks', async () => {
+test('a failed sync of a segment file or its index aborts recovery', async () => {
   for (const extension of ['log', 'index']) {
     const sim = simDisk()
     const model = await written(sim.mount(), 2)
@@ -128,7 +128,7 @@ test('any failed sync aborts recovery, even of the index, which may refer to rep
   }
 })
 
-test('a truncated synced block is reported as damage', async () => {
+test('a segment file truncated within a synced block is reported as damaged', async () => {
   const sim = simDisk()
   const disk = sim.mount()
   const model = await written(disk, 2)
@@ -140,7 +140,7 @@ test('a truncated synced block is reported as damage', async () => {
   assert.equal(segment.end, model.entries.length / 2)
 })
 
-test('a gap between file and WAL is damage', async () => {
+test('a gap between a segment file and the WAL is reported as damage', async () => {
   const sim = simDisk()
   const disk = sim.mount()
   const model = await written(disk, 1)
@@ -148,7 +148,7 @@ test('a gap between file and WAL is damage', async () => {
   assert.match(String((await recover(rig(disk), [later])).damage), /lost/)
 })
 
-test('a bit flipped anywhere: the right entries or an error, never wrong ones', async () => {
+test('a flipped bit in a segment file is detected and never yields wrong entries', async () => {
   const sim = simDisk()
   const disk = sim.mount()
   const model = await written(disk, 2)
@@ -179,7 +179,7 @@ test('a bit flipped anywhere: the right entries or an error, never wrong ones', 
   }
 })
 
-test('a bad entry marks the segment, and the message says where', async () => {
+test('a corrupt entry marks its segment as damaged, and the error gives the file and position', async () => {
   const sim = simDisk()
   const disk = sim.mount()
   await written(disk, 1)
@@ -196,7 +196,7 @@ test('a bad entry marks the segment, and the message says where', async () => {
   await assert.rejects(segment.read(0, 0, 1), { code: 'DAMAGED' })
 })
 
-test('a segment is cut at every entry, crashed at every operation of it, and ends exactly there', async () => {
+test('truncating a segment at any entry is atomic under a crash at any operation', async () => {
   const first = simDisk()
   const model = await written(first.mount(), 2)
   const image = first.snapshot()

@@ -22,7 +22,7 @@ import {
   rig,
   scanAll,
   until,
-} from './rig.ts'
+} from './harness.ts'
 
 const LOG = `${BASE}.log`
 
@@ -38,7 +38,7 @@ function appendOnly(r: Rig, segment: StoredSegment, entries: readonly Entry[]): 
   r.wal.sync()
 }
 
-test('the tail of a fenced segment goes into its file, so that it does not hold the WAL, and is not served', async () => {
+test("a fenced segment's uncommitted entries are flushed to release the WAL, but are not served", async () => {
   const r = rig(simDisk().mount())
   const segment = r.engine.create(KEY, LISTENER)
   const model = filled(20)
@@ -54,7 +54,7 @@ test('the tail of a fenced segment goes into its file, so that it does not hold 
   await r.engine.close()
 })
 
-test('the tail is eventually flushed, whether it became durable before or after the fence', async () => {
+test('a fenced segment is flushed whether its entries became durable before or after the fence', async () => {
   for (const durableBefore of [true, false]) {
     const r = rig(simDisk().mount())
     const segment = r.engine.create(KEY, LISTENER)
@@ -70,7 +70,7 @@ test('the tail is eventually flushed, whether it became durable before or after 
   }
 })
 
-test('a fence answers with the entries before it, once and for all, and is written in the turn in which it is asked for', async () => {
+test('a fence is written to the WAL immediately and once, and always returns the same end', async () => {
   const written: unknown[] = []
   const r = rig(
     simDisk().mount(),
@@ -90,7 +90,7 @@ test('a fence answers with the entries before it, once and for all, and is writt
   await r.engine.close()
 })
 
-test('a fence that is not synced is not answered', async () => {
+test('a fence does not complete until it is synced', async () => {
   const r = rig(simDisk().mount(), {}, () => new Promise(() => {}))
   const segment = r.engine.create(KEY, LISTENER)
   let answered = false
@@ -100,7 +100,7 @@ test('a fence that is not synced is not answered', async () => {
   await r.engine.close()
 })
 
-test('a seal below entries that are on their way to the file leaves none of them', async () => {
+test('a seal removes the entries above it even while they are being flushed', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer(), fc.boolean(), async (seed, reopen) => {
       const chance = prng(seed)
@@ -139,7 +139,7 @@ test('a seal below entries that are on their way to the file leaves none of them
   )
 })
 
-test('a segment that is dropped while its seal cuts the file leaves no file', async () => {
+test('a segment that is dropped while its seal truncates the file leaves no file', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer(), async (seed) => {
       const chance = prng(seed)
@@ -178,7 +178,7 @@ async function uncut(
   return { disk, r, segment, model }
 }
 
-test('a cut that meets a failed disk stops the broker, and nothing is synced any more that could seem to have succeeded', async () => {
+test('an IO error while a seal truncates the file is fatal, and nothing is retried', async () => {
   const faults = [
     ['write', `${BASE}.cut`],
     ['sync', `${BASE}.cut`],
@@ -205,7 +205,7 @@ test('a cut that meets a failed disk stops the broker, and nothing is synced any
   }
 })
 
-test('a seal that waits for a job of the flusher, whose sync fails, does not sync the file again', async () => {
+test('a seal that waits for a flush whose sync fails does not sync the file again', async () => {
   const disk = simDisk({ trace: true })
   const r = rig(disk.mount())
   const segment = r.engine.create(KEY, LISTENER)
@@ -220,7 +220,7 @@ test('a seal that waits for a job of the flusher, whose sync fails, does not syn
   await r.engine.close()
 })
 
-test('a cut that meets a full disk leaves the segment as it was, and is done when there is room', async () => {
+test('a seal that cannot truncate on a full disk leaves the segment unsealed and can be retried', async () => {
   const places = [
     ['open', `${BASE}.cut`],
     ['write', `${BASE}.cut`],
@@ -259,7 +259,7 @@ test('a cut that meets a full disk leaves the segment as it was, and is done whe
   }
 })
 
-test('a cut that a full disk has interrupted is done by the next start', async () => {
+test('a segment truncation interrupted by a full disk is completed after a restart', async () => {
   for (const keepUnsynced of [true, false, 'some'] as const) {
     for (let seed = 1; seed <= 10; seed++) {
       const { disk, segment, model } = await uncut(seed)
@@ -276,7 +276,7 @@ test('a cut that a full disk has interrupted is done by the next start', async (
   }
 })
 
-test('a retried seal uses no more of the reserved log space', async () => {
+test('a retried seal writes only one seal record to the WAL', async () => {
   const disk = simDisk()
   const written: number[] = []
   const r = rig(disk.mount(), {}, async (kind) => void written.push(kind))
@@ -291,7 +291,7 @@ test('a retried seal uses no more of the reserved log space', async () => {
   await r.engine.close()
 })
 
-test('a read error during truncation is not fatal, and the seal can be retried', async () => {
+test('a read error during segment truncation is not fatal, and the seal can be retried', async () => {
   const { disk, r, segment, model } = await uncut(7)
   disk.fail({ operation: 'read', path: LOG, fault: 'io' })
   await assert.rejects(segment.seal(5), { code: 'DAMAGED' })
@@ -345,7 +345,7 @@ test('copied entries that do not start at the segment end are all refused', asyn
   await r.engine.close()
 })
 
-test('an open segment that is not fenced takes no copies', async () => {
+test('an open segment that is not fenced refuses copied entries', async () => {
   const r = rig(simDisk().mount())
   const segment = r.engine.create(KEY, LISTENER)
   await assert.rejects(segment.install(filled(1).entries), /has no leader/)
@@ -404,7 +404,7 @@ async function digestOf(entries: readonly Entry[], seed: number): Promise<string
   return digest
 }
 
-test('replicas with the same entries have the same digest, whatever their blocks and the high watermarks in their envelopes', async () => {
+test('replicas with the same entries have the same digest, whatever their blocks and high watermarks', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer(), fc.nat(40), async (seed, length) => {
       const chance = prng(seed)
@@ -424,7 +424,7 @@ test('replicas with the same entries have the same digest, whatever their blocks
   )
 })
 
-test('a digest reads the file though memory has it all: a bit flipped anywhere in it is damage', async () => {
+test('a segment digest detects a flipped bit in the file even when all entries are cached', async () => {
   const model = filled(8)
   for (let byte = 4096; ; byte += 97) {
     const disk = simDisk()
@@ -468,7 +468,7 @@ test('flush waiters are released when a seal drops their entries', async () => {
   await r.engine.close()
 })
 
-test('a segment that is dropped while it is fenced, sealed or filled up ends all of it, and nothing is left in memory', async () => {
+test('dropping a segment during a fence, seal or repair finishes them and frees memory and WAL', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer(), async (seed) => {
       const chance = prng(seed)

@@ -1,4 +1,4 @@
-// Shared by the tests of the log layer: a log that is opened, written and recovered on a simulated disk.
+// Opens, writes and recovers a record log on a simulated disk, for the WAL tests.
 
 import { type Prng, prng } from '../../../../src/base/prng.ts'
 import { type SimDisk, simDisk } from '../../../../src/sim/ports/disk.ts'

@@ -81,11 +81,11 @@ async function lifeAndDeath(seed: number): Promise<void> {
   await reopen(w, truth, `seed ${seed} end`)
 }
 
-test('a torn last group is not damage: acknowledged records survive and no spurious ones appear', async () => {
+test('a torn last WAL write is not damage: acknowledged records survive and none are invented', async () => {
   for (let seed = 1; seed <= seedCount(400); seed++) await lifeAndDeath(seed)
 })
 
-test('a crash at every operation of one workload, and of the recovery after it, loses nothing', async () => {
+test('the WAL loses nothing after a crash at any operation and again in recovery', async () => {
   for (let at = 1; ; at++) {
     const w = world(at)
     const truth: Truth = { acknowledged: 1, released: 1, given: new Map() }

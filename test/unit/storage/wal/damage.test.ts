@@ -56,7 +56,7 @@ function frames(w: World): Frame[] {
   return found
 }
 
-test('one flipped bit in any record is damage to that record, and to no other', async () => {
+test('a flipped bit in a WAL record loses only that record, and the loss is reported', async () => {
   const { w, end } = await written()
   const chance = prng(1)
   for (const frame of frames(w).filter(({ kind }) => kind !== KIND_GROUP)) {
@@ -73,7 +73,7 @@ test('one flipped bit in any record is damage to that record, and to no other', 
   }
 })
 
-test('a flipped bit in a group header costs no record', async () => {
+test('a flipped bit in the header of a WAL commit group loses no record', async () => {
   const { w, end } = await written()
   for (const frame of frames(w).filter(({ kind }) => kind === KIND_GROUP)) {
     w.disk.flipBit(frame.path, frame.at + 3, 1)
@@ -84,7 +84,7 @@ test('a flipped bit in a group header costs no record', async () => {
   }
 })
 
-test('wherever bits flip, a record comes back as it was or is reported lost', async () => {
+test('after random bit flips, each WAL record before the last write is intact or reported lost', async () => {
   const { w, end } = await written()
   const chance = prng(2)
   const paths = w.disk.paths()
@@ -112,7 +112,7 @@ test('wherever bits flip, a record comes back as it was or is reported lost', as
   }
 })
 
-test('one good header page is enough', async () => {
+test('a WAL file is recovered when one of its two header pages is corrupt', async () => {
   const { w, end } = await written()
   for (const path of w.disk.paths()) {
     for (const page of [0, 4096]) {
@@ -125,7 +125,7 @@ test('one good header page is enough', async () => {
   }
 })
 
-test('a file that is missing or without a header is damage, whichever it is', async () => {
+test('the records of a missing or headerless WAL file are reported lost', async () => {
   for (const which of [1, 2, 3]) {
     for (const how of ['missing', 'no header']) {
       const { w, end } = await written()
@@ -145,7 +145,7 @@ test('a file that is missing or without a header is damage, whichever it is', as
   }
 })
 
-test('a file truncated at any point counts as damage, and the missing part is reported', async () => {
+test('the records missing from a truncated WAL file are reported lost', async () => {
   const { w, end } = await written()
   const whole = w.disk.snapshot()
   for (const path of w.disk.paths()) {
@@ -165,7 +165,7 @@ test('a file truncated at any point counts as damage, and the missing part is re
   }
 })
 
-test('a log of a newer format is left alone', async () => {
+test('a WAL of a newer format is refused with DATA_DIR_NEWER', async () => {
   const { w } = await written()
   const path = w.disk.paths()[0] as string
   const bytes = w.disk.bytesOf(path)

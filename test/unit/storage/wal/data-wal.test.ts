@@ -30,7 +30,7 @@ async function open(w: World): Promise<DataWal> {
   return beginDataWal(await recover(w), beginOptions(w))
 }
 
-test('each segment in a group gets one durability notification, ordered by its first LSN', async () => {
+test('each segment in a WAL commit group is notified of durability once, in order of first append', async () => {
   const w = world()
   const wal = await open(w)
   const seen: string[] = []
@@ -48,7 +48,7 @@ test('each segment in a group gets one durability notification, ordered by its f
   await wal.close()
 })
 
-test('an entry whose write failed is never acknowledged', async () => {
+test('an entry whose WAL write failed is never acknowledged', async () => {
   const w = world()
   const wal = await open(w)
   await settle()
@@ -60,7 +60,7 @@ test('an entry whose write failed is never acknowledged', async () => {
   assert.equal(w.failures.length, 1)
 })
 
-test('entries are recovered byte for byte, whether their batch was copied or referenced', async () => {
+test('WAL entries are recovered byte for byte, whether their batch was copied or referenced', async () => {
   const w = world()
   const wal = await open(w)
   const seen: string[] = []
@@ -85,7 +85,7 @@ test('entries are recovered byte for byte, whether their batch was copied or ref
   )
 })
 
-test('a seal has room when entries have none', async () => {
+test('a WAL that is too full for entries still accepts a seal record', async () => {
   const w = world()
   w.disk.capacityBytes = 2 * 64 * 1024 + 1000
   const wal = await open(w)
@@ -110,7 +110,7 @@ test('a seal has room when entries have none', async () => {
   assert.deepEqual(ends, [{ key, end: next }])
 })
 
-test('a writer refused space is notified when the queue drains, not only when a file is freed', async () => {
+test('a writer that found the WAL full is notified when the write queue drains', async () => {
   const w = world()
   let told = 0
   const wal = await beginDataWal(await recover(w), {
@@ -126,7 +126,7 @@ test('a writer refused space is notified when the queue drains, not only when a 
   assert.ok(told > 0)
 })
 
-test('the elapsed time of a write and sync is reported throughout', async () => {
+test('the WAL reports the age of the sync in progress, and 0 when idle', async () => {
   const w = world()
   const wal = await open(w)
   await settle()

@@ -9,7 +9,7 @@ function groupWrites(w: World): Operation[] {
   return w.disk.trace.filter(({ kind, bytes = 0 }) => kind === 'write' && bytes > 100)
 }
 
-test('records that arrive while a group is written leave together in the next', async () => {
+test('WAL records appended during a write are written together in the next commit group', async () => {
   const w = world()
   const log = await openLog(w)
   await settle()
@@ -32,7 +32,7 @@ test('records that arrive while a group is written leave together in the next', 
   await log.close()
 })
 
-test('no byte of a group is written before the sync of the one before it returned', async () => {
+test('the WAL never has two writes in progress at once', async () => {
   const w = world()
   const log = await openLog(w)
   await settle()
@@ -54,7 +54,7 @@ test('no byte of a group is written before the sync of the one before it returne
   assert.deepEqual(w.failures, [])
 })
 
-test('synced records are recovered with their numbers', async () => {
+test('synced WAL records are recovered with their sequence numbers', async () => {
   const w = world()
   const log = await openLog(w)
   for (let i = 1; i <= 400; i++) assert.equal(log.append(KIND, payloadOf(i)), i)
@@ -68,7 +68,7 @@ test('synced records are recovered with their numbers', async () => {
   assert.equal(found.identity?.bootCount, 1)
 })
 
-test('a mark follows when nothing is queued for a while, and the next group is written over it', async () => {
+test('an idle WAL writes a sync mark, and the next commit group overwrites it', async () => {
   const w = world()
   const log = await openLog(w)
   for (const i of [1, 2]) {
@@ -92,7 +92,7 @@ test('a mark follows when nothing is queued for a while, and the next group is w
   await log.close()
 })
 
-test('no mark is written while groups follow one another', async () => {
+test('a busy WAL writes no sync mark', async () => {
   const w = world()
   const log = await openLog(w)
   await settle()
@@ -107,7 +107,7 @@ test('no mark is written while groups follow one another', async () => {
   await log.close()
 })
 
-test('a mark makes damage to the last group detectable, even after a power cut', async () => {
+test('a sync mark makes damage to the last WAL write detectable, even after a power cut', async () => {
   const w = world()
   const log = await openLog(w)
   await settle()
@@ -124,7 +124,7 @@ test('a mark makes damage to the last group detectable, even after a power cut',
   assert.equal(found.lost.length, 1)
 })
 
-test('a failed write is final: nothing is acknowledged after it and nothing is tried again', async () => {
+test('a failed WAL write is fatal: nothing is retried or acknowledged after it', async () => {
   const w = world()
   const log = await openLog(w)
   log.append(KIND, payloadOf(1))
@@ -142,7 +142,7 @@ test('a failed write is final: nothing is acknowledged after it and nothing is t
   await assert.rejects(log.close(), /the device reports an error/)
 })
 
-test('a mark that could not be written is final too', async () => {
+test('a failed write of a WAL sync mark is fatal', async () => {
   const w = world()
   const log = await openLog(w)
   log.append(KIND, payloadOf(1))
@@ -154,7 +154,7 @@ test('a mark that could not be written is final too', async () => {
   assert.equal(w.failures.length, 1)
 })
 
-test('a group waits for the in-flight write of the mark that it replaces', async () => {
+test('a WAL commit group waits for the write of the sync mark that it overwrites', async () => {
   const w = world()
   const log = await openLog(w)
   log.append(KIND, payloadOf(1))
@@ -179,7 +179,7 @@ test('a group waits for the in-flight write of the mark that it replaces', async
   assert.equal((await recover(w)).endLsn, 3)
 })
 
-test('a record larger than a file gets a file that holds it', async () => {
+test('a WAL record larger than the file size is written and recovered', async () => {
   const w = world()
   const log = await openLog(w)
   await settle()

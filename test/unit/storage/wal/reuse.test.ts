@@ -14,7 +14,7 @@ async function fill(log: RecordLog, files: number): Promise<void> {
   }
 }
 
-test('a file is reused only after all in it was released', async () => {
+test('a WAL file is reused only after all its records are released', async () => {
   const w = world()
   const log = await openLog(w)
   const boundary = log.nextLsn
@@ -34,7 +34,7 @@ test('a file is reused only after all in it was released', async () => {
   await log.close()
 })
 
-test('space for the next file is taken a little at a time, each synced before the next', async () => {
+test('the next WAL file is preallocated in synced steps of at most 1 MiB', async () => {
   const w = world()
   const log = await openLog(w, 5 * 1024 * 1024)
   await settle()
@@ -59,7 +59,7 @@ test('space for the next file is taken a little at a time, each synced before th
   await log.close()
 })
 
-test('an idle log records its floor in a mark before releasing files', async () => {
+test('an idle WAL records its new start position in a mark before it recycles files', async () => {
   const w = world()
   const log = await openLog(w)
   await fill(log, 3)
@@ -76,7 +76,7 @@ test('an idle log records its floor in a mark before releasing files', async () 
   assert.equal(found.endLsn, log.nextLsn)
 })
 
-test('the next group does not overwrite the mark that records the floor', async () => {
+test('the next WAL write does not overwrite the mark that records the start position', async () => {
   const w = world()
   const log = await openLog(w)
   await fill(log, 3)
@@ -96,7 +96,7 @@ test('the next group does not overwrite the mark that records the floor', async 
   assert.equal(group.position, (mark.position ?? 0) + GROUP_BYTES)
 })
 
-test('stale records in a recycled file are never recovered', async () => {
+test('stale records in a recycled WAL file are never recovered', async () => {
   const w = world()
   const log = await openLog(w)
   await fill(log, 3)
@@ -115,7 +115,7 @@ test('stale records in a recycled file are never recovered', async () => {
   for (const [lsn, payload] of await recordsOf(found)) assert.deepEqual(payload, payloadOf(lsn))
 })
 
-test('with no space for another file records keep their numbers and wait, and go on when a file is released', async () => {
+test('on a full disk, WAL records wait and are written once a file is released', async () => {
   const w = world()
   const log = await openLog(w)
   await settle()
@@ -139,7 +139,7 @@ test('with no space for another file records keep their numbers and wait, and go
   for (let lsn = before; lsn < before + 100; lsn++) assert.ok(records.has(lsn))
 })
 
-test('stopping a log on a full disk leaves no waiters and keeps all synced data', async () => {
+test('stopping the WAL on a full disk fails waiting syncs and keeps all synced records', async () => {
   const w = world()
   const log = await openLog(w)
   await settle()
@@ -166,7 +166,7 @@ test('stopping a log on a full disk leaves no waiters and keeps all synced data'
   for (let lsn = found.firstLsn; lsn < synced; lsn++) assert.ok(records.has(lsn))
 })
 
-test('with no space, it is asked for again after a while', async () => {
+test('the WAL retries allocating a file on a full disk and resumes when there is space', async () => {
   const w = world()
   const log = await openLog(w)
   await settle()
@@ -181,7 +181,7 @@ test('with no space, it is asked for again after a while', async () => {
   await log.close()
 })
 
-test('a spare below the newest file gets a new name before it is used, so that no file seems to be missing', async () => {
+test('reusing a spare WAL file with an old sequence number does not look like a missing file', async () => {
   const w = world()
   const log = await openLog(w)
   await fill(log, 3)
@@ -202,7 +202,7 @@ test('a spare below the newest file gets a new name before it is used, so that n
   assert.equal(found.endLsn, again.nextLsn)
 })
 
-test('larger files are wanted and the disk is full: the old ones do', async () => {
+test('after the WAL file size is raised on a full disk, the smaller files are still used', async () => {
   const w = world()
   const small = await openLog(w)
   await fill(small, 3)

@@ -26,7 +26,7 @@ function trap(bytes: Uint8Array, from: number, length: number): void {
   }
 }
 
-test('no payload makes the search for the next group long', () => {
+test('scanning a WAL file stays fast when a payload imitates commit group headers', () => {
   const bytes = new Uint8Array(16 * MIB)
   trap(bytes, RECORDS_AT, 256 * 1024)
   const group = { group: 3, syncedLsn: 40, floorLsn: 1, records: 0 }
@@ -40,7 +40,7 @@ test('no payload makes the search for the next group long', () => {
   assert.ok(user < 5_000_000, `${user} µs`)
 })
 
-test('the scan skips the unwritten, zeroed part of a file', () => {
+test('scanning a WAL file skips its unwritten, zeroed part', () => {
   const bytes = new Uint8Array(64 * MIB)
   const group = { group: 1, syncedLsn: 0, floorLsn: 1, records: 0 }
   putGroup(bytes, RECORDS_AT, 1, group, HEADER.salt)

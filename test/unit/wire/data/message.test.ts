@@ -30,7 +30,7 @@ describe('a message on the data port', () => {
     fc.assert(holds, { numRuns: 500 })
   })
 
-  it('is refused when the end is missing, wherever', () => {
+  it('is refused when truncated at a random point', () => {
     const holds = fc.property(dataMessage, fc.nat(), (message, cut) => {
       const frame = written(message).subarray(LENGTH_BYTES)
       assert.throws(() => readDataMessage(frame.subarray(0, cut % frame.length)), Truncated)
@@ -38,7 +38,7 @@ describe('a message on the data port', () => {
     fc.assert(holds, { numRuns: 1000 })
   })
 
-  it('is refused at every byte where the end is missing', () => {
+  it('with entries is refused when truncated at any byte', () => {
     const frame = written({
       kind: 'fetched',
       id: 1,
@@ -68,14 +68,14 @@ describe('a message on the data port', () => {
     fc.assert(holds, { numRuns: 500 })
   })
 
-  it('is read or refused as malformed, whatever the bytes', () => {
+  it('is refused when it is random bytes', () => {
     const holds = fc.property(fc.uint8Array({ maxLength: 200 }), (bytes) => {
       assert.throws(() => readDataMessage(bytes), Truncated)
     })
     fc.assert(holds, { numRuns: 1000 })
   })
 
-  it('with a right checksum around garbage is read or refused as malformed', () => {
+  it('with a valid checksum and a random body is decoded or refused as malformed', () => {
     const holds = fc.property(
       fc.uint8Array({ maxLength: 100 }),
       dataMessage,
@@ -94,7 +94,7 @@ describe('a message on the data port', () => {
   })
 })
 
-describe('entries in a frame', () => {
+describe('entries in a data port frame', () => {
   const at = placeOfKey({ topicId: 'a'.repeat(32) as never, range: 1, segment: 2 })
   const append = { channel: 1, highWatermark: 4 }
 
@@ -131,7 +131,7 @@ describe('entries in a frame', () => {
     }
   })
 
-  it('are refused when they are of two segments', () => {
+  it('are refused when they belong to different segments', () => {
     const holds = fc.property(key, (other) => {
       const one = encodeEntries(at, [entryOf(3, 9)])
       const two = encodeEntries(placeOfKey(other), [entryOf(4, 9)])
@@ -159,7 +159,7 @@ describe('entries in a frame', () => {
   })
 })
 
-it('a malformed token is refused, because tokens are used in file names', () => {
+it('a data port message with a malformed staging token is refused, as tokens become file names', () => {
   const of = { topicId: topicId('0'.repeat(32)), range: 0, segment: 1 }
   for (const token of ['a'.repeat(300), '../../x', 'a\0b']) {
     const open = { kind: 'open', channel: 1, key: of, token, end: 0, highWatermark: 0 } as const

@@ -48,7 +48,7 @@ function decoded(
   return decode(r, schema, version)
 }
 
-test('classic and flexible versions have the specified bytes', () => {
+test('the Kafka codec writes the specified bytes for classic and flexible versions', () => {
   const schema = {
     name: 'string? nullFrom=1',
     ids: 'int16[]',
@@ -62,7 +62,7 @@ test('classic and flexible versions have the specified bytes', () => {
   assert.deepEqual(decoded(schema, 1, true, withUnknownTag), { ...value, epoch: -1 })
 })
 
-test('the decoder accepts every encoded message and throws only Truncated on damage', () => {
+test('the Kafka decoder accepts every encoded message and throws only Truncated on damage', () => {
   for (let seed = 1; seed <= seedCount(200, 5); seed++) {
     const random = prng(seed)
     for (const { api } of HANDLERS.values()) {
@@ -92,7 +92,7 @@ test('the decoder accepts every encoded message and throws only Truncated on dam
   }
 })
 
-test('array counts are checked before allocation', () => {
+test('the Kafka decoder checks array counts before allocating', () => {
   const schema = { items: 'int8[]' }
   assert.throws(
     () => decoded(schema, 0, false, fromHex('7fffffff00')),
@@ -102,7 +102,7 @@ test('array counts are checked before allocation', () => {
   assert.throws(() => decoded(schema, 0, false, tooMany), /more than 250000 elements/)
 })
 
-test('large batches are sent by reference', () => {
+test('a Kafka Fetch response references large batches instead of copying them', () => {
   const batch = new Uint8Array(4096)
   const parts = encodeResponse(
     FETCH,
@@ -113,7 +113,7 @@ test('large batches are sent by reference', () => {
   assert.equal(getU32(concatBytes(parts), 0), totalBytes(parts) - 4)
 })
 
-test('an empty batch covers its offsets without being a control batch', () => {
+test('an empty Kafka batch covers its offsets without being a control batch', () => {
   const batch = emptyBatch(10, 15)
   assert.deepEqual(
     [baseOffset(batch), getI32(batch, 23), recordCount(batch), attributes(batch)],

@@ -41,7 +41,7 @@ function frameOf(p: typeof push extends fc.Arbitrary<infer T> ? T : never): Buff
   return Buffer.concat([head, p.batches])
 }
 
-it('a push is read as it was written', () => {
+it('a CONSUME_DATA push round-trips', () => {
   fc.assert(
     fc.property(push, (p) => {
       const frame = frameOf(p)
@@ -54,7 +54,7 @@ it('a push is read as it was written', () => {
   )
 })
 
-it('a push that ends within its head is refused', () => {
+it('a CONSUME_DATA push with a truncated header is refused', () => {
   fc.assert(
     fc.property(push, (p) => {
       const payload = frameOf(p).subarray(LENGTH_BYTES)
@@ -69,7 +69,7 @@ it('a push that ends within its head is refused', () => {
   )
 })
 
-it('the final push of a stream carries a redirect, and is refused if that is truncated', () => {
+it('the last CONSUME_DATA push of a stream carries a redirect, and is refused if truncated', () => {
   const end = redirecting(
     fc.record({ error: fc.constantFrom(...(Object.keys(ERRORS) as ErrorCode[])) }),
   )

@@ -59,8 +59,8 @@ function longLived(segments: number): TopicView {
   }
 }
 
-describe('a description', () => {
-  it('that is brief has what routing needs and nothing else', () => {
+describe('a topic description', () => {
+  it('in brief form has only the newest segment of each range and no log start offsets', () => {
     fc.assert(
       fc.property(topicArbitrary, (topic) => {
         const [only] = answer({ topics: [{ topic, brief: true }] }).topics
@@ -97,7 +97,7 @@ describe('a description', () => {
     )
   })
 
-  it('of a name as long as a text may be still fits its error', () => {
+  it('can carry an error for a name of the maximum string length', () => {
     const name = 'x'.repeat(0xffff)
     const frame = responseFrame(describeTopics, 1, {
       topics: [{ error: 'UNKNOWN_TOPIC', message: `there is no topic '${name}'`, name }],
@@ -106,7 +106,7 @@ describe('a description', () => {
     assert.ok(only !== undefined && 'error' in only && only.name === name)
   })
 
-  it('is not asked for of more topics than one request may name', () => {
+  it('request is refused if it names too many topics', () => {
     const names = Array.from({ length: DESCRIBE_TOPICS_MAX + 1 }, (_, i) => `t${i}`)
     const ask = (count: number): Uint8Array =>
       requestFrame(describeTopics, 1, 1, { brief: false, names: names.slice(0, count) }).subarray(

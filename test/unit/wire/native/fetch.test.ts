@@ -15,7 +15,7 @@ const response: fc.Arbitrary<FetchResponse> = fc.record({
   partitions: fc.array(partition, { maxLength: 4 }),
 })
 
-it('a FETCH response in parts is the response, with the batches by reference', () => {
+it('a FETCH response built in parts has the same bytes and does not copy its batches', () => {
   fc.assert(
     fc.property(response, fc.nat(0xffff_ffff), (value, id) => {
       const parts = fetchedParts(id, value)

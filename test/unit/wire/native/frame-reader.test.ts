@@ -50,14 +50,14 @@ describe('a frame reader', () => {
     )
   })
 
-  it('finds them when every chunk is one byte', () => {
+  it('finds all frames when every chunk is one byte', () => {
     const payloads = [Buffer.alloc(6, 1), Buffer.alloc(300, 2), Buffer.alloc(7, 3)]
     const stream = framed(payloads)
     const frames = read(new FrameReader(LIMIT), stream, [...stream.keys()])
     assert.deepEqual(frames, payloads)
   })
 
-  it('puts together frames larger than it trusts at once', () => {
+  it('reassembles a frame larger than its initial buffer', () => {
     const big = Buffer.alloc(900_000)
     for (let i = 0; i < big.length; i += 7) big[i] = i
     const stream = framed([big, Buffer.alloc(6, 9)])
@@ -70,7 +70,7 @@ describe('a frame reader', () => {
     }
   })
 
-  it('keeps no view of a chunk, and gives each frame its own bytes', () => {
+  it('keeps no reference to an input chunk, and gives each frame its own bytes', () => {
     const size = fc.oneof(
       fc.integer({ min: 6, max: 300 }),
       fc.integer({ min: 15_000, max: 70_000 }),
@@ -121,7 +121,7 @@ describe('a frame reader', () => {
     assert.equal(buffers.size, 3)
   })
 
-  it('knows at every byte whether a frame has begun and not ended', () => {
+  it('reports after every byte whether it is within a frame', () => {
     const stream = framed([Buffer.alloc(8, 1), Buffer.alloc(6, 2)])
     const ends = new Set([12, 22])
     const reader = new FrameReader(LIMIT)
@@ -131,7 +131,7 @@ describe('a frame reader', () => {
     }
   })
 
-  it('refuses a length above the limit as soon as it is announced, and takes the limit itself', () => {
+  it('accepts a frame at the size limit and refuses a larger one from its length prefix', () => {
     const reader = new FrameReader(100)
     let frames = 0
     reader.push(framed([Buffer.alloc(100)]), () => {
@@ -146,7 +146,7 @@ describe('a frame reader', () => {
     )
   })
 
-  it('takes larger frames once the limit was raised', () => {
+  it('accepts larger frames after the limit is raised', () => {
     const reader = new FrameReader(10)
     reader.push(framed([Buffer.alloc(10)]), () => {})
     reader.frameBytesMax = 20
@@ -157,7 +157,7 @@ describe('a frame reader', () => {
     assert.equal(frames, 1)
   })
 
-  it('refuses a frame without room for a header', () => {
+  it('refuses a frame that is shorter than a header', () => {
     for (const length of [0, 5]) {
       assert.throws(
         () => {
@@ -168,7 +168,7 @@ describe('a frame reader', () => {
     }
   })
 
-  it('gives no frame after a length that it refused', () => {
+  it('delivers no more frames after refusing a length', () => {
     const reader = new FrameReader(100)
     const stream = framed([Buffer.alloc(101), Buffer.alloc(10)])
     let frames = 0
@@ -182,7 +182,7 @@ describe('a frame reader', () => {
     assert.equal(frames, 0)
   })
 
-  it('stops permanently on request', () => {
+  it('stops permanently when the frame handler returns false', () => {
     const reader = new FrameReader(LIMIT)
     let frames = 0
     const stop = (): boolean => {
@@ -194,7 +194,7 @@ describe('a frame reader', () => {
     assert.equal(frames, 1)
   })
 
-  it('allocates nothing for bytes that are declared but not received', () => {
+  it("does not allocate a frame's declared size before its bytes arrive", () => {
     const before = process.memoryUsage().arrayBuffers
     const readers = Array.from({ length: 50 }, () => new FrameReader(72 * LIMIT))
     for (const reader of readers) {

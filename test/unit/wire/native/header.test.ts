@@ -33,7 +33,7 @@ function payloadOf(frame: Uint8Array): Buffer {
 }
 
 describe('an error frame', () => {
-  it('carries code, message, hint, flag and detail', () => {
+  it('carries the code, message, hint, retriable flag and detail', () => {
     fc.assert(
       fc.property(code, text, text, detail, (c, message, hint, facts) => {
         const frame = errorFrame(3, 77, new EastGuardError(c, message, { hint, detail: facts }))
@@ -51,7 +51,7 @@ describe('an error frame', () => {
     )
   })
 
-  it('is thrown when the response is read, for every message type', () => {
+  it('is thrown as an error when it is read as a response', () => {
     const payload = payloadOf(errorFrame(14, 1, new EastGuardError('NOT_READY', 'still starting')))
     assert.throws(() => readResponse(allocateProducerId, payload), {
       code: 'NOT_READY',
@@ -60,7 +60,7 @@ describe('an error frame', () => {
     })
   })
 
-  it('fits however long its texts are', () => {
+  it('shortens an oversized message and drops an oversized detail', () => {
     const long = '€'.repeat(100_000)
     const error = new EastGuardError('INTERNAL', long, { hint: long, detail: { long } })
     const read = readError(payloadOf(errorFrame(1, 1, error)))
@@ -68,7 +68,7 @@ describe('an error frame', () => {
     assert.deepEqual(read.detail, {})
   })
 
-  it('of a newer broker keeps its flag, text and facts when its number has no code here', () => {
+  it('with an unknown error number is read as INTERNAL, keeping its message, flag and detail', () => {
     const known = errorFrame(8, 1, new EastGuardError('TIMEOUT', 'new kind', { detail: { a: 1 } }))
     const payload = payloadOf(known)
     payload.writeUInt16BE(65_000, 6)
@@ -79,7 +79,7 @@ describe('an error frame', () => {
     assert.deepEqual(error.detail, { a: 1 })
   })
 
-  it('that is cut off is DECODE_FAILED', () => {
+  it('throws DECODE_FAILED when truncated', () => {
     const payload = payloadOf(errorFrame(8, 1, new EastGuardError('TIMEOUT', 'late')))
     for (let length = 8; length < payload.length; length++) {
       assert.throws(() => readError(payload.subarray(0, length)), { code: 'DECODE_FAILED' })
@@ -87,8 +87,8 @@ describe('an error frame', () => {
   })
 })
 
-describe('versions and operations', () => {
-  it('agree on the greatest version that both sides speak', () => {
+describe('the native protocol', () => {
+  it('negotiates the highest version that both sides support', () => {
     fc.assert(
       fc.property(fc.nat(6), fc.nat(6), (a, b) => {
         const [least, most] = a < b ? [a, b] : [b, a]
@@ -101,7 +101,7 @@ describe('versions and operations', () => {
     )
   })
 
-  it('let every request of the table through but a second hello, and nothing else', () => {
+  it('accepts every known request, and refuses a second HELLO and unknown operations', () => {
     const refused = new Set<number>([OPERATION.HELLO, OPERATION.CONSUME_DATA])
     const known = new Set<number>(Object.values(OPERATION))
     for (let number = 0; number < 256; number++) {
@@ -112,11 +112,11 @@ describe('versions and operations', () => {
     }
   })
 
-  it('refuse a request of another version than was agreed', () => {
+  it('refuses a request whose version differs from the negotiated one', () => {
     assert.equal(requestFault(OPERATION.FETCH, 9, 1)?.code, 'UNSUPPORTED_VERSION')
   })
 
-  it('name every operation', () => {
+  it('names a known operation, and an unknown one by its number', () => {
     assert.equal(operationName(OPERATION.PRODUCE), 'PRODUCE')
     assert.equal(operationName(200), 'operation 200')
   })

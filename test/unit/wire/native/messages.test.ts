@@ -119,7 +119,7 @@ for (const { name, message, request, response } of MESSAGES) {
         )
       })
 
-      it(`reads or refuses a ${what} of garbage`, () => {
+      it(`reads or refuses a ${what} of random bytes`, () => {
         fc.assert(
           fc.property(fc.uint8Array({ maxLength: 120 }), (garbage) => {
             readsOrRefuses(() => read(garbage))
@@ -131,13 +131,13 @@ for (const { name, message, request, response } of MESSAGES) {
   })
 }
 
-it('every operation with a pair of codecs is tested here', () => {
+it('the codec tests cover every native operation except PRODUCE and CONSUME_DATA', () => {
   const elsewhere = ['PRODUCE', 'CONSUME_DATA']
   const tested = MESSAGES.map(({ name }) => name)
   assert.deepEqual(new Set([...tested, ...elsewhere]), new Set(Object.keys(OPERATION)))
 })
 
-it('unknown trailing fields in a hello are ignored', () => {
+it('unknown trailing fields in a HELLO request are ignored', () => {
   const hello = MESSAGES.find(({ name }) => name === 'HELLO')
   assert.ok(hello !== undefined)
   fc.assert(

@@ -1,5 +1,5 @@
-// Every message that has a pair of codecs, with arbitrary requests and responses: tests of the codecs run over this
-// list, and one of them fails when an operation is missing here.
+// Request and response generators for the native protocol's messages. The codec tests iterate over
+// this list, and one test fails if an operation is missing from it.
 
 import fc from 'fast-check'
 import { ERRORS, type ErrorCode } from '../../../../src/base/errors.ts'

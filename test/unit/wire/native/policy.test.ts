@@ -13,7 +13,7 @@ function reader(texts: readonly (readonly [string, string])[]): ByteReader {
   return new ByteReader(w.finish())
 }
 
-it('a key from the future is refused in a request and passed over in a response', () => {
+it('an unknown policy key is refused in a request and ignored in a response', () => {
   const texts = [['colour', 'red'] as const, ...policyTexts(WHOLE)]
   assert.throws(() => PARTIAL_POLICY.read(reader(texts)), {
     code: 'INVALID_POLICY',
@@ -22,11 +22,11 @@ it('a key from the future is refused in a request and passed over in a response'
   assert.deepEqual(POLICY.read(reader(texts)), WHOLE)
 })
 
-it('a whole policy lacks no key', () => {
+it('a topic policy in a response is refused if a key is missing', () => {
   assert.throws(() => POLICY.read(reader(policyTexts(WHOLE).slice(1))), Truncated)
 })
 
-it('a key that is given twice is malformed', () => {
+it('a topic policy with a duplicate key is refused', () => {
   const texts = [['tier', 'low'] as const, ['tier', 'critical'] as const]
   assert.throws(() => PARTIAL_POLICY.read(reader(texts)), Truncated)
 })

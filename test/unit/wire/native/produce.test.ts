@@ -70,8 +70,8 @@ function payload(parts: readonly Uint8Array[]): Buffer {
   return frame.subarray(LENGTH_BYTES)
 }
 
-describe('PRODUCE', () => {
-  it('is walked to the slots that were written', () => {
+describe('a PRODUCE request', () => {
+  it('round-trips its header and batches', () => {
     fc.assert(
       fc.property(
         fc.array(slot, { minLength: 1, maxLength: 5 }),
@@ -91,7 +91,7 @@ describe('PRODUCE', () => {
     )
   })
 
-  it('passes large batches on by reference', () => {
+  it('references large batches instead of copying them', () => {
     const batch = new Uint8Array(100_000)
     const topicId = 'ab'.repeat(16) as TopicId
     const small = { topicId, partition: 0, leastKeyHash: 0, greatestKeyHash: 0, batch }
@@ -120,7 +120,7 @@ describe('PRODUCE', () => {
     })
   })
 
-  it('is never walked past its end, whatever its bytes are', () => {
+  it('with corrupt bytes is read within its bounds or refused as malformed', () => {
     fc.assert(
       fc.property(
         fc.array(slot, { minLength: 1, maxLength: 2 }),
@@ -139,7 +139,7 @@ describe('PRODUCE', () => {
   })
 })
 
-describe('the answer to PRODUCE', () => {
+describe('a PRODUCE response', () => {
   const result = fc.oneof(
     fc.record({
       error: fc.constant(undefined),
@@ -157,7 +157,7 @@ describe('the answer to PRODUCE', () => {
     ),
   )
 
-  it('is read as it was written', () => {
+  it('round-trips, and is refused when truncated', () => {
     fc.assert(
       fc.property(fc.array(result, { maxLength: 5 }), u32, (results, id) => {
         const frame = payload([producedFrame(id, results)])
@@ -171,7 +171,7 @@ describe('the answer to PRODUCE', () => {
     )
   })
 
-  it('is the same for one stored batch when it is written in place', () => {
+  it('has the same bytes from the single-batch fast path as from the general encoder', () => {
     fc.assert(
       fc.property(fc.maxSafeNat(), fc.maxSafeInteger(), u32, (baseOffset, logAppendTimeMs, id) => {
         const into = new Uint8Array(PRODUCE_ONE_BYTES + 10)
@@ -185,7 +185,7 @@ describe('the answer to PRODUCE', () => {
     )
   })
 
-  it('throws the error that answers the request as a whole', () => {
+  it('throws the error of a request that failed as a whole', () => {
     const refused = errorFrame(
       OPERATION.PRODUCE,
       1,

@@ -1,5 +1,5 @@
-// docs/reference/native-protocol.md is what people write clients from. Its example frames are decoded here and encoded
-// again, and its tables are compared with the code, so that neither can change without the other.
+// Client authors rely on docs/reference/native-protocol.md. These tests round-trip its example frames
+// and compare its tables with the code, so that neither can change without the other.
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -149,9 +149,9 @@ function pushAgain(payload: Uint8Array): Uint8Array {
   return Buffer.concat([head, batches])
 }
 
-describe('the reference of the native protocol', () => {
+describe('the native protocol reference', () => {
   for (const example of examples()) {
-    it(`has a ${example.title} that is decoded and encoded again`, () => {
+    it(`has an example ${example.title} that decodes and encodes to the same bytes`, () => {
       assert.equal(operationOf(payloadOf(example)), OPERATION[example.operation])
       assert.equal(Buffer.from(again(example)).toString('hex'), example.frame.toString('hex'))
     })
@@ -178,7 +178,7 @@ describe('the reference of the native protocol', () => {
     }
   })
 
-  it('lists every error that travels, with its number and its flag', () => {
+  it('lists every protocol error with its number, retriable flag and meaning', () => {
     const rows = TEXT.matchAll(/^\| (\d+) \| `([A-Z_]+)` \| (yes|no) \| (.+) \|$/gm)
     const listed = [...rows].map(([, number, code, retriable, meaning]) => [
       code,
@@ -206,7 +206,7 @@ describe('the reference of the native protocol', () => {
     assert.deepEqual(rows, POLICY_KEYS)
   })
 
-  it('states the limits that the code has', () => {
+  it('states the same limits as the code', () => {
     const said = (limit: number): string => limit.toLocaleString('en-US')
     const limits = [FRAME_BYTES_MAX, HELLO_BYTES_MAX, REQUESTS_IN_FLIGHT_MAX]
     for (const limit of [...limits, DESCRIBE_TOPICS_MAX, LIST_TOPICS_MAX]) {

@@ -51,8 +51,8 @@ function proposal(proposer: string, bytes: number): PeerMessage {
   return { kind: 'propose', shard: 1, term: 1, proposer, number: 1, below: 1, command }
 }
 
-describe('a frame of messages', () => {
-  it('brings all messages of a turn in order', () => {
+describe('a frame of peer messages', () => {
+  it('round-trips several messages in order', () => {
     const holds = fc.property(
       fc.array(peerMessage, { minLength: 1, maxLength: 10 }),
       (messages) => {
@@ -144,7 +144,7 @@ const someWelcome: Welcome = {
   starts: [{ bootCount: 1, id: 'e'.repeat(16) }],
 }
 
-describe('a hello and its answers', () => {
+describe('peer handshake frames', () => {
   function same<T>(
     values: fc.Arbitrary<T>,
     kind: number,
@@ -159,7 +159,7 @@ describe('a hello and its answers', () => {
     fc.assert(holds)
   }
 
-  it('come back as they were written', () => {
+  it('round-trip', () => {
     same(hello, FRAME.HELLO, helloFrame, readHello)
     same(welcome, FRAME.WELCOME, welcomeFrame, readWelcome)
     same(refusal, FRAME.REFUSAL, refusalFrame, readRefusal)
@@ -173,7 +173,7 @@ describe('a hello and its answers', () => {
     fc.assert(holds)
   })
 
-  it('are malformed with no starts, with too many, and with some out of order', () => {
+  it('are refused if the boot history is empty, too long or out of order', () => {
     const hex = 'a'.repeat(16)
     const wrong: readonly (readonly number[])[] = [
       [],
@@ -192,7 +192,7 @@ describe('a hello and its answers', () => {
     }
   })
 
-  it('are malformed without their magic', () => {
+  it('are refused without the magic number', () => {
     const fake = frameOf(FRAME.HELLO, (w) => w.raw(new Uint8Array(70)))
     assert.throws(() => readHello(openFrame(payloadOf(fake)).body), /magic/)
   })
@@ -214,8 +214,8 @@ describe('a hello and its answers', () => {
   })
 })
 
-describe('arbitrary bytes', () => {
-  it('in a sealed frame of any kind are read or refused as malformed', () => {
+describe('a peer frame', () => {
+  it('with a valid checksum and a random body is decoded or refused as malformed', () => {
     const readers: readonly ((r: ByteReader) => unknown)[] = [
       readHello,
       readWelcome,
@@ -237,7 +237,7 @@ describe('arbitrary bytes', () => {
     fc.assert(holds, { numRuns: 1000 })
   })
 
-  it('of less than a header are refused', () => {
+  it('that is shorter than a header is refused', () => {
     for (let length = 0; length < 5; length++) {
       assert.throws(() => openFrame(new Uint8Array(length)), Truncated)
     }

@@ -36,15 +36,15 @@ function codec<T>(given: Codec<T>): Codec<unknown> {
 }
 
 const CODECS: Readonly<Record<string, Codec<unknown>>> = {
-  'a number': codec({ values: whole, write: writeNumber, read: readNumber }),
-  members: codec({ values: members, write: MEMBERS.write, read: MEMBERS.read }),
-  'an entry': codec({ values: entry, write: ENTRY.write, read: ENTRY.read }),
-  "Raft's messages": codec({
+  'a number in a peer message': codec({ values: whole, write: writeNumber, read: readNumber }),
+  'a Raft member list': codec({ values: members, write: MEMBERS.write, read: MEMBERS.read }),
+  'a Raft log entry': codec({ values: entry, write: ENTRY.write, read: ENTRY.read }),
+  'a Raft message': codec({
     values: raft,
     write: writeRaft,
     read: (r) => readRaft(r, FROM, TO),
   }),
-  "brokers' messages": codec({
+  'a peer message': codec({
     values: peerMessage,
     write: writeMessage,
     read: (r) => readMessage(r, FROM, TO),
@@ -53,14 +53,14 @@ const CODECS: Readonly<Record<string, Codec<unknown>>> = {
 
 for (const [name, { values, write, read }] of Object.entries(CODECS)) {
   describe(name, () => {
-    it('comes back as it was written', () => {
+    it('round-trips', () => {
       const holds = fc.property(values, (value) => {
         assert.deepEqual(plain(reread(read, written(write, value))), plain(value))
       })
       fc.assert(holds, { numRuns: 500 })
     })
 
-    it('is refused when the end is missing, wherever', () => {
+    it('is refused when truncated at any point', () => {
       const holds = fc.property(values, fc.nat(), (value, cut) => {
         const bytes = written(write, value)
         assert.throws(() => reread(read, bytes.subarray(0, cut % bytes.length)), Truncated)
@@ -91,8 +91,8 @@ for (const [name, { values, write, read }] of Object.entries(CODECS)) {
   })
 }
 
-describe('what is read', () => {
-  it('keeps nothing of the frame that it came in, as far as a log keeps it', () => {
+describe('peer message decoding', () => {
+  it('copies commands and log entries instead of referencing the frame', () => {
     const data = Buffer.from('0123456789')
     const command: Entry = { index: 8, term: 3, payload: { kind: 'command', id: 'x', data } }
     const messages: PeerMessage[] = [
@@ -123,12 +123,12 @@ describe('what is read', () => {
     }
   })
 
-  it('takes no count on trust', () => {
+  it('refuses an item count that exceeds the remaining bytes', () => {
     const many = new ByteWriter().u32(0xffff_ffff).raw(new Uint8Array(64)).finish()
     assert.throws(() => ENTRIES.read(new ByteReader(many)), /items declared/)
   })
 
-  it('is refused when entries leave a hole, repeat, or begin elsewhere', () => {
+  it('refuses Raft entries with a gap, a repeated index or the wrong first index', () => {
     const at = (index: number): Entry => ({ index, term: 1, payload: { kind: 'empty' } })
     const append = (prevIndex: number, indices: readonly number[]): unknown => {
       const head = { from: FROM, to: TO, term: 1, prevIndex, prevTerm: 1, commit: 0, round: 0 }
@@ -146,7 +146,7 @@ describe('what is read', () => {
     }
   })
 
-  it('is refused when a part of a snapshot reaches past its end', () => {
+  it('refuses a snapshot chunk that extends past the total size', () => {
     const message: PeerMessage = {
       kind: 'feed-snapshot',
       shard: 0,
@@ -165,11 +165,11 @@ describe('what is read', () => {
   })
 })
 
-describe('on-disk layouts', () => {
+describe('Raft log entries', () => {
   const hex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
   const group: Members = { voters: [FROM, TO], learners: [] }
 
-  it('stay as they are', () => {
+  it('keep their on-disk byte layout', () => {
     const command: Entry = {
       index: 258,
       term: 3,
@@ -196,8 +196,8 @@ describe('on-disk layouts', () => {
   })
 })
 
-describe('heartbeats', () => {
-  it('of a shard take less than twenty bytes for as long as anyone will see', () => {
+describe('a Raft heartbeat', () => {
+  it('takes under 20 bytes, even at a commit index of a billion', () => {
     const message: PeerMessage = {
       kind: 'raft',
       shard: 255,

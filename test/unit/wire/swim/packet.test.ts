@@ -60,7 +60,7 @@ const packet: fc.Arbitrary<Packet> = fc
     }
   })
 
-it('a packet is read as it was written, and is never larger than a datagram may be', () => {
+it('a SWIM packet round-trips and fits in a datagram', () => {
   fc.assert(
     fc.property(packet, (p) => {
       const bytes = writePacket(p)
@@ -70,7 +70,7 @@ it('a packet is read as it was written, and is never larger than a datagram may 
   )
 })
 
-it('the size estimates used for packing match the encoded sizes', () => {
+it('the size estimates used to fill a SWIM packet match the encoded sizes', () => {
   fc.assert(
     fc.property(packet, (p) => {
       const counted = p.updates.reduce((sum, one) => sum + updateBytes(one), 0)
@@ -80,7 +80,7 @@ it('the size estimates used for packing match the encoded sizes', () => {
   )
 })
 
-it('a packet that would not fit is not written', () => {
+it('encoding an oversized SWIM packet throws', () => {
   fc.assert(
     fc.property(packet, hint, (p, one) => {
       const hints = Array.from({ length: 60 }, () => one)
@@ -90,7 +90,7 @@ it('a packet that would not fit is not written', () => {
   )
 })
 
-it('a flipped bit, a missing end and any other bytes are refused', () => {
+it('a SWIM packet that has a flipped bit, is truncated or is random bytes is refused', () => {
   fc.assert(
     fc.property(packet, fc.nat(), fc.nat(7), (p, at, bit) => {
       const bytes = writePacket(p)
@@ -112,7 +112,7 @@ function sealed(bytes: Uint8Array): Uint8Array {
   return bytes
 }
 
-it('bytes with a good checksum are read or refused, and nothing else', () => {
+it('a corrupt SWIM packet with a valid checksum is decoded or refused as malformed', () => {
   fc.assert(
     fc.property(packet, fc.array(fc.tuple(fc.nat(), fc.nat(255)), { maxLength: 4 }), (p, spots) => {
       const bytes = writePacket(p).slice()
@@ -127,7 +127,7 @@ it('bytes with a good checksum are read or refused, and nothing else', () => {
   )
 })
 
-it('a packet of another version is refused by its version', () => {
+it('a SWIM packet of an unknown version is refused, naming the version', () => {
   fc.assert(
     fc.property(packet, (p) => {
       const bytes = writePacket(p).slice()
@@ -138,7 +138,7 @@ it('a packet of another version is refused by its version', () => {
   )
 })
 
-it('an incarnation that its owner could not contradict is refused', () => {
+it('a SWIM update with an incarnation too high to refute is refused', () => {
   fc.assert(
     fc.property(packet, update, (p, one) => {
       const member = { ...one.member, incarnation: INCARNATION_MAX + 1 }

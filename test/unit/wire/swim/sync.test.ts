@@ -42,7 +42,7 @@ const answer: fc.Arbitrary<SyncAnswer> = fc.oneof(
   }),
 )
 
-it('a sync is read as it was written, either way', () => {
+it('SWIM state sync requests and responses round-trip', () => {
   fc.assert(
     fc.property(request, (one) => {
       assert.deepEqual(readSyncRequest(writeSyncRequest(one)), structuredClone(one))
@@ -55,7 +55,7 @@ it('a sync is read as it was written, either way', () => {
   )
 })
 
-it('bytes that were not written so are read or refused, and nothing else', () => {
+it('a corrupt or truncated SWIM state sync is decoded or refused as malformed', () => {
   const spots = fc.array(fc.tuple(fc.nat(), fc.nat(255)), { minLength: 1, maxLength: 4 })
   fc.assert(
     fc.property(request, answer, spots, fc.nat(), (one, other, changes, cut) => {
@@ -77,7 +77,7 @@ it('bytes that were not written so are read or refused, and nothing else', () =>
   )
 })
 
-it('a count larger than the payload allows causes no allocation', () => {
+it('a SWIM state sync that declares more elements than its payload holds is refused', () => {
   const bytes = new Uint8Array(1 + 1 + 16 + 8 + 4)
   bytes[0] = 3
   bytes.fill(0xff, bytes.length - 4)
