@@ -16,7 +16,7 @@ export * from './index.js'
 export { readResponse, requestFrame } from './wire/native/header.js'
 export { fetch } from './wire/native/fetch.js'
 export { hello } from './wire/native/hello.js'
-export { resumeSearch } from './wire/native/resume-search.js'
+export { resumeSearch } from './wire/native/records.js'
 `
 
 const FORMATS_ENTRY = `
@@ -28,7 +28,7 @@ export { decodeSnapshot, encodeSnapshot } from './core/metadata/snapshot.js'
 export { OFFSETS_SECTION } from './core/offsets/offset-store.js'
 export { RangeState } from './core/producers/range-state.js'
 export { SOURCES_SECTION } from './core/producers/source-positions.js'
-export { POLICY_KEYS } from './model/policy-keys.js'
+export { POLICY_KEYS } from './model/topic/policy-keys.js'
 `
 
 /** The restart seals the first segments. The kill leaves the last writes in the WAL only. */
