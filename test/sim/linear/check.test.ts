@@ -294,7 +294,7 @@ test('a linearizability search that exceeds its step limit is inconclusive, not 
   )
 })
 
-test('the sequential topic model allows a result for every operation in any state', () => {
+test('the linearizability model of a topic allows a result for every operation in any state', () => {
   fc.assert(
     fc.property(fc.array(anyIntent(0, 10), { maxLength: 20 }), (intents) => {
       const { state } = play(intents)

@@ -6,7 +6,7 @@ import { test } from 'node:test'
 import { fileDisk } from '../../../src/io/disk/file-disk.ts'
 import { MIB } from '../../../src/model/topic/policy.ts'
 
-test('a large file is freed in steps, but only when its last link is removed', async (t) => {
+test('removing a large file truncates it in steps, but only if it has no other link', async (t) => {
   const dir = await fs.mkdtemp(join(tmpdir(), 'eastguard-remove-'))
   t.after(() => fs.rm(dir, { recursive: true }))
   const path = join(dir, 'file')

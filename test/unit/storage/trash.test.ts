@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { simDisk } from '../../../src/sim/ports/disk.ts'
 import { Trash } from '../../../src/storage/trash.ts'
 
-test('a file and its directory can be removed at the same time', async () => {
+test('the trash can remove a file and its parent directory concurrently', async () => {
   const device = simDisk()
   const disk = device.mount()
   const trash = new Trash(disk)

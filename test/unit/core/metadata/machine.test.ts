@@ -137,7 +137,7 @@ test('clients cannot create a system topic, and it cannot be deleted, expanded o
   refused(run(state, { kind: 'SetLogStart', topicId, starts }), 'TOPIC_PROTECTED')
 })
 
-test('a deleted topic is gone by name and id, and its name can be used again', () => {
+test('a deleted topic is removed from the metadata, and its name can be used again', () => {
   const state = withTopic()
   assert.ok(run(state, { kind: 'DeleteTopic', topicId: topic(1) }).ok)
   refused(run(state, { kind: 'DeleteTopic', topicId: topic(1) }), 'UNKNOWN_TOPIC')

@@ -53,7 +53,7 @@ test('the producer expiry of an older topic is set once and kept by snapshots', 
   assert.equal(restored?.policy.producerIdExpiryMs, 5000)
 })
 
-test('ifNotExists succeeds at a broker configured with another producer expiry', () => {
+test('creating a topic with ifNotExists succeeds even if the default producer expiry differs', () => {
   const state = emptyState()
   apply(state, createTopic({ policy: policy({ producerIdExpiryMs: 5000 }) }), 1)
   const again = createTopic({

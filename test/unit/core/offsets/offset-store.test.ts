@@ -212,7 +212,7 @@ test('a range state without sections has the bytes and digest of release 0.0.1',
   assert.equal(state.digest(), 'de0595fc')
 })
 
-test('the same partition of another topic id has no offset', () => {
+test('committed offsets do not carry over to the same partition of another topic id', () => {
   const recreated = { ...AT, topicId: topicId('22'.repeat(16)) }
   assert.equal(positionOf(committedAt(5).group, recreated).offset, -1)
 })

@@ -46,7 +46,7 @@ test('only adjacent cold ranges merge, and a setting of -1 disables merging', ()
   }
 })
 
-test('a steady load never undoes a split or a merge, and respects max_ranges', () => {
+test('under a steady load, range scaling never undoes a split or merge and respects max_ranges', () => {
   for (let seed = 1; seed <= 200; seed++) {
     const rng = prng(seed)
     const scale = 2 ** rng.below(14)

@@ -88,7 +88,7 @@ test('a broker that steadily lags a busy shard keeps its lease, except for withh
   }
 })
 
-test('a repeated grant extends a lease, except for a segment that it withholds', () => {
+test('a lease renewal extends the lease, except for segments that the coordinator withholds', () => {
   const book = new LeaseTable(TTL)
   for (const [seq, withheld] of [[], [], [KEY], []].entries()) {
     const nowMs = 100 * seq

@@ -130,7 +130,7 @@ test('a restarted follower reports a high watermark past its log end but serves 
   assert.deepEqual(segment.answer, { end: 1, highWatermark: 2 })
 })
 
-test('a sync that completes after the seal does not count truncated entries', () => {
+test("a follower's durable end excludes truncated entries when a sync completes after the seal", () => {
   const segment = new SegmentFollower({ leader: A, next: 0, fencedByRestart: false })
   for (let i = 0; i < 3; i++) segment.onAppended()
   segment.fence()

@@ -62,7 +62,7 @@ test('a range merge commits once, after the merged state is staged', () => {
   assert.deepEqual(kinds(resize, 3), [])
 })
 
-test('a merge aborts when one parent has a failed replica or does not respond', () => {
+test('a range merge aborts when one parent has a failed replica or does not respond', () => {
   const resize = merging()
   const end = { ...END, highWatermark: 3, failed: [{ node: A, why: 'timed out' }] }
   assert.equal(resize.onLeaderEnd(1, 7, end), false)
@@ -70,7 +70,7 @@ test('a merge aborts when one parent has a failed replica or does not respond', 
   assert.deepEqual(kinds(merging(), TIMEOUT_MS), ['abort'])
 })
 
-test('a merge aborts when its staging fails, stalls or loses a broker', () => {
+test('a range merge aborts when its staging fails, stalls or loses a broker', () => {
   for (const fault of ['fails', 'stalls', 'loses a broker']) {
     const dead = new Set<NodeId>()
     const resize = merging(dead)

@@ -8,7 +8,7 @@ const KNOWN = { id: clusterId('c'.repeat(32)), foundedMs: 5000, shards: 64 }
 export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   'brokers join through their seeds': () => {
     const d = new Dialogue(
-      'A founds a cluster; B joins it through a list that has B in it, C through B',
+      'A founds a cluster; B joins through a seed list that includes itself; C joins through B',
     )
     d.start('A')
     d.quietly(500)
@@ -24,7 +24,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   },
 
   'an indirect probe prevents a suspicion': () => {
-    const d = new Dialogue('A does not reach B, but C and D do: nobody is suspected')
+    const d = new Dialogue('A cannot reach B, but C and D can, so no member is suspected')
     d.settled('A', 'B', 'C', 'D')
     d.cut('A', 'B')
     d.run(3000)
@@ -34,7 +34,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
 
   'a confirmed suspicion quickly becomes a death': () => {
     const d = new Dialogue(
-      'B dies: A and C find out, each confirms the other, and the wait is short',
+      'B dies; A and C confirm the suspicion to each other, which shortens the timeout',
     )
     d.settled('A', 'B', 'C')
     d.kill('B')
@@ -45,7 +45,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
 
   'a member refutes an unconfirmed suspicion': () => {
     const d = new Dialogue(
-      'Nobody reaches B any more but C does: whoever is alone with a suspicion waits long, and B contradicts',
+      'Only A suspects B, so the timeout stays long, and B refutes the suspicion',
       {
         helpers: 0,
       },
@@ -59,7 +59,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
 
   'a new boot replaces the old one immediately': () => {
     const d = new Dialogue(
-      'B is killed and starts again before anybody has noticed: its new life replaces the old one at once',
+      'B restarts before its failure is detected; the new boot replaces the old one immediately',
     )
     d.settled('A', 'B')
     d.kill('B')
@@ -71,7 +71,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
 
   'a member restored from an old disk is refused': () => {
     const d = new Dialogue(
-      'B starts from a disk that was put back: its boot count is remembered, and it is told so',
+      'B starts from a restored disk; its peers remember the boot count and refuse it',
     )
     d.settled('A', 'B', 'C')
     d.kill('B')
@@ -86,7 +86,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
 
   'a new node at an old address does not answer for the old node': () => {
     const d = new Dialogue(
-      'The machine of B comes back with an empty disk: X lives at the address of B, and does not answer for it',
+      'B returns with an empty disk as the new node X, which does not answer pings for B',
     )
     d.settled('A', 'B')
     d.kill('B')
@@ -98,7 +98,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
 
   'members reconnect after a long partition': () => {
     const d = new Dialogue(
-      'A and B are parted from C, longer than anybody talks of it; then the parts find each other',
+      'A and B are partitioned from C until the gossip has ended; then the two sides reconnect',
       {
         deadProbeMaxMs: 8000,
       },
@@ -117,7 +117,9 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   },
 
   'a leaving member is not declared dead': () => {
-    const d = new Dialogue('B leaves: all are told, nobody thinks it dead, and nobody probes it')
+    const d = new Dialogue(
+      'B leaves; all members learn of it, and none declares it dead or probes it',
+    )
     d.settled('A', 'B', 'C')
     d.leave('B')
     d.run(2500)
@@ -126,7 +128,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   },
 
   'a paused member suspects no others': () => {
-    const d = new Dialogue('A is stopped for five seconds: it blames nobody else for it')
+    const d = new Dialogue('A is paused for five seconds and suspects no other member afterwards')
     d.settled('A', 'B', 'C')
     d.sleep('A')
     d.quietly(5000)
@@ -139,9 +141,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   },
 
   'a flapping member is damped for longer each time': () => {
-    const d = new Dialogue(
-      'B starts over and over: it is held back, longer each time, and not counted on',
-    )
+    const d = new Dialogue('B restarts repeatedly and is damped for longer each time')
     d.settled('A', 'B', 'C')
     for (let boot = 2; boot <= 4; boot++) {
       d.note(`boot ${boot}`)
@@ -159,7 +159,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
 
   'the leader hint with the newest term wins': () => {
     const d = new Dialogue(
-      'Who leads a shard is told along, and the newest term wins, whoever is heard last',
+      'Shard leader hints are gossiped, and the newest term wins in any order of arrival',
     )
     d.settled('A', 'B', 'C')
     d.cut('A', 'C')
@@ -171,7 +171,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
 
   'a newer single-broker cluster yields to an older cluster': () => {
     const d = new Dialogue(
-      'B has founded a cluster of its own by mistake, and lives where the older one knows a member',
+      'B founds a separate cluster by mistake, at an address that the older cluster knows',
     )
     d.settled('A', 'B')
     d.kill('B')
@@ -181,9 +181,7 @@ export const SCRIPTS: Readonly<Record<string, () => Dialogue>> = {
   },
 
   'a broker that is its own only seed founds a cluster': () => {
-    const d = new Dialogue(
-      'All seeds of A are A itself, under one name or another: it founds a cluster',
-    )
+    const d = new Dialogue('Every seed of A is A itself under some name, so it founds a cluster')
     d.start('A', { seeds: ['A', 'a'] })
     d.run(10)
     d.found('A')

@@ -23,7 +23,7 @@ function roundTrip(entry: Entry): unknown {
   return getEnvelope(Uint8Array.from([...inline, ...large]), 0)
 }
 
-test('an entry is stored the same with and without a prepared encoding', () => {
+test('a segment entry round-trips with and without a precomputed encoding', () => {
   for (const bytes of [61, SMALL_BATCH_BYTES - 1, SMALL_BATCH_BYTES]) {
     const entry = entryOf(bytes)
     assert.deepEqual(roundTrip(entry), { place, entry })
@@ -31,12 +31,12 @@ test('an entry is stored the same with and without a prepared encoding', () => {
   }
 })
 
-test('a modified copy of an encoded entry is encoded again', () => {
+test('a modified copy of a segment entry does not reuse the precomputed encoding', () => {
   const entry = { ...withEncoding(place, entryOf(100)), entryNumber: 10 }
   assert.deepEqual(roundTrip(entry), { place, entry })
 })
 
-test('a batch built in unzeroed memory keeps none of its content', () => {
+test('a batch built in uninitialised memory has the same bytes as one built in zeroed memory', () => {
   const [clean, dirty] = [0, 0xdb].map((fill) => {
     const builder = new BatchBuilder(70, (bytes) => new Uint8Array(bytes).fill(fill))
     for (let i = 0; i < 40; i++) builder.append(null, new Uint8Array(10 * i), [], i)

@@ -304,7 +304,7 @@ for (const [cause, options] of [
   })
 }
 
-test('a background flush pauses between steps until a caller waits for it', async () => {
+test('a background segment flush is paced, and finishes quickly once a caller waits for it', async () => {
   const options = { blockBytes: 1 << 19, cacheBytes: 1 << 24, unflushedBytesMax: 1 << 23 }
   const r = rig(simDisk().mount(), options)
   const segment = r.engine.create(KEY, LISTENER)

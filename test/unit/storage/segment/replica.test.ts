@@ -322,7 +322,7 @@ test('a segment sealed past its local end is incomplete, serves its entries and 
   await r.engine.close()
 })
 
-test('copied entries that do not start at the segment end are all refused', async () => {
+test('a segment refuses copied entries that have a gap, an overlap or a wrong offset', async () => {
   const r = rig(simDisk().mount())
   const segment = r.engine.create(KEY, LISTENER)
   const model = filled(12)
