@@ -33,7 +33,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   ofSegments('serve above the high watermark'),
   {
     name: 'a follower that answers out of range',
-    judge: onThreeBrokers('a follower answers out of range for nothing'),
+    judge: onThreeBrokers('a follower returns an empty read'),
     file: 'src/broker/read/cursor.js',
     find: 'if (this.offset <= end || !this.hasAuthoritativeEnd || this.mayBeSealed)',
     replace: 'if (this.offset <= end)',
@@ -41,7 +41,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   ofSegments('accept without a lease'),
   {
     name: 'accept without asking for the lease',
-    judge: onThreeBrokers('without a lease nothing is accepted'),
+    judge: onThreeBrokers('a leader without a lease appends nothing'),
     file: 'src/broker/range/leader.js',
     find: 'if (!context.leased(copy.key))\n            return false;',
     replace: '',
@@ -51,21 +51,21 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   ofSegments('skip the fence'),
   {
     name: 'answer a fence without telling the follower',
-    judge: onThreeBrokers('a fenced follower takes nothing more'),
+    judge: onThreeBrokers('a fenced follower accepts no more entries'),
     file: 'src/broker/control/local-replicas.js',
     find: 'await fenceLive(copy);',
     replace: '',
   },
   {
     name: 'fence in memory only',
-    judge: onThreeBrokers('a fence is answered when what it found in flight is durable'),
+    judge: onThreeBrokers('responds to a fence only after its in-flight entries are durable'),
     file: 'src/broker/control/local-replicas.js',
     find: 'await copy.openLog().fence();',
     replace: '',
   },
   {
     name: 'answer a fence before earlier entries of the same sync',
-    judge: onThreeBrokers('a fence is answered when what it found in flight is durable'),
+    judge: onThreeBrokers('responds to a fence only after its in-flight entries are durable'),
     file: 'src/broker/control/local-replicas.js',
     find: 'await copy.openLog().fence();',
     replace: 'void copy.openLog().fence();',

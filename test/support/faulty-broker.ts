@@ -1,4 +1,4 @@
-// A broker in a process of its own whose disk a test can break.
+// A broker in a child process, with disk fault injection.
 
 import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { runNode } from './run-node.ts'
 import { filesMatching, isQuick } from './test-files.ts'
 
-test('a program fails if it exits with an error or hangs', async () => {
+test('runNode reports a failure if the program exits with an error or hangs', async () => {
   assert.equal((await runNode(['-e', '0'], 60_000)).failure, undefined)
   const thrown = await runNode(['-e', 'throw new Error("broken")'], 60_000)
   assert.equal(thrown.failure, 'exited with 1')
@@ -11,7 +11,7 @@ test('a program fails if it exits with an error or hangs', async () => {
   assert.equal((await runNode(['-e', 'for (;;);'], 100)).failure, 'timed out after 0.1 s')
 })
 
-test('files are selected by prefix, source path or build path', () => {
+test('test files are selected by prefix, source path or build path', () => {
   for (const path of ['support', './test/support/run', 'build/test/support/runner.test.js']) {
     assert.ok(filesMatching(path).includes('support/runner.test.ts'), path)
   }
@@ -19,7 +19,7 @@ test('files are selected by prefix, source path or build path', () => {
   assert.deepEqual(filesMatching('cluster/partition.soak'), ['system/cluster/partition.soak.ts'])
 })
 
-test('real-process tests and simulations are not quick', () => {
+test('the quick suite excludes real-process tests and simulations', () => {
   const names = ['unit/base/bytes.test.ts', 'system/cli/end-to-end.test.ts', 'sim/storage.test.ts']
   assert.deepEqual(names.filter(isQuick), ['unit/base/bytes.test.ts'])
 })

@@ -31,7 +31,7 @@ function cyclesOf(imports: Imports): string[] {
   return cycles
 }
 
-test('an indirect import cycle is found, and a shared import is not one', () => {
+test('the cycle check finds an indirect import cycle and accepts a shared import', () => {
   const imports = { a: ['b', 'c'], b: ['c'], c: ['d'] }
   assert.deepEqual(cyclesOf(new Map(Object.entries(imports))), [])
   assert.deepEqual(cyclesOf(new Map(Object.entries({ ...imports, d: ['b'] }))), [

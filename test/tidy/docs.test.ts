@@ -28,7 +28,7 @@ test('the configuration page matches the key definitions', () => {
   sameAsMade('docs/reference/config.md', configReference())
 })
 
-test('every key has an effect, or says that clustering will give it one', () => {
+test('every config key is read in src or documented as used by clustering', () => {
   const sources = readdirSync('src', { recursive: true, encoding: 'utf8' })
     .filter((name) => name.endsWith('.ts') && !/keys(\.ts$|\/)/.test(name))
     .map((name) => readFileSync(join('src', name), 'utf8'))
@@ -40,7 +40,7 @@ test('every key has an effect, or says that clustering will give it one', () => 
   assert.deepEqual(idle, [])
 })
 
-test('every key that can be raised says what that costs, and lowering it too', () => {
+test('every numeric config key documents the effect of raising and of lowering it', () => {
   const silent = CONFIG_KEYS.filter((key) => {
     const { kind, raising, lowering } = keySpec(key)
     const tunable = kind === 'integer' || kind === 'size' || kind === 'duration'
@@ -49,7 +49,7 @@ test('every key that can be raised says what that costs, and lowering it too', (
   assert.deepEqual(silent, [])
 })
 
-test('the errors page matches the catalogue', () => {
+test('the errors page matches the error catalogue', () => {
   const rows = Object.entries(ERRORS as Record<string, ErrorKind>).map(
     ([code, { number, retriable, meaning, hint }]) =>
       `| \`${code}\` | ${number} | ${retriable ? 'yes' : 'no'} | ${meaning} | ${hint} |`,
@@ -71,7 +71,7 @@ ${rows.join('\n')}
   )
 })
 
-test('error numbers are used once', () => {
+test('error numbers are unique', () => {
   const numbers = Object.values(ERRORS as Record<string, ErrorKind>).map(({ number }) => number)
   assert.equal(new Set(numbers).size, numbers.length)
 })
@@ -91,7 +91,7 @@ test('the tables of policy keys match the policy table', () => {
   }
 })
 
-test('every link leads somewhere', () => {
+test('every relative link in the docs points to an existing file and heading', () => {
   const broken: string[] = []
   for (const page of PAGES) {
     const text = readFileSync(page, 'utf8').replace(/```[\s\S]*?```/g, '')
@@ -120,7 +120,7 @@ function anchorsOf(file: string): Set<string> {
   )
 }
 
-test('documents that code names exist', () => {
+test('every docs page that a source file mentions exists', () => {
   const missing: string[] = []
   for (const name of readdirSync('src', { recursive: true, encoding: 'utf8' })) {
     if (!name.endsWith('.ts')) continue
@@ -132,7 +132,7 @@ test('documents that code names exist', () => {
   assert.deepEqual(missing, [])
 })
 
-test('every invariant is numbered, and held by code that names it or by an area to come', () => {
+test('invariants are numbered consecutively, and the files listed for each cite it', () => {
   const page = readFileSync('docs/internals/protocols.md', 'utf8')
   const section = page.slice(page.indexOf('## 11. Invariants'))
   const numbers = [...section.matchAll(/^(\d+)\. /gm)].map(([, n]) => Number(n))
@@ -155,7 +155,7 @@ test('every invariant is numbered, and held by code that names it or by an area 
   }
 })
 
-test('the layer table of the architecture page is the one that is enforced', () => {
+test('the layer table in the architecture page matches the enforced import rules', () => {
   const page = readFileSync('docs/internals/architecture.md', 'utf8')
   const enforced = readFileSync('test/tidy/layers.test.ts', 'utf8')
   for (const [, layer = '', imports = ''] of enforced.matchAll(/^ {2}'?([\w.]+)'?: \[(.*)\],$/gm)) {

@@ -37,7 +37,7 @@ test('every folder of src has a README', () => {
   assert.deepEqual(missing, [])
 })
 
-test('nothing is left for later in the tree', () => {
+test('sources, docs and scripts contain no markers of unfinished work', () => {
   // Put together here, so that this file does not find itself.
   const words = ['TO' + 'DO', 'FIX' + 'ME', 'XX' + 'X', 'place' + 'holder', 'for ' + 'now,']
   const pattern = new RegExp(`\\b(${words.join('|')})`)
@@ -72,7 +72,7 @@ const WORLD: readonly RegExp[] = [
   /\b(gzip|gunzip|deflate|inflate|brotliCompress|zstdCompress|zstdDecompress|pbkdf2|scrypt)\(/,
 ]
 
-test('only io, app, cli and console touch time, chance, processes, disk and network', () => {
+test('only io, app, cli and console use clocks, randomness, processes, disk and network directly', () => {
   const faults: string[] = []
   for (const path of filesUnder('src', /\.ts$/)) {
     const [, layer = ''] = path.split(sep)

@@ -91,7 +91,7 @@ test('a stream pushes existing records and then each new one as it commits', asy
   client.close()
 })
 
-test('nothing is pushed beyond the credit, but for the batch that overdraws it', async () => {
+test('a consume stream exceeds its byte credit by at most one batch', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t')
@@ -112,7 +112,7 @@ test('nothing is pushed beyond the credit, but for the batch that overdraws it',
   client.close()
 })
 
-test('partitions take turns: a large one does not starve a small one', async () => {
+test('a large partition does not starve a small one on the same consume stream', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t', { maxMessageBytes: 1 << 20 })
@@ -130,7 +130,7 @@ test('partitions take turns: a large one does not starve a small one', async () 
   client.close()
 })
 
-test('a key span leaves out batches without such keys and says how far it has come', async () => {
+test('a stream with a key span skips batches outside the span and still reports its next offset', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t')
@@ -152,7 +152,7 @@ test('a key span leaves out batches without such keys and says how far it has co
   client.close()
 })
 
-test('a partition that cannot be read says so and the others are streamed', async () => {
+test('a stream reports an error for each unreadable partition and delivers the others', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t', { partitions: 2 })
@@ -171,7 +171,7 @@ test('a partition that cannot be read says so and the others are streamed', asyn
   client.close()
 })
 
-test('tail reads touch no file, and a reader behind the cache gets all of it in order', async () => {
+test('tail reads touch no file, and a reader behind the cache gets all records in order', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t', { segmentEntries: 10 })
@@ -199,7 +199,7 @@ test('tail reads touch no file, and a reader behind the cache gets all of it in 
   client.close()
 })
 
-test('a closed stream is silent, and its number is free again', async () => {
+test('a closed stream pushes no records and ignores further credit', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t')
@@ -248,7 +248,7 @@ test('deleting a topic ends its streams, polls and producers with UNKNOWN_TOPIC'
   admin.close()
 })
 
-test('a stream with credit hears of the deletion without asking', async () => {
+test('an idle stream with credit is pushed UNKNOWN_TOPIC when its topic is deleted', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t')

@@ -66,7 +66,7 @@ const FAULTS = new Map<string, Fault>([
 for (const loss of FILE_LOSSES) FAULTS.set(`segment file: ${loss}`, (disk) => loseFiles(disk, loss))
 
 for (const [name, fault] of FAULTS) {
-  test(`damage is reported until the loss is accepted (${name})`, async () => {
+  test(`lost or stale files are reported as damage until the loss is accepted (${name})`, async () => {
     const { disk, backup, topicId } = await written()
     fault(disk, backup)
     assert.ok((await acceptLoss(simDisk({ image: disk.snapshot() }))) > 0, 'before any start')
@@ -99,7 +99,7 @@ test('offsets of a deleted segment file are not reused if its index is left', as
   await running.close()
 })
 
-test('a directory with node.json format 4 opens whole and is protected from then on', async () => {
+test('a data directory with node.json format 4 opens intact, and later file loss is detected', async () => {
   // Path -> base64 content, written by the last version without an inventory: 12 records.
   const packed = gunzipSync(readFileSync('test/integration/broker/before-inventory.json.gz'))
   const disk = simDisk()

@@ -6,7 +6,7 @@ import { expandingBatch, gzipBatch, withByte, withMaxTimestamp } from '../../sup
 import { runBroker } from '../../support/broker/harness.ts'
 import { batchOf, RawClient, slotOf } from '../../support/broker/raw-client.ts'
 
-test('a wrong record length or offset delta is refused and takes no offset', async () => {
+test('a batch with a wrong record length or offset delta is refused and consumes no offset', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t')
@@ -22,7 +22,7 @@ test('a wrong record length or offset delta is refused and takes no offset', asy
   assert.equal(await client.send(topic, 0, 'c'), 0)
 })
 
-test('a seek by time passes neither a max timestamp of -1 nor an undecodable batch', async () => {
+test('a timestamp lookup skips neither a batch with max timestamp -1 nor an undecodable batch', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t')

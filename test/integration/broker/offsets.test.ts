@@ -35,7 +35,7 @@ function commit(incarnation: number, epoch: number, offset: number): Promise<voi
   return coordinator.commit(context, { group, incarnation, rewind: false, offsets })
 }
 
-test('a claim returns a commit that was still being replicated', async () => {
+test('claiming a partition returns an offset commit that was still being replicated', async () => {
   const { incarnation } = await other.claim(context, { group, partitions: [{ ...at, epoch: 1 }] })
   const pending = commit(incarnation, 1, 7)
   await new Promise(setImmediate)
@@ -81,12 +81,12 @@ test('exactly one of several concurrent cursor advances succeeds', async () => {
   assert.equal((await other.fetch(context, group))?.offsets[0]?.offset, won.indexOf(true))
 })
 
-test('a coordinator without a lease serves no reads', async () => {
+test('a group coordinator without a lease refuses offset fetches with NOT_READY', async () => {
   for (const node of rig.nodes.keys()) rig.unleased.add(node)
   await assert.rejects(other.fetch(context, group), { code: 'NOT_READY' })
 })
 
-test('invalid requests get typed errors and create no group', async () => {
+test('invalid offset requests get typed errors and create no group', async () => {
   for (const name of ['', 'a\n', '\ud800', 'x'.repeat(513)]) {
     await assert.rejects(other.fetch(context, name), { code: 'INVALID_GROUP_NAME' })
   }

@@ -45,7 +45,7 @@ test('records are read back at the offsets that were acknowledged', async () => 
   client.close()
 })
 
-test('nothing is readable or acknowledged before the sync returns', async () => {
+test('a record is neither readable nor acknowledged before its disk sync completes', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t')
@@ -63,7 +63,7 @@ test('nothing is readable or acknowledged before the sync returns', async () => 
   client.close()
 })
 
-test('requests that overlap share one group commit', async () => {
+test('concurrent produce requests share one group commit', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t')
@@ -77,7 +77,7 @@ test('requests that overlap share one group commit', async () => {
   client.close()
 })
 
-test('acks 0 is stored without an answer, acks 1 is answered', async () => {
+test('a produce with acks=0 is stored without a response, and acks=1 gets a response', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t')
@@ -92,7 +92,7 @@ test('acks 0 is stored without an answer, acks 1 is answered', async () => {
   client.close()
 })
 
-test('one request with good and bad batches answers each by itself', async () => {
+test('a produce request with valid and invalid batches gets a separate result for each', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t', { partitions: 3, maxMessageBytes: 1024 })
@@ -141,7 +141,7 @@ test('one request with good and bad batches answers each by itself', async () =>
   client.close()
 })
 
-test('a range rolls at its limit under load: producers wait, offsets run on, readers cross over', async () => {
+test('segments roll under load with contiguous offsets, and fetches read across them', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t', { partitions: 4, segmentEntries: 10 })
@@ -178,7 +178,7 @@ test('a range rolls at its limit under load: producers wait, offsets run on, rea
   client.close()
 })
 
-test('a roll that fails is tried again while producers wait', async () => {
+test('a failed roll is retried while producers wait', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t', { segmentEntries: 2 })
@@ -220,7 +220,7 @@ test('after a restart the open segment is readable, and the first produce rolls 
   later.close()
 })
 
-test('a topic that was empty at the restart takes produces too', async () => {
+test('a topic that was empty at a restart accepts produces afterwards', async () => {
   await using first = await runBroker()
   const before = await RawClient.ready(first.port)
   const topic = await before.createTopic('t')
@@ -263,7 +263,7 @@ test('a retried batch is stored once: while pending, after commit, after a roll,
   client.close()
 })
 
-test('added partitions take records, the old ones keep theirs, and a restart knows both', async () => {
+test('added partitions accept records, and old and new partitions survive a restart', async () => {
   await using first = await runBroker()
   const before = await RawClient.ready(first.port)
   const topic = await before.createTopic('t', { partitions: 2 })
@@ -280,7 +280,7 @@ test('added partitions take records, the old ones keep theirs, and a restart kno
   client.close()
 })
 
-test('a full disk refuses writes and serves reads; too little room makes producers wait', async () => {
+test('a full disk refuses writes but serves reads, and storage backpressure makes producers wait', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topic = await client.createTopic('t')
@@ -324,7 +324,7 @@ test('queued produces are bounded in bytes, and the excess is rejected at once',
   client.close()
 })
 
-test('a long poll ends with the first record, or empty when its time is over', async () => {
+test('a long poll returns with the first record, or empty after its maximum wait', async () => {
   await using running = await runBroker()
   const reader = await RawClient.ready(running.port)
   const writer = await RawClient.ready(running.port)

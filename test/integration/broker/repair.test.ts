@@ -193,7 +193,7 @@ test('after any bit flip, repair reports the exact loss, the rest is served and 
   for (const [said, times] of outcomes) t.diagnostic(`${times} x ${said}`)
 })
 
-test('many bits flipped in segments and write-ahead log at once: no record wrong, no loss untold', async () => {
+test('after many bit flips in segments and the WAL, repair reports every loss and no wrong record is served', async () => {
   const all = await written()
   for (let seed = 1; seed <= (ALL ? 1000 : seedCount(25, 5)); seed++) {
     const chance = prng(seed)
@@ -212,7 +212,7 @@ test('many bits flipped in segments and write-ahead log at once: no record wrong
   }
 })
 
-test('a file that was put back is served again, and nothing is called lost', async () => {
+test('repair reports no loss for a damaged file that was restored, and its records are served again', async () => {
   const all = await written()
   const sim = simDisk({ image: all.image })
   // With its index the block would be found all the same.
@@ -230,7 +230,7 @@ test('a file that was put back is served again, and nothing is called lost', asy
   await check(all, { losses, findings, notices: [], states: [] }, sim.mount(), 'put back')
 })
 
-test('a sealed segment whose file is gone or cut off between two blocks is known at the start, and lost as told', async () => {
+test('a missing or truncated sealed segment file is detected at startup, and repair reports the exact loss', async () => {
   for (const length of [undefined, 4096]) {
     const all = await written()
     const sim = simDisk({ image: all.image })
@@ -281,12 +281,12 @@ const HURTS: Readonly<Record<string, (sim: SimDisk, truth: readonly Truth[]) => 
     flipIn(sim, /rolled.*2\.log$/, -1)
     flipIn(sim, /rolled.*2\.index$/, 20)
   },
-  'the last entry that only the write-ahead log has': (sim, truth) =>
+  'the last entry of the write-ahead log': (sim, truth) =>
     flipEntry(sim, truth[1] as Truth, 'last'),
-  'an entry of the write-ahead log with others behind it': (sim, truth) =>
+  'a write-ahead log entry that later entries follow': (sim, truth) =>
     flipEntry(sim, truth[1] as Truth, 'first'),
   'a range state': (sim) => flipIn(sim, /rolled.*\.state$/, -1),
-  'all of a segment file': (sim) => {
+  'a whole segment file': (sim) => {
     for (let page = 0; page < 3; page++) flipIn(sim, /rolled.*1\.log$/, page * 4096 + 1)
   },
 }
@@ -322,7 +322,7 @@ async function servedBy(written: Written, disk: Disk): Promise<unknown> {
 }
 
 for (const [what, hurt] of Object.entries(HURTS)) {
-  test(`a repair of ${what} that crashes at any operation and is done again ends the same`, async (t) => {
+  test(`repairing damage to ${what} gives the same result when rerun after a crash at any operation`, async (t) => {
     const all = await written()
     const hurtDisk = (): SimDisk => {
       const sim = simDisk({ image: all.image, seed: 7 })
@@ -346,7 +346,7 @@ for (const [what, hurt] of Object.entries(HURTS)) {
   })
 }
 
-test('a start on a damaged write-ahead log that crashes at any operation forgets no damage and nothing that was whole', async (t) => {
+test('a crash during startup on a damaged WAL loses neither the record of the damage nor intact entries', async (t) => {
   const all = await written()
   const hurtDisk = (): SimDisk => {
     const sim = simDisk({ image: all.image, seed: 9 })

@@ -34,7 +34,7 @@ async function assertThere(sim: SimDisk, topic: string, offsets: readonly number
   await again.close()
 }
 
-test('states of the past that cannot be removed do not undo the next roll, which has begun by then', async () => {
+test('a failed cleanup of old range states during the next roll loses no acknowledged record', async () => {
   const sim = simDisk()
   const running = await openStored(sim.mount(), 1)
   const topic = await makeTopic(running, 't', { partitions: 1, segmentEntries: ENTRIES })
@@ -119,7 +119,7 @@ test('a segment acknowledges nothing more while the outcome of its roll is unkno
   await assertThere(sim, topic, offsets)
 })
 
-test('a wall clock that is set forward lets no producer be forgotten', async () => {
+test('a forward jump of the wall clock does not expire producer state', async () => {
   const sim = simDisk()
   const first = await openStored(sim.mount(), 1)
   const topic = await makeTopic(first, 't', { partitions: 1, segmentEntries: ENTRIES })

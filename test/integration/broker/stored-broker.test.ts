@@ -17,7 +17,7 @@ import { settle } from '../../unit/storage/support/ports.ts'
 
 const BATCH: Uint8Array = plainBatch(600, 1, 0, 1)
 
-test('damage that only the write-ahead log could show is remembered over every restart', async () => {
+test('damage found in the write-ahead log is still reported after each later restart', async () => {
   const sim = simDisk()
   const first = await openStored(sim.mount(), 1)
   const topic = await makeTopic(first, 't', { partitions: 1 })
@@ -49,7 +49,7 @@ test('damage that only the write-ahead log could show is remembered over every r
   )
 })
 
-test('a list of damaged segments that cannot be read stops the start and names the way out', async () => {
+test('an unreadable list of damaged segments fails startup with a hint to run repair', async () => {
   const sim = simDisk()
   const first = await openStored(sim.mount(), 1)
   const topic = await makeTopic(first, 't', { partitions: 1 })
@@ -62,7 +62,7 @@ test('a list of damaged segments that cannot be read stops the start and names t
   await assert.rejects(openStored(disk, 2), refused)
 })
 
-test('a journal that was cut off, or lost its records, stops the start, and no topic is removed', async () => {
+test('a truncated or zeroed metadata journal fails startup, and no topic data is removed', async () => {
   const sim = simDisk()
   const first = await openStored(sim.mount(), 1)
   const topic = await makeTopic(first, 't', { partitions: 1 })
@@ -128,7 +128,7 @@ test('below the disk reserve writes are rejected and reads continue; writes resu
   await running.close()
 })
 
-test('with no space for the next log file nothing acknowledged is lost, and writing resumes by itself', async () => {
+test('with no space for the next WAL file, acknowledged records survive and writes resume once space is freed', async () => {
   const sim = simDisk({ capacityBytes: 400 * 1024 })
   const disk = sim.mount()
   const running = await openStored(disk, 1, { walFilesMax: 1 })
@@ -172,7 +172,7 @@ test('produces wait for space and continue once segments are flushed', async () 
   await running.close()
 })
 
-test('a deleted topic of which a crash left only range states or empty directories is swept at the start', async () => {
+test('range states and empty directories of a deleted topic left by a crash are removed at startup', async () => {
   const sim = simDisk()
   const disk = sim.mount()
   const first = await openStored(disk, 1)
@@ -201,7 +201,7 @@ test('a deleted topic of which a crash left only range states or empty directori
   await again.close()
 })
 
-test('a broker whose disk is full stops, also in the moment in which it asks for space again', async () => {
+test('a broker with a full disk shuts down even while it is retrying a space allocation', async () => {
   const sim = simDisk()
   const running = await openStored(sim.mount(), 1)
   const topic = await makeTopic(running, 't', { partitions: 1 })

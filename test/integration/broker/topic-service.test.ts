@@ -100,7 +100,7 @@ const THREE: Cluster['others'] = [
   [THIRD, 'alive', 'member'],
 ]
 
-test('a topic whose creator names no number gets the default, or as many as there are brokers', async () => {
+test('a topic without a replication factor gets the default, capped at the number of brokers', async () => {
   const cases: readonly (readonly [Cluster['others'], number, number])[] = [
     [[], 1, 1],
     [[[SECOND, 'alive', 'member']], 2, 1],
@@ -164,7 +164,7 @@ test('stopping or full brokers get no new replicas unless too few others remain'
   assert.equal((await create(tooFew.topics)).ranges[0]?.segments[0]?.replicas.length, 3)
 })
 
-test('topics spread over the brokers, and count as load until they are deleted', async () => {
+test('new topics are spread over the brokers, and count as load until they are deleted', async () => {
   const { topics } = cluster({ others: THREE })
   const led = new Map<NodeId, number>()
   let last = await create(topics, { replicationFactor: 1 })
@@ -183,14 +183,14 @@ test('topics spread over the brokers, and count as load until they are deleted',
   assert.equal(again.ranges[0]?.segments[0]?.replicas[0], leader)
 })
 
-test('added partitions have replicas of their own', async () => {
+test('the range of added partitions gets a full replica set', async () => {
   const { topics } = cluster({ others: THREE })
   const { topicId, policy } = await create(topics)
   const { ranges } = await topics.addPartitions(context, { topicId }, policy.partitions + 1)
   assert.equal(ranges[1]?.segments[0]?.replicas.length, 3)
 })
 
-test('concurrent creations through several brokers do not overload the least loaded one', async (t) => {
+test('concurrent topic creations through several brokers do not overload the least loaded broker', async (t) => {
   const unfit = [THIRD]
   const { metadata, load, service, topics } = cluster({ others: THREE, unfit })
   const policy = { replicationFactor: 1 }

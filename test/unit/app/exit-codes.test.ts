@@ -11,13 +11,13 @@ test('an invalid path is reported as a path error, not a disk failure', () => {
   assert.match(hint, /check path/)
 })
 
-test('only a port in use is blamed on another program', () => {
+test('a listen failure hints at another program only for EADDRINUSE', () => {
   const of = (code: string): string => startFailure(new Error(`cannot listen on x: (${code})`)).hint
   assert.match(of('EADDRINUSE'), /another program/)
   assert.match(of('EADDRNOTAVAIL'), /must be local/)
 })
 
-test('who was refused as an older copy, or founded a cluster by mistake, is not told that the disk failed', () => {
+test('a data directory or cluster mismatch exits with code 3, and a disk failure with code 5', () => {
   assert.equal(fatalCode(new EastGuardError('DATA_DIR_MISMATCH', 'an older copy')), 3)
   assert.equal(startFailure(new EastGuardError('DATA_DIR_MISMATCH', 'an older copy')).code, 3)
   assert.equal(fatalCode(new EastGuardError('CLUSTER_MISMATCH', 'an older cluster')), 3)

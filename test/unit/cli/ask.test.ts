@@ -18,7 +18,7 @@ function asked(): Asked {
   return { input, terminal, interrupt, answer: ask(terminal, 'sure?', interrupt.signal) }
 }
 
-test('yes is yes; anything else, and the end of the input, is no', async () => {
+test('a confirmation prompt accepts y or yes, and treats other input and end of input as no', async () => {
   for (const [typed, yes] of [
     ['y\r', true],
     [' YES \r', true],

@@ -28,7 +28,7 @@ function broker(nodeNumber: number, state: BrokerInfo['state'] = 'alive'): Broke
   }
 }
 
-test('the number after create-topic is replicas, and what is not given is left to the broker', async () => {
+test('create-topic reads its number as the replication factor, and sends only the given settings', async () => {
   const rig = new Rig()
   assert.equal((await rig.run(['create-topic', 'a'])).code, 0)
   assert.deepEqual(rig.client.created[0]?.policy, {})
@@ -39,7 +39,7 @@ test('the number after create-topic is replicas, and what is not given is left t
   assert.deepEqual(rig.client.created[2]?.policy, { ranges: 4, rangeMode: 'fixed' })
 })
 
-test('create-topic --if-not-exists says whether it made the topic', async () => {
+test('create-topic --if-not-exists reports whether it created the topic', async () => {
   const rig = new Rig()
   const create = (...more: string[]): ReturnType<Rig['run']> =>
     rig.run(['create-topic', 'a', '--partitions', '1', '--if-not-exists', ...more])
@@ -56,7 +56,7 @@ test('create-topic --if-not-exists says whether it made the topic', async () => 
   assert.deepEqual([await created('a'), await created('b')], [false, true])
 })
 
-test('policy values are read in the forms that people write', async () => {
+test('--config parses policy values with units, and refuses invalid keys and values', async () => {
   const rig = new Rig()
   const config = ['retention_ms=3d', 'segment_bytes=1MiB', 'tier=low', 'retention_bytes=-1']
   await rig.run(['create-topic', 'a', ...config.flatMap((setting) => ['--config', setting])])
@@ -95,7 +95,7 @@ test('the error for a malformed value or option shows the correct form', async (
   assert.doesNotMatch((await rig.run(['help', 'alter-topic'])).out, /--replication-factor/)
 })
 
-test('a record that is too large is answered with what the command line can do about it', async () => {
+test('the RECORD_TOO_LARGE hint names a CLI command, not an SDK option', async () => {
   const rig = new Rig()
   await rig.run(['create-topic', 't'])
   await rig.run(['publish', 't', 'k', 'one'])
@@ -108,13 +108,13 @@ test('a record that is too large is answered with what the command line can do a
   assert.doesNotMatch(err, /maxBatchBytes/)
 })
 
-test('help of a command inside another is its own page', async () => {
+test('help for a nested command shows the usage of that command', async () => {
   const { code, out } = await new Rig().run(['help', 'perf', 'produce'])
   assert.equal(code, 0)
   assert.match(out, /^Usage: eg-cli perf produce /)
 })
 
-test('help says that the number is replicas and what users of Kafka want', async () => {
+test('help create-topic explains that the partition count is set with --partitions', async () => {
   const { code, out } = await new Rig().run(['help', 'create-topic'])
   assert.equal(code, 0)
   assert.match(out, /For three partitions.* --partitions 3/s)
@@ -151,7 +151,7 @@ test('publish advises checking before a retry only when the record may have been
   assert.doesNotMatch(await told('ABORTED', false), /may have been stored/)
 })
 
-test('--json gives bytes that are not UTF-8 as base64, and records cannot steer a terminal', async () => {
+test('consume prints non-UTF-8 bytes as base64 with --json, and no raw terminal escapes without it', async () => {
   const rig = new Rig()
   await rig.run(['create-topic', 't'])
   await rig.run(['produce', 't'], Readable.from([Buffer.from([0xff, 10, 0x1b, 0x5b, 10])]))
@@ -162,7 +162,7 @@ test('--json gives bytes that are not UTF-8 as base64, and records cannot steer 
   assert.ok(!(await rig.run(['consume', 't'])).out.includes('\u001b'))
 })
 
-test('headers are shown to programs as the SDK gives them', async () => {
+test('consume --json prints headers as a list of keys and values', async () => {
   const rig = new Rig()
   await rig.run(['create-topic', 't'])
   await rig.run(['publish', 't', 'k', 'one'])
@@ -174,7 +174,7 @@ test('headers are shown to programs as the SDK gives them', async () => {
   assert.deepEqual(shown.headers, [{ key: 'trace', value: 'a1' }])
 })
 
-test('a count ends the command, and one that is not reached fails', async () => {
+test('consume with a count stops at that count, and fails if it times out first', async () => {
   const rig = new Rig()
   await rig.run(['create-topic', 't'])
   await rig.run(['produce', 't'], Readable.from(['a\nb\nc\nd\ne\n'].map((s) => Buffer.from(s))))
@@ -192,7 +192,7 @@ test('a count ends the command, and one that is not reached fails', async () => 
   )
 })
 
-test('the start position is an offset, a time or latest; anything else is an error', async () => {
+test('consume starts at an offset, a time or latest, and refuses any other start position', async () => {
   const rig = new Rig()
   await rig.run(['create-topic', 't'])
   const begun = async (...words: string[]): Promise<unknown> => {
@@ -208,7 +208,7 @@ test('the start position is an offset, a time or latest; anything else is an err
   }
 })
 
-test('produce keeps bytes, takes keys from fields, and names the line that has none', async () => {
+test('produce --key-field takes keys from a field, and names the line that lacks it', async () => {
   const rig = new Rig()
   await rig.run(['create-topic', 't'])
   const input = Readable.from([Buffer.from('a,b,c\n'), Buffer.from('d,e\n\nlast,x')])
@@ -221,7 +221,7 @@ test('produce keeps bytes, takes keys from fields, and names the line that has n
   assert.equal((JSON.parse(twice.out) as { records: number }).records, 3)
 })
 
-test('a topic is described as far as it is known while the broker that keeps its records is away', async () => {
+test('describe-topic prints the policy and fails when a leader is unreachable', async () => {
   const rig = new Rig()
   await rig.run(['create-topic', 't'])
   rig.client.recordsAway = true
@@ -244,7 +244,7 @@ test('errors give the cause, subject and remedy, also as JSON, with distinct cod
   assert.match(typo.err, /Did you mean list-topics/)
 })
 
-test('with --json a failure is one JSON document, whatever the client had to say before', async () => {
+test('with --json a failure prints one JSON document and no client warnings', async () => {
   const rig = new Rig()
   await rig.run(['create-topic', 't'])
   rig.client.refusal = new EastGuardError('TIMEOUT', 'no answer')
@@ -257,7 +257,7 @@ test('with --json a failure is one JSON document, whatever the client had to say
   assert.match(lines.join('|'), /^the client tries again\|TIMEOUT: .*\|\{.*\}\|TIMEOUT: /)
 })
 
-test('a command that is missing or unknown is named, with those that there are', async () => {
+test('a missing or unknown command is a usage error that lists the available commands', async () => {
   const rig = new Rig()
   const groups: [string[], RegExp][] = [
     [['perf'], /^USAGE: perf needs a command: use one of produce, consume\n/],
@@ -279,7 +279,7 @@ test('a command that is missing or unknown is named, with those that there are',
   assert.match(out, /Usage: eg-cli perf/)
 })
 
-test('removing a broker shows what is lost with it', async () => {
+test('remove-broker warns about records that are stored only on that broker', async () => {
   const rig = new Rig()
   const node = nodeId('ab'.repeat(16))
   rig.client.brokers = [{ ...broker(7), nodeId: node }]
@@ -313,7 +313,7 @@ test('delete-topic needs --yes when it cannot prompt', async () => {
   assert.equal(rig.client.topics.size, 0)
 })
 
-test('a script runs every line, names the failing one, and its code is the first failure', async () => {
+test('a script continues after errors, names the failing lines, and exits with the first error code', async () => {
   const rig = new Rig()
   const { code, out, err } = await rig.script(
     `create-topic a\n\n# a comment\ndescribe-topic b\npublish a k "x y"\nit's\nconsume a --raw\nexit\nlist-topics\n`,
@@ -325,20 +325,20 @@ test('a script runs every line, names the failing one, and its code is the first
   assert.equal(rig.client.closed, 1)
 })
 
-test('standard input that holds commands is not produced', async () => {
+test('produce is refused in a script that is read from standard input', async () => {
   const { code, err } = await new Rig().script('produce t\nsecond line\n')
   assert.equal(code, 2)
   assert.match(err, /standard input holds the commands/)
 })
 
-test('seeds are a list; a command may name its own', async () => {
+test('--seeds takes a comma-separated list that replaces the default seed', async () => {
   const rig = new Rig()
   await rig.run(['list-topics'])
   await rig.run(['--seeds', 'a:1, b:2', 'list-topics'])
   assert.deepEqual(rig.seeds, [['127.0.0.1:2921'], ['a:1', 'b:2']])
 })
 
-test('--acks reaches the producer, and without it the topic decides', async () => {
+test('--acks is passed to the producer, and is left unset when omitted', async () => {
   const rig = new Rig()
   await rig.run(['create-topic', 't', '--config', 'acks_default=1'])
   assert.equal(rig.client.created[0]?.policy?.acksDefault, '1')

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { Rig } from './rig.ts'
 
-test('--wait waits for brokers that do not accept clients yet', async (t) => {
+test('describe-cluster --wait waits for brokers that do not accept clients yet', async (t) => {
   const rig = new Rig()
   const admin = rig.client.admin()
   const describeCluster = t.mock.fn(
@@ -18,7 +18,7 @@ test('--wait waits for brokers that do not accept clients yet', async (t) => {
   assert.deepEqual([code, err], [0, 'waiting: refused\n'])
 })
 
-test('each range that is listed has a line with its segment and the reason; the others are counted', async () => {
+test('describe-cluster prints the segment and reason of each listed issue, and counts the rest', async () => {
   const rig = new Rig()
   const issues = [
     { topic: 'a', range: 1, segment: 7, kind: 'unavailable', why: 'unavailable: no replica' },

@@ -89,7 +89,7 @@ function openSegment(number: number): SegmentView {
   return rest
 }
 
-test('segments are shown with their broker numbers, leader first, and what each replica holds', async () => {
+test("describe-topic shows each segment's state, size and replicas, leader first", async () => {
   const rig = await rigWith([segment(1), openSegment(2)], 'alive')
   assert.deepEqual(await rows(rig), [
     ['1', 'sealed', '10', '10.0 KiB', '2 1 3'],
@@ -97,14 +97,14 @@ test('segments are shown with their broker numbers, leader first, and what each 
   ])
 })
 
-test('a replica whose broker is missing is not in sync, and a segment says how many are', async () => {
+test('describe-topic shows a replica on a dead broker as out of sync, and counts those in sync', async () => {
   const rig = await rigWith([segment(1), openSegment(2)], 'dead')
   const [sealed, open] = await rows(rig)
   assert.deepEqual([sealed?.[1], sealed?.at(-1)], ['sealed, 2 of 3 replicas', '2 1 (3)'])
   assert.deepEqual([open?.[1], open?.at(-1)], ['open, 2 of 3 replicas', '2 1 (3)'])
 })
 
-test('a sealed segment settles until its replicas are known to be equal, also while its end is elsewhere', async () => {
+test('describe-topic shows a sealed segment without a digest as settling, with or without a tail', async () => {
   const unsettled = segment(1, { digest: '' })
   const rig = await rigWith([unsettled, { ...unsettled, segment: 2, tail: { from: 7 } }], 'alive')
   const [equal, short] = await rows(rig)
@@ -112,7 +112,7 @@ test('a sealed segment settles until its replicas are known to be equal, also wh
   assert.deepEqual([short?.[1], short?.at(-1)], ['settling', '2 1 3'])
 })
 
-test('of many segments the newest are shown, and those that lack something; JSON has all', async () => {
+test('describe-topic shows only the newest and the unsettled segments, and all with --json', async () => {
   const many = Array.from({ length: 20 }, (_, i) => segment(i + 1, i === 3 ? { digest: '' } : {}))
   const rig = await rigWith(many, 'alive')
   const shown = (await rows(rig)).map(([number]) => number)
@@ -132,7 +132,7 @@ test('of many segments the newest are shown, and those that lack something; JSON
   )
 })
 
-test('a replica that lives and lacks entries is not in sync, in the table as in JSON', async () => {
+test('describe-topic shows a live replica that lacks entries as out of sync, also in JSON', async () => {
   const segments = [segment(1), segment(2, { digest: '', tail: { from: 7 } }), openSegment(3)]
   const rig = await rigWith(segments, 'alive', (number, { tail }) =>
     number === 3 ? tail?.from : 10,
@@ -163,7 +163,7 @@ test('an empty segment and in-flight writes to an open segment do not count as m
   assert.deepEqual(await rows(busy), [['1', 'open', '3', '3.0 KiB', '2 1 3']])
 })
 
-test('JSON has the description though a leader is away: without offsets, and the command fails', async () => {
+test('describe-topic --json prints the topic without offsets and fails when a leader is unreachable', async () => {
   const rig = await rigWith([openSegment(1)], 'dead')
   rig.client.recordsAway = true
   const { code, out, err } = await rig.run(['describe-topic', 't', '--json'])

@@ -52,7 +52,7 @@ async function stuck(): Promise<Rig> {
   return rig
 }
 
-test('the expected loss is shown, and nothing changes without confirmation', async () => {
+test('force-end shows the expected loss, and changes nothing without confirmation', async () => {
   const rig = await stuck()
   const { code, out, err } = await rig.run(['force-end', 't', '2', '--end', '10'])
   assert.equal(code, 2)
@@ -77,14 +77,14 @@ test('the expected loss is shown, and nothing changes without confirmation', asy
   assert.match(err, /add --yes/)
 })
 
-test('an end that no broker has is rejected before losses are shown', async () => {
+test('force-end rejects an end that no replica has reached before it shows losses', async () => {
   const rig = await stuck()
   const { code, out, err } = await rig.run(['force-end', 't', '2', '--end', '15', '--yes'])
   assert.deepEqual([code, out, rig.client.forced], [2, '', []])
   assert.match(err, /^USAGE: --end 15: no reachable broker .* at most 14 can be kept\n/)
 })
 
-test('by default all records of one broker are kept, and the first lost offsets are shown', async () => {
+test('force-end by default keeps all records of one broker, and shows the first lost offsets', async () => {
   const rig = await stuck()
   const { code, out, err } = await rig.run(['force-end', 't', '2', '--yes'])
   assert.equal(code, 0)
@@ -95,7 +95,7 @@ test('by default all records of one broker are kept, and the first lost offsets 
   assert.match(out, /7 .* 64/)
 })
 
-test('machine-readable output has the same information', async () => {
+test('force-end --json reports the end entry, the losses, silent brokers and next offsets', async () => {
   const rig = await stuck()
   const { code, out } = await rig.run(['--json', 'force-end', 't', '2', '--end', '0', '--yes'])
   assert.equal(code, 0)
@@ -109,7 +109,7 @@ test('machine-readable output has the same information', async () => {
   ])
 })
 
-test('the command reports when no forced end is needed or no source replica is available', async () => {
+test('force-end reports when no forced end is needed or no source replica is available', async () => {
   const rig = await stuck()
   const { forceable } = rig.client
   rig.client.forceable = undefined

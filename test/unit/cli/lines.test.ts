@@ -14,7 +14,7 @@ async function collect(chunks: readonly Uint8Array[], most: number): Promise<Buf
   return lines
 }
 
-test('lines are the same however the bytes are cut into chunks', async () => {
+test('input is split into the same lines however its bytes are chunked', async () => {
   const byte = fc.oneof(fc.constant(10), fc.constant(13), fc.integer({ min: 0, max: 255 }))
   const bytes = fc.array(byte, { maxLength: 200 }).map((list) => Buffer.from(list))
   await fc.assert(
@@ -34,7 +34,7 @@ test('lines are the same however the bytes are cut into chunks', async () => {
   )
 })
 
-test('a line longer than the bound is refused, over chunks too', async () => {
+test('an input line over the size limit is refused, even when it spans chunks', async () => {
   await assert.rejects(collect([Buffer.alloc(6, 'a'), Buffer.alloc(6, 'a')], 10), {
     code: 'RECORD_TOO_LARGE',
   })

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { localityFromEnv } from '../../../src/cli/locality.ts'
 
-test('labels of host and rack come from the variables that brokers take them from, and only what is given', () => {
+test("the CLI reads host and rack labels from the broker's environment variables, and omits unset labels", () => {
   assert.deepEqual(localityFromEnv({ EASTGUARD_RACK_LABEL: 'east', EASTGUARD_HOST_LABEL: 'm1' }), {
     hostLabel: 'm1',
     rackLabel: 'east',

@@ -39,7 +39,7 @@ function reasons(brokers: readonly Broker[], shardsLed: number = 256): readonly 
   return unsettled({ clusterId: '', nodeId: '', brokerVersion: '', brokers, ...counts })
 }
 
-test('one broker, three, and five with a share each have settled', () => {
+test('balanced clusters of one, three and five brokers are reported as settled', () => {
   assert.deepEqual(reasons([broker(1, 256, 256)]), [])
   assert.deepEqual(reasons([broker(1, 256, 86), broker(2, 256, 85), broker(3, 256, 85)]), [])
   const five = [157, 149, 148, 157, 157].map((held, i) => broker(i + 1, held, i === 0 ? 52 : 51))
@@ -52,7 +52,7 @@ test('two brokers are reported as waiting for a third, not as moving shards', ()
   ])
 })
 
-test('missing brokers are distinguished from removed ones', () => {
+test('dead, suspect and stopped brokers keep a cluster unsettled, but an empty removed broker does not', () => {
   const two = [broker(1, 256, 128), broker(2, 256, 128)]
   const gone = (how: Partial<Broker>): readonly string[] =>
     reasons([...two, broker(3, 256, 0, how)])

@@ -57,7 +57,7 @@ test('unambiguous timestamps parse without a warning', () => {
     assert.deepEqual(parseTimestamp(text, NOW), { timestampMs }, text)
 })
 
-test('a number that looks like a year, date or seconds stays milliseconds and warns', async () => {
+test('a timestamp that looks like a year, date or seconds is read as milliseconds, with a warning', async () => {
   const rig = await rigWithTopic()
   for (const [timestampMs, warning] of [
     [2027, /1970-01-01T00:00:02.027Z.*@2027-01-01/],
@@ -90,7 +90,7 @@ test('impossible and incomplete times are refused', () => {
   }
 })
 
-test('keys exclude CRLF and a byte order mark, and values stay byte-exact', async () => {
+test('produce strips CRLF and a byte order mark from keys, and keeps values byte-exact', async () => {
   const rig = await rigWithTopic()
   assert.doesNotMatch((await produce(rig, 'a\tu\r\nb\tu', '--key-field', '2')).err, /warning/)
   assert.doesNotMatch((await produce(rig, '\ufeffu\ta\nu\n', '--key-field', '1')).err, /warning/)
@@ -113,13 +113,13 @@ test('produce names the cause when input does not split as intended', async () =
     assert.match((await produce(rig, input, '--key-field', field)).err, message)
 })
 
-test('a failed produce counts the stored part of a batch', async () => {
+test('a failed produce reports how many records of the batch were stored', async () => {
   const rig = await rigWithTopic()
   rig.client.refusal = new EastGuardError('TIMEOUT', 'no answer', { detail: { storedCount: 2 } })
   assert.match((await produce(rig, 'a\nb\nc\n')).err, /2 records stored before the failure/)
 })
 
-test('at the prompt a count stops at the end, unless waiting was requested', async () => {
+test('at the prompt, consume with a count stops at the end unless waiting was requested', async () => {
   const rig = await rigWithTopic()
   await rig.prompt('publish t k {"a":"b"}')
   const { code, out, err } = await rig.prompt('consume t earliest 10 --raw')
@@ -131,7 +131,7 @@ test('at the prompt a count stops at the end, unless waiting was requested', asy
   }
 })
 
-test('outside the prompt a count waits and says so', async (t) => {
+test('outside the prompt, consume with a count waits for more records and prints a notice', async (t) => {
   const rig = await rigWithTopic()
   await rig.prompt('publish t k v')
   t.mock.timers.enable({ apis: ['setTimeout'] })

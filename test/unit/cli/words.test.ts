@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import fc from 'fast-check'
 import { quoteWord, splitWords, UnfinishedQuote } from '../../../src/cli/shell/words.ts'
 
-test('quoted words come back as they were, whatever is in them', () => {
+test('splitting a line of quoted words returns the original words for any content', () => {
   fc.assert(
     fc.property(fc.array(fc.string({ unit: 'grapheme' })), (words) => {
       assert.deepEqual(splitWords(words.map(quoteWord).join('  ')), words)
@@ -11,7 +11,7 @@ test('quoted words come back as they were, whatever is in them', () => {
   )
 })
 
-test('quotes and backslashes mean what a shell means by them', () => {
+test('command lines are split with shell rules for quotes, backslashes and comments', () => {
   assert.deepEqual(splitWords(`publish t user123 "Hello EastGuard!"`), [
     'publish',
     't',

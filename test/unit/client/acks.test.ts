@@ -5,7 +5,7 @@ import { world } from './support/world.ts'
 
 const ON_THE_WIRE = { '0': 0, '1': 1, all: 255 }
 
-test('a producer asks for the acks that it was given, else for the default of each topic', async () => {
+test('a producer uses its configured acks, or otherwise the default of each topic', async () => {
   const w = await world()
   for (const acksDefault of ACKS) w.broker.create(acksDefault, 1, { acksDefault })
   for (const acks of [undefined, ...ACKS]) {

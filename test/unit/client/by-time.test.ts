@@ -21,14 +21,14 @@ async function search(w: ClusterWorld, timestampMs: number): Promise<number | un
   return (await w.until(found))[0]?.offset
 }
 
-test('a search moves between brokers without back-off while it makes progress', async () => {
+test('a timestamp lookup moves between brokers without back-off while it makes progress', async () => {
   const w = await scattered(Array.from({ length: 40 }, (_, i) => [(i + 1) % 3, (i + 2) % 3]))
   assert.equal(await search(w, 38), 38)
   assert.equal(await search(w, 99), 40)
   await w.until(w.client.close())
 })
 
-test('a holder that does not answer is passed over, and the search fails when none does', async () => {
+test('a timestamp lookup skips an unreachable replica, and fails when all are unreachable', async () => {
   const w = await scattered([
     [2, 3],
     [0, 1],
@@ -41,7 +41,7 @@ test('a holder that does not answer is passed over, and the search fails when no
   await w.until(w.client.close())
 })
 
-test('a search ends at its deadline even while making progress', async () => {
+test('a timestamp lookup times out at its deadline even while making progress', async () => {
   const w = await scattered(Array.from({ length: 40 }, (_, i) => [(i + 1) % 3, (i + 2) % 3]))
   await search(w, 38)
   const found = w.client.admin().listOffsets('t', { timestampMs: 38 }, { timeoutMs: 2 })

@@ -5,7 +5,7 @@ import { code } from './support/code.ts'
 import type { Fate } from './support/fake-broker.ts'
 import { ADDRESS, world } from './support/world.ts'
 
-test('a client that was asked for nothing has no connection, and one connection serves everything', async () => {
+test('a client connects on first use and shares one connection among all requests', async () => {
   const w = await world()
   w.broker.create('t', 2)
   await w.pass(1000)
@@ -23,7 +23,7 @@ test('a client that was asked for nothing has no connection, and one connection 
   await w.until(w.client.close())
 })
 
-test('a call waits for a broker that is not there yet', async () => {
+test('a call waits for a broker that has not started yet', async () => {
   const w = await world()
   w.broker.create('t', 2)
   await w.broker.stop()
@@ -34,7 +34,7 @@ test('a call waits for a broker that is not there yet', async () => {
   await w.until(w.client.close())
 })
 
-test('a call gives up at its time-out and says why it failed', async () => {
+test('a call to a stopped broker fails with CONNECTION_FAILED within its timeout', async () => {
   const w = await world()
   await w.broker.stop()
   const described = w.client.admin().describeTopic('t', { timeoutMs: 700 })
@@ -43,7 +43,7 @@ test('a call gives up at its time-out and says why it failed', async () => {
   await w.until(w.client.close())
 })
 
-test('attempts to connect come ever further apart', async () => {
+test('the client backs off between connection attempts', async () => {
   const w = await world()
   await w.broker.stop()
   let attempts = 0
@@ -75,7 +75,7 @@ test('an aborted call rejects at once', async () => {
   await w.until(w.client.close())
 })
 
-test('closing the client fails what still waits', async () => {
+test('closing the client fails pending calls with CLOSED', async () => {
   const w = await world()
   await w.broker.stop()
   const described = w.client.admin().describeTopic('t')
@@ -85,7 +85,7 @@ test('closing the client fails what still waits', async () => {
   await assert.rejects(w.until(described), code('CLOSED'))
 })
 
-test('a broker of another cluster is refused after the first hello', async () => {
+test('the client refuses a broker whose cluster id differs from the first handshake', async () => {
   const w = await world()
   w.broker.create('t', 1)
   const admin = w.client.admin()
@@ -112,7 +112,7 @@ test('a peer that speaks another protocol is distinguished from an unreachable o
   await w.until(w.client.close())
 })
 
-test('a broker that takes the connection and says nothing costs the connect time-out, not for ever', async () => {
+test('a call to a broker that never answers the handshake fails within its timeout', async () => {
   const w = await world(1, { connectTimeoutMs: 200 })
   await w.broker.stop()
   const listener = await w.network.streams(ADDRESS.host).listen(ADDRESS, (connection) => {
@@ -125,7 +125,7 @@ test('a broker that takes the connection and says nothing costs the connect time
   await w.until(w.client.close())
 })
 
-test('the next seed is asked when one is away', async () => {
+test('the client tries the next seed when a seed is unreachable', async () => {
   const w = await world(1, { seeds: ['nobody:1', 'broker:2921'] })
   w.broker.create('t', 1)
   assert.equal((await w.until(w.client.admin().describeTopic('t'))).name, 't')
@@ -143,7 +143,7 @@ test('deleting a topic succeeds when the answer to the first attempt was lost', 
   await w.until(w.client.close())
 })
 
-test('creating a topic sends one token however often it is tried', async () => {
+test('retries of createTopic reuse the same creation token', async () => {
   const w = await world()
   const fates: Fate[] = [{ kind: 'reset', stored: true }]
   w.broker.fate = () => fates.shift() ?? { kind: 'answer' }
@@ -155,7 +155,7 @@ test('creating a topic sends one token however often it is tried', async () => {
   await w.until(w.client.close())
 })
 
-test('seeds and time-outs are checked when the client is made', async () => {
+test('invalid seeds and timeouts are refused when the client is created', async () => {
   const bad = [{ seeds: [] }, { seeds: ['a:b'] }, { seeds: ['a:70000'] }, { requestTimeoutMs: 0 }]
   for (const options of bad) await assert.rejects(world(1, options), code('INVALID_ARGUMENT'))
 })

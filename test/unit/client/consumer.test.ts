@@ -51,7 +51,7 @@ function textOf(record: ConsumerRecord): string {
   return Buffer.from(record.value ?? []).toString()
 }
 
-test('a whole topic is read to the end as it was when the consumer began', async () => {
+test('a consumer with stopAtEnd reads all partitions up to the end offsets at its start', async () => {
   const w = await world()
   w.broker.create('t', 3)
   await fill(w, 't', 0, [['a', 'b'], ['c']])
@@ -72,7 +72,7 @@ test('a whole topic is read to the end as it was when the consumer began', async
   await w.until(w.client.close())
 })
 
-test('an empty topic ends at once when it is read to its end', async () => {
+test('a consumer with stopAtEnd ends at once on an empty topic', async () => {
   const w = await world()
   w.broker.create('t', 2)
   assert.deepEqual(await read(w, w.client.consumer({ topic: 't', stopAtEnd: true })), [])
@@ -148,7 +148,7 @@ test('prefetching is bounded, and all records still arrive', async () => {
   await w.until(w.client.close())
 })
 
-test('a key span selects by the hash of the key, passes over batches, and ends at the end', async () => {
+test('a consumer with a key span returns only keys that hash into it, and reaches the end offset', async () => {
   const w = await world()
   w.broker.create('t', 1)
   const keys = Array.from({ length: 60 }, (_, i) => `key ${i}`)
@@ -192,7 +192,7 @@ test('paused partitions deliver nothing while others continue, and resume skips 
   await w.until(w.client.close())
 })
 
-test('seek goes anywhere, in the middle of a batch too, and before the first record', async () => {
+test('seek moves to an offset inside a batch, before or during iteration', async () => {
   const w = await world()
   w.broker.create('t', 1)
   await fill(w, 't', 0, [['0', '1', '2', '3'], ['4']])
@@ -206,7 +206,7 @@ test('seek goes anywhere, in the middle of a batch too, and before the first rec
   await w.until(w.client.close())
 })
 
-test('batches hold the same records, and say where they end', async () => {
+test('batches() yields the records with the next offset of each batch', async () => {
   const w = await world()
   w.broker.create('t', 1)
   await fill(w, 't', 0, [['0', '1', '2', '3'], ['4']])
@@ -221,7 +221,7 @@ test('batches hold the same records, and say where they end', async () => {
   await w.until(w.client.close())
 })
 
-test('a large batch comes in parts, so that a reader holds few of its records at a time', async () => {
+test('batches() splits a large batch into parts of at most 4096 records', async () => {
   const w = await world()
   const topic = w.broker.create('t', 1)
   const all = Array.from({ length: 10_000 }, (_, i) => `${i}`)
@@ -241,7 +241,7 @@ test('a large batch comes in parts, so that a reader holds few of its records at
   await w.until(w.client.close())
 })
 
-test('a seek or an abort between the parts of a batch makes the rest of it void', async () => {
+test('a seek or an abort discards the remaining parts of a large batch', async () => {
   const w = await world()
   w.broker.create('t', 1)
   const all = Array.from({ length: 10_000 }, (_, i) => `${i}`)
@@ -263,7 +263,7 @@ test('a seek or an abort between the parts of a batch makes the rest of it void'
   await w.until(w.client.close())
 })
 
-test('an offset that retention removed is an error, or the start or the end, as asked', async () => {
+test('an offset that retention removed fails or resets according to onOffsetOutOfRange', async () => {
   const w = await world()
   await fillAndTrim(w)
   const consumer = (how?: 'earliest' | 'latest'): AsyncIterable<ConsumerRecord> =>
@@ -279,7 +279,7 @@ test('an offset that retention removed is an error, or the start or the end, as 
   await w.until(w.client.close())
 })
 
-test('an offset past the end is an error that names the range, or the start or the end, as asked', async () => {
+test('an offset past the end fails with the valid range, or resets according to onOffsetOutOfRange', async () => {
   const w = await world()
   await fillAndTrim(w)
   const consumer = (offset: number, options: Partial<ConsumerOptions>): Consumer =>
@@ -309,7 +309,7 @@ test('an offset past the end is an error that names the range, or the start or t
   await w.until(w.client.close())
 })
 
-test('unknown topics and partitions, wrong arguments and aborts end with their code', async () => {
+test('a consumer gives typed errors for unknown topics and partitions, bad arguments and aborts', async () => {
   const w = await world()
   w.broker.create('t', 1)
   await assert.rejects(read(w, w.client.consumer({ topic: 'no' })), code('UNKNOWN_TOPIC'))
@@ -341,7 +341,7 @@ test('deleting the topic ends its consumers with UNKNOWN_TOPIC after the records
   await w.until(w.client.close())
 })
 
-test('a consumer waits for a broker that is away, but not for ever', async () => {
+test('a consumer waits for a stopped broker until unavailableTimeoutMs, then fails', async () => {
   const w = await world()
   w.broker.create('t', 1)
   await fill(w, 't', 0, [['0']])
@@ -360,7 +360,7 @@ test('a consumer waits for a broker that is away, but not for ever', async () =>
   await w.until(w.client.close())
 })
 
-test('unreadable records are reported after a few seconds, even if no broker responds', async () => {
+test('a consumer logs an unreadable partition after a few seconds, even if no broker responds', async () => {
   const told: string[] = []
   const say = (message: string): void => {
     told.push(message)
@@ -380,7 +380,7 @@ test('unreadable records are reported after a few seconds, even if no broker res
   await w.until(w.client.close())
 })
 
-test('a damaged batch is an error and never a record', async () => {
+test('a consumer fails on a batch with a bad checksum, even with onUnreadable set to skip', async () => {
   const w = await world()
   const topic = w.broker.create('t', 1)
   await fill(w, 't', 0, [['abc']])
@@ -393,7 +393,7 @@ test('a damaged batch is an error and never a record', async () => {
   await w.until(w.client.close())
 })
 
-test('property: connections may break at any moment; each record comes once, in order', async () => {
+test('property: a consumer gets each record once and in order when connections break at random', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer({ min: 0, max: 2 ** 31 }), async (seed) => {
       const chance = prng(seed)

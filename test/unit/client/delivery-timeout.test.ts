@@ -6,7 +6,7 @@ import { deliveryTimeout } from '../../../src/client/producer/errors.ts'
 import type { Lane } from '../../../src/client/producer/sender.ts'
 import { clusterWorld } from './support/world.ts'
 
-test('a timed-out route lookup does not hide that the leader is silent', async () => {
+test('a delivery timeout names the silent leader even if the route lookup also timed out', async () => {
   const w = await clusterWorld({ brokers: 3, partitions: 1, replicationFactor: 3 })
   const real = Reflect.get(w.client, 'cluster') as Cluster
   const route = await w.until(real.route('t', { atMs: Infinity, signal: undefined }))

@@ -42,7 +42,7 @@ test('a seed may take more than two seconds to respond, even when other seeds ex
   await w.until(w.client.close())
 })
 
-test('a consumer that gives up says what kept it from reading, and not only that time is over', async () => {
+test('a consumer that times out fails with the underlying METADATA_UNAVAILABLE error', async () => {
   const w = await started()
   const consumer = w.client.consumer({
     topic: 't',
@@ -57,7 +57,7 @@ test('a consumer that gives up says what kept it from reading, and not only that
   await w.until(w.client.close())
 })
 
-test('a producer that gives up says why nothing can be written there, as the cluster knows it', async () => {
+test("a producer's timeout error gives the cluster's reason why the partition is unavailable", async () => {
   const w = await started(2)
   const why = 'too few brokers: 1 can hold a segment that needs 2'
   const issue = { topic: 't', range: 1, segment: 0, kind: 'unavailable', why } as const
@@ -95,7 +95,7 @@ test('end offset lookups and reads name the replica that is down', async () => {
   await w.until(w.client.close())
 })
 
-test('that another broker leads or holds a partition is never the last word', async () => {
+test('a failed offset lookup names the broker that is down, not the last redirect', async () => {
   const w = await started(2)
   // 2 has heard nothing of it, and 3, which leads, is down.
   w.cluster.member(1).lags = true
@@ -110,7 +110,7 @@ test('that another broker leads or holds a partition is never the last word', as
   await w.until(w.client.close())
 })
 
-test('the error quotes a former leader that knows no successor', async () => {
+test("a producer's error quotes NOT_LEADER when no broker knows the new leader", async () => {
   const w = await started(3)
   for (const { broker } of w.cluster.members) broker.refuse = () => 'NOT_LEADER'
   const producer = w.client.producer({ lingerMs: 0, deliveryTimeoutMs: 5000 })

@@ -45,7 +45,7 @@ async function filled(): Promise<ClusterWorld> {
   return w
 }
 
-test('it ends well at the ends of all partitions, whether it waits for more or not', async () => {
+test('a consumer that has caught up ends without an error at its idle timeout, or earlier with stopAtEnd', async () => {
   const w = await filled()
   const all = await read(w, {})
   assert.deepEqual([all.values.toSorted(), all.error], [['0', '1'], undefined])
@@ -57,7 +57,7 @@ test('it ends well at the ends of all partitions, whether it waits for more or n
 })
 
 for (const stopAtEnd of [true, false]) {
-  test(`it fails in time when a partition cannot be read${stopAtEnd ? ' and its end is not known' : ''}`, async () => {
+  test(`a consumer fails within its idle timeout when a partition cannot be read${stopAtEnd ? ' and its end is not known' : ''}`, async () => {
     const w = await filled()
     await w.cluster.down(1)
     const { values, error, tookMs } = await read(w, { stopAtEnd })
@@ -68,7 +68,7 @@ for (const stopAtEnd of [true, false]) {
   })
 }
 
-test('it fails when a partition is lost while it waits, and says how that ended', async () => {
+test('an idle consumer fails with an error naming the partition that became unavailable', async () => {
   const w = await filled()
   const reading = read(w, {})
   await w.pass(1000)

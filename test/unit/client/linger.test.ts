@@ -37,7 +37,7 @@ for (const [roundTripMs, lingerMs] of [
   [2, 6],
   [40, 15],
 ] as const) {
-  test(`a stream shares requests and lingers ${lingerMs} ms at most, at ${roundTripMs} ms a round trip`, async () => {
+  test(`continuous sends share requests and linger at most ${lingerMs} ms with a ${roundTripMs} ms round trip`, async () => {
     const { w, producer } = await connected(roundTripMs)
     const responseTimes = new Set<number>()
     const sends = Array.from({ length: 200 }, async (_, i) => {

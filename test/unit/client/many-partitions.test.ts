@@ -1,4 +1,4 @@
-// A topic with more partitions than one request may list. The broker refuses what lists too many.
+// A topic with more partitions than one request may list. The broker refuses larger requests.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -6,7 +6,7 @@ import { world } from './support/world.ts'
 
 const PARTITIONS = 2500
 
-test('offsets of more partitions than a request may list are found, in their order', async () => {
+test('listOffsets returns all partitions in order when they exceed the limit of one request', async () => {
   const w = await world()
   w.broker.create('t', PARTITIONS)
   const found = await w.until(w.client.admin().listOffsets('t', 'latest'))

@@ -60,7 +60,7 @@ test('a stale broker cannot redirect the producer to the leader of an earlier se
   await w.until(w.client.close())
 })
 
-test('where leaders are is asked of others when a broker is cut off from them', async () => {
+test('the producer asks other brokers for the leader when a broker is isolated from the cluster', async () => {
   const w = await clusterWorld(SHAPE)
   const producer = w.client.producer({ lingerMs: 0, deliveryTimeoutMs: 10_000 })
   await w.until(producer.send({ topic: 't', value: '0' }))
@@ -93,7 +93,7 @@ test('an end offset lookup tries another broker when the leader has stepped down
   await w.until(w.client.close())
 })
 
-test('brokers that send a producer in a circle are asked with growing pauses, until the delivery time-out', async () => {
+test('a producer backs off in a redirect loop until the delivery timeout', async () => {
   const w = await clusterWorld(SHAPE)
   const { members } = w.cluster
   // 0 knows that 1 leads, 1 only that 0 does, and neither says as of when.
@@ -113,7 +113,7 @@ test('brokers that send a producer in a circle are asked with growing pauses, un
   await w.until(w.client.close())
 })
 
-test('a leader that died is left for its successor, and others are not held up meanwhile', async () => {
+test('a producer resends to the successor of a dead leader without delaying other partitions', async () => {
   const w = await clusterWorld({ brokers: 3, partitions: 3, replicationFactor: 2 })
   const producer = w.client.producer({ lingerMs: 0 })
   const send = (partition: number): Promise<unknown> =>
@@ -133,7 +133,7 @@ test('a leader that died is left for its successor, and others are not held up m
   await w.until(w.client.close())
 })
 
-test('a dead leader may stay without a successor for long: soon after there is one it is written to', async () => {
+test('a producer finds a new leader within 350 ms, however long the partition had no leader', async () => {
   for (let deadMs = 300; deadMs <= 6000; deadMs += 300) {
     const w = await clusterWorld(SHAPE, deadMs, { seeds: ['b2:2921'] })
     const producer = w.client.producer({ lingerMs: 0 })
@@ -176,7 +176,7 @@ test('a batch held by a paused broker is resent to its successor and stored once
   await w.until(w.client.close())
 })
 
-test('a batch for a machine that is off waits for no connection to it once another leads', async () => {
+test('a producer stops waiting to connect to a powered-off leader once another broker leads', async () => {
   const w = await clusterWorld({ ...SHAPE, brokers: 4 }, 1, { seeds: ['b3:2921'] })
   // Its partition was not written before: there is no connection yet, and none comes about or fails for 5 s.
   w.network.powerOff('b0')
@@ -190,7 +190,7 @@ test('a batch for a machine that is off waits for no connection to it once anoth
   await w.until(w.client.close())
 })
 
-test('a leader that has not heard of the topic yet is asked again, and nothing fails for it', async () => {
+test('producers and consumers retry when the leader does not know the topic yet', async () => {
   const w = await clusterWorld({ ...SHAPE, brokers: 4 }, 1, { seeds: ['b3:2921'] })
   w.cluster.member(0).stranger = true
   const producer = w.client.producer({ lingerMs: 0 })
@@ -204,7 +204,7 @@ test('a leader that has not heard of the topic yet is asked again, and nothing f
   await w.until(w.client.close())
 })
 
-test('a route that was looked up at a broker that is cut off does not undo a newer one', async () => {
+test('a stale route from an isolated broker does not replace a newer route', async () => {
   const w = await clusterWorld({ ...SHAPE, brokers: 4 }, 1, { seeds: ['b3:2921'] })
   const send = (value: string): Promise<unknown> =>
     w.client.producer({ lingerMs: 0, deliveryTimeoutMs: 5000 }).send({ topic: 't', value })
@@ -252,7 +252,7 @@ test('a full disk on the leader does not cause repeated leader lookups', async (
   await w.until(w.client.close())
 })
 
-test('NOT_ENOUGH_REPLICAS is tried again until there are enough, or the delivery time-out says why', async () => {
+test('a producer retries NOT_ENOUGH_REPLICAS, and names it in the delivery timeout error', async () => {
   const w = await clusterWorld(SHAPE)
   const { broker } = w.cluster.member(0)
   broker.refuse = () => 'NOT_ENOUGH_REPLICAS'

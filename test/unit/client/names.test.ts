@@ -5,7 +5,7 @@ import type { CreateTopicOptions, PolicyChanges } from '../../../src/client/api.
 import { code } from './support/code.ts'
 import { world } from './support/world.ts'
 
-test('a name of a policy that there is not is refused with the one that was meant, and nothing is done', async () => {
+test('an unknown policy key or createTopic option is refused with a suggestion before any request', async () => {
   const w = await world()
   const admin = w.client.admin()
   const create = (options: object): Promise<unknown> =>
@@ -38,7 +38,7 @@ test('a name of a policy that there is not is refused with the one that was mean
   await w.until(w.client.close())
 })
 
-test('a misspelt field of a record is refused; a record that was read can be sent on as it is', async () => {
+test('send refuses a misspelt record field, and accepts a consumed record unchanged', async () => {
   const w = await world()
   const topic = w.broker.create('t', 1)
   const producer = w.client.producer()

@@ -34,7 +34,7 @@ test('client options are validated on construction, and errors list the allowed 
   }
 })
 
-test('options of producers and consumers are checked when these are made', async () => {
+test('producer and consumer options are validated on construction', async () => {
   const { client } = await world()
   const producers: [object, string][] = [
     [{ acks: 2 }, "acks is 2; 0, 1 or 'all' is allowed"],
@@ -69,7 +69,7 @@ test('options of producers and consumers are checked when these are made', async
   await client.close()
 })
 
-test('acks may be a number', async () => {
+test('the acks option accepts 0 and 1 as numbers', async () => {
   const w = await world()
   w.broker.create('t', 1)
   for (const [acks, offset] of [

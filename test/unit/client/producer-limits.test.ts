@@ -26,7 +26,7 @@ test('a full buffer makes send wait and bounds the data in flight', async () => 
   await w.until(w.client.close())
 })
 
-test('a record that waits for room can be aborted, and is then never sent', async () => {
+test('a send that waits for buffer space can be aborted, and its record is never sent', async () => {
   const w = await world()
   const topic = w.broker.create('t', 1)
   w.broker.fate = () => ({ kind: 'answer', delayMs: 100 })
@@ -43,7 +43,7 @@ test('a record that waits for room can be aborted, and is then never sent', asyn
   await w.until(w.client.close())
 })
 
-test('any number of sends share one signal at the cost of one listener, and leave none', async () => {
+test('many sends with the same abort signal add one listener and remove it afterwards', async () => {
   const w = await world()
   w.broker.create('t', 1)
   const producer = w.client.producer()
@@ -68,7 +68,7 @@ test('any number of sends share one signal at the cost of one listener, and leav
   await w.until(w.client.close())
 })
 
-test('one signal ends all that wait on it, and nothing else', async () => {
+test('an abort signal rejects all calls that use it, and no other calls', async () => {
   const w = await world()
   w.broker.create('t', 1)
   await w.broker.stop()
@@ -90,7 +90,7 @@ test('one signal ends all that wait on it, and nothing else', async () => {
   await w.until(w.client.close())
 })
 
-test('the timeout error of a record names the unresponsive broker or what is missing', async () => {
+test('the timeout error of a record names the unresponsive broker or the last error', async () => {
   const w = await world()
   w.broker.create('t', 1)
   const told = async (idempotent: boolean, what: RegExp): Promise<void> => {

@@ -40,7 +40,7 @@ test('send resolves to the position of the record, which is stored with all its 
   await w.until(w.client.close())
 })
 
-test('headers that were consumed can be sent again as they are, one key several times', async () => {
+test('consumed headers, including repeated keys, can be sent again unchanged', async () => {
   const w = await world()
   w.broker.create('t', 1)
   const headers = ['a', 'b', 'a'].map((key, i) => ({ key, value: Buffer.from(`${i}`) }))
@@ -90,7 +90,7 @@ test('records without a key stick to one partition per batch and spread over bat
   await w.until(w.client.close())
 })
 
-test('a batch is sent when it is full, when it has records enough, or when its linger is over', async () => {
+test('a batch is sent when it reaches maxBatchBytes, maxBatchRecords or lingerMs', async () => {
   const w = await world()
   const topic = w.broker.create('t', 1)
   const batches = (): number => (topic.partitions[0] as FakePartition).batches.length
@@ -114,7 +114,7 @@ test('a batch is sent when it is full, when it has records enough, or when its l
 })
 
 for (const codec of CODECS) {
-  test(`batches are compressed with ${codec} and come back whole`, async () => {
+  test(`batches compressed with ${codec} are consumed unchanged`, async () => {
     const w = await world()
     const topic = w.broker.create('t', 1)
     const producer = w.client.producer({ codec })
@@ -274,7 +274,7 @@ test('property: rejected and expired batches leave gaps, but nothing is duplicat
   )
 })
 
-test('a broker that forgot the producer is met with a new epoch, and nothing is lost', async () => {
+test('the producer bumps its epoch when the broker has lost its state, and loses no records', async () => {
   const w = await world()
   const topic = w.broker.create('t', 1)
   const log = topic.partitions[0] as FakePartition
@@ -288,7 +288,7 @@ test('a broker that forgot the producer is met with a new epoch, and nothing is 
   await w.until(w.client.close())
 })
 
-test('a broker that refuses every sequence is not asked for ever', async () => {
+test('a send fails after a few attempts if the broker refuses every sequence number', async () => {
   const w = await world()
   w.broker.create('t', 1)
   w.broker.refuse = () => 'OUT_OF_ORDER_SEQUENCE'
@@ -344,7 +344,7 @@ test('a record above the batch size limit is rejected at once', async () => {
   await w.until(w.client.close())
 })
 
-test('unknown topics and partitions, closed producers and wrong arguments are refused with their code', async () => {
+test('send gives typed errors for unknown topics and partitions, bad arguments and a closed producer', async () => {
   const w = await world()
   w.broker.create('t', 1)
   const producer = w.client.producer()
@@ -361,7 +361,7 @@ test('unknown topics and partitions, closed producers and wrong arguments are re
   assert.throws(() => w.client.producer(), code('CLOSED'))
 })
 
-test('a partition that was added since is found, and those sent to it keep their order', async () => {
+test('a producer discovers an added partition and keeps the order of records sent to it', async () => {
   const w = await world()
   const topic = w.broker.create('t', 1)
   const producer = w.client.producer()
@@ -382,7 +382,7 @@ test('a partition that was added since is found, and those sent to it keep their
   await w.until(w.client.close())
 })
 
-test('deleting a topic fails what is on its way there, and a new one of that name is written to', async () => {
+test('a send to a deleted topic fails, and succeeds once a topic of that name is created again', async () => {
   const w = await world()
   w.broker.create('t', 1)
   const producer = w.client.producer()
@@ -395,7 +395,7 @@ test('deleting a topic fails what is on its way there, and a new one of that nam
   await w.until(w.client.close())
 })
 
-test('flush sends at once what lingers, and close loses nothing', async () => {
+test('flush sends lingering records at once, and close sends all remaining records', async () => {
   const w = await world()
   const topic = w.broker.create('t', 2)
   const producer = w.client.producer({ lingerMs: 100_000 })
@@ -413,7 +413,7 @@ test('flush sends at once what lingers, and close loses nothing', async () => {
   assert.equal(w.broker.values(topic, 0).length + w.broker.values(topic, 1).length, 20)
 })
 
-test('acks 0 resolves when the record is written, without an offset', async () => {
+test('a send with acks=0 resolves with offset -1, and the record is stored', async () => {
   const w = await world()
   const topic = w.broker.create('t', 1)
   const producer = w.client.producer({ acks: '0' })
@@ -432,7 +432,7 @@ test('acks 0 resolves when the record is written, without an offset', async () =
   await w.until(w.client.close())
 })
 
-test('acks 1 keeps the order through refusals though nothing is numbered', async () => {
+test('a producer with acks=1 keeps the record order across retries without sequence numbers', async () => {
   const w = await world()
   const topic = w.broker.create('t', 1)
   let refusals = 3

@@ -53,7 +53,7 @@ function readFrom(w: ClusterWorld, partition: number = 0): number[] {
   )
 }
 
-test('the replica of the same host is read, else one of the same rack, else any, spread by partition', async () => {
+test('a consumer prefers a replica on its host, then in its rack, and spreads partitions over ties', async () => {
   const shape = { brokers: 4, partitions: 8, replicationFactor: 4 }
   for (const [options, expected] of [
     [{ hostLabel: 'host 2', rackLabel: 'rack 1' }, [2]],
@@ -139,7 +139,7 @@ test('each historical segment is read from its own replicas', async () => {
   await w.until(w.client.close())
 })
 
-test('only the leader is trusted for out of range: a lagging replica does not reset the consumer', async () => {
+test('a consumer trusts OFFSET_OUT_OF_RANGE only from the leader, not from a lagging replica', async () => {
   const w = await clusterWorld(SHAPE, 1, { hostLabel: 'host 1' })
   await fill(w, '0')
   Object.assign(w.cluster.member(1), { lags: true, lies: true })
@@ -174,7 +174,7 @@ test('a reader backs off in a redirect loop and continues once a replica is up t
   await w.until(w.client.close())
 })
 
-test('a replica that says nothing any more, and closes nothing, is left for another', async () => {
+test('a consumer switches replicas when its replica goes silent without closing the connection', async () => {
   const w = await clusterWorld(SHAPE, 1, { hostLabel: 'host 1' })
   const { values } = reader(w)
   await fill(w, '0')
@@ -194,7 +194,7 @@ test('a replica that says nothing any more, and closes nothing, is left for anot
   await w.until(w.client.close())
 })
 
-test('a reader that had to leave the nearest replica goes back to it', async () => {
+test('a consumer returns to the nearest replica after that replica recovers', async () => {
   const w = await clusterWorld(SHAPE, 1, { hostLabel: 'host 1' })
   const { values } = reader(w)
   await fill(w, '0')
@@ -213,7 +213,7 @@ test('a reader that had to leave the nearest replica goes back to it', async () 
   await w.until(w.client.close())
 })
 
-test('property: leaders move, brokers die, lag and stop; each record is stored once, in order, and read so', async () => {
+test('property: each record is stored and consumed once, in order, while leaders move and brokers fail', async () => {
   await fc.assert(
     fc.asyncProperty(fc.integer({ min: 0, max: 2 ** 31 }), (seed) => underFaults(seed)),
     { numRuns: seedCount(25, 10), includeErrorInReport: true },

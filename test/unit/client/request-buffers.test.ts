@@ -13,7 +13,7 @@ test('a request buffer is reused only after its release', () => {
   assert.notEqual(buffers.take(5000).buffer, first.buffer)
 })
 
-test("memory of Node's shared pool is never recycled", () => {
+test("a request buffer from Node's shared pool is never reused", () => {
   const buffers = new RequestBuffers()
   const small = buffers.take(100)
   buffers.release(small)

@@ -64,7 +64,7 @@ test('the cluster with most of the seeds takes writes, and its members are not p
   await w.until(w.client.close())
 })
 
-test('another address of the same cluster is probed once', async () => {
+test('a second seed address of the same cluster is probed only once', async () => {
   const { log, warnings } = warningLog()
   const w = await world(1, { seeds: ['broker', 'alias'], log })
   const alias = await startAlone(w, 'alias')

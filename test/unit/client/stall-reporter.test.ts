@@ -7,7 +7,7 @@ import { simLog } from '../../../src/sim/ports/log.ts'
 
 const LOST = new EastGuardError('CONNECTION_LOST', 'the connection was lost')
 
-test('a stall of many partitions is logged in a line or two, and the recovery in one', async () => {
+test('stalled partitions are logged together, and their recovery is logged once', async () => {
   const clock = new SimClock()
   const lines: string[] = []
   const log = simLog(({ level, message }) => lines.push(`${level} ${message}`))

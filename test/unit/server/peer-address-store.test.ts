@@ -56,7 +56,7 @@ test('addresses of live and not yet seen peers are kept; those of peers that lef
   assert.deepEqual(told, [[C, A]])
 })
 
-test('a write that failed on a full disk is retried even without further changes', async () => {
+test('saving peer addresses is retried after a full disk, even without further changes', async () => {
   const { peers, world, told, clock, log } = kept([])
   world.known = [{ cluster: A, state: 'alive' }]
   world.fault = 'full'
@@ -72,7 +72,7 @@ test('a write that failed on a full disk is retried even without further changes
   assert.equal(told.length, 2)
 })
 
-test('a disk that failed ends the broker, and is not tried again', async () => {
+test('an I/O error while saving peer addresses is fatal and is not retried', async () => {
   const { peers, world, told, clock } = kept([])
   world.fault = 'io'
   peers.onPeersChanged()
@@ -82,7 +82,7 @@ test('a disk that failed ends the broker, and is not tried again', async () => {
   assert.equal(told.length, 1)
 })
 
-test('nothing is written any more when the broker stops', async () => {
+test('saving peer addresses is not retried after the broker stops', async () => {
   const { peers, world, told, clock } = kept([])
   world.fault = 'full'
   peers.onPeersChanged()

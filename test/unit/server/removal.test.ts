@@ -8,7 +8,7 @@ import { nodeId } from '../../../src/model/ids.ts'
 const A = nodeId('aa'.repeat(16))
 const B = nodeId('bb'.repeat(16))
 
-test('a broker holds the segments that it has a replica of, and those of which it keeps the last entries', () => {
+test('segmentsHeld counts the segments of which a broker holds a replica or the tail', () => {
   const plain = { replicas: [B], tail: undefined }
   const own = { replicas: [B, A], tail: undefined }
   const tail = { replicas: [B], tail: { holders: [B, A] } }

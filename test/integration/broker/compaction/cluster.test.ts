@@ -12,14 +12,14 @@ import { findNothing } from '../../../sim/checks.ts'
 import { seedCount } from '../../../support/seed-count.ts'
 import { onCluster } from './rig.ts'
 
-test('readers see the newest values while brokers fail and ranges change', async () => {
+test('consumers of a compacted topic see the newest values while brokers fail and ranges change', async () => {
   const seeds = seedCount(60, 1)
   const { counts } = await findNothing('compaction', seeds)
   assert.ok((counts['generations'] ?? 0) > 3 * seeds)
 })
 
 onCluster(
-  'a lineage is combined into one segment, and seeks step over its gaps',
+  'compaction combines the segments of split and merged ranges, and seeks skip the gaps',
   {},
   async (rig) => {
     const admin = rig.client.admin()
@@ -43,23 +43,27 @@ onCluster(
   },
 )
 
-onCluster('a record without a key is refused, compressed or not', {}, async (rig) => {
-  const value = 'v'.repeat(2000)
-  for (const codec of ['none', 'gzip'] as const) {
-    const producer = rig.client.producer({ codec })
-    await assert.rejects(producer.send({ topic: TOPIC, partition: 0, value }), {
-      code: 'KEY_REQUIRED',
-    })
-    await producer.send({ topic: TOPIC, partition: 0, key: codec, value })
-  }
-  assert.deepEqual(
-    (await rig.scan()).map(({ key }) => key),
-    ['none', 'gzip'],
-  )
-})
+onCluster(
+  'a compacted topic refuses a record without a key, compressed or not',
+  {},
+  async (rig) => {
+    const value = 'v'.repeat(2000)
+    for (const codec of ['none', 'gzip'] as const) {
+      const producer = rig.client.producer({ codec })
+      await assert.rejects(producer.send({ topic: TOPIC, partition: 0, value }), {
+        code: 'KEY_REQUIRED',
+      })
+      await producer.send({ topic: TOPIC, partition: 0, key: codec, value })
+    }
+    assert.deepEqual(
+      (await rig.scan()).map(({ key }) => key),
+      ['none', 'gzip'],
+    )
+  },
+)
 
 onCluster(
-  'the lag and the tombstone retention pass in the background',
+  'background compaction waits for min_compaction_lag_ms and delete_retention_ms',
   { minCompactionLagMs: 3000, deleteRetentionMs: 4000, retentionMs: 1000 },
   async (rig) => {
     await rig.put('b=2 b a=1')
@@ -77,7 +81,7 @@ onCluster(
 )
 
 onCluster(
-  'a broker that is cut off does not serve an old generation',
+  'a broker that is cut off does not serve records that compaction has since removed',
   { deleteRetentionMs: 0 },
   async (rig) => {
     await rig.put('a=1 b=2')
@@ -129,7 +133,7 @@ onCluster(
 )
 
 onCluster(
-  'a full disk stops the job, raises an alert and loses nothing',
+  'a full disk stops a compaction job, raises an alert and loses no records',
   { replicationFactor: 1, segmentEntries: 1, minCompactionLagMs: 4000 },
   async (rig) => {
     await rig.put('a=1 a=2')
@@ -150,7 +154,7 @@ onCluster(
 )
 
 onCluster(
-  'a disk that fills during a job loses nothing, and other topics are still compacted',
+  'a disk that fills during compaction loses no records, and other topics are still compacted',
   { minCompactionLagMs: 1000 },
   async (rig) => {
     const admin = rig.client.admin()
@@ -183,7 +187,7 @@ onCluster(
 )
 
 onCluster(
-  'a table loads the live keys and follows changes',
+  'an SDK table loads the live keys of a compacted topic and follows changes',
   { deleteRetentionMs: 0 },
   async (rig) => {
     await rig.put('a=1 é=2 a=3 c=4 c')
@@ -202,7 +206,7 @@ onCluster(
   },
 )
 
-onCluster('a table fails when its onChange rejects', {}, async (rig) => {
+onCluster('an SDK table fails when its onChange callback rejects', {}, async (rig) => {
   const table = rig.client.table(TOPIC, { onChange: () => Promise.reject(new Error('declined')) })
   await table.ready
   await rig.put('a=1')
@@ -211,7 +215,7 @@ onCluster('a table fails when its onChange rejects', {}, async (rig) => {
 })
 
 onCluster(
-  'a table is not ready while compaction has hidden a live key from it',
+  'an SDK table is not ready while compaction has hidden a live key from it',
   {},
   async (rig) => {
     await rig.put('a=1')
@@ -241,7 +245,7 @@ onCluster(
 )
 
 onCluster(
-  'a group reads across gaps and commits the end offset',
+  'a consumer group reads across compaction gaps and commits the end offset',
   { partitions: 1, deleteRetentionMs: 0 },
   async (rig) => {
     await rig.put('a=1 a=2 b=3 b')
@@ -261,7 +265,7 @@ onCluster(
 )
 
 onCluster(
-  'jobs end when several partitions end in expired tombstones',
+  'compaction stops starting jobs when several partitions end in expired tombstones',
   { deleteRetentionMs: 2000 },
   async (rig) => {
     const producer = rig.client.producer()

@@ -1,4 +1,4 @@
-// Readers that compaction overtakes.
+// Readers whose unread records are removed by compaction.
 
 import assert from 'node:assert/strict'
 import { mock } from 'node:test'
@@ -33,15 +33,19 @@ async function overwrite(rig: Rig, pairs: string): Promise<void> {
   await rig.pause(2000)
 }
 
-onCluster('a read to the end gets the keys that are overwritten meanwhile', {}, async (rig) => {
-  await rig.put('a=1 b=1 c=1 d=1')
-  const overwrites = ['b=2 d=2', 'c=3 d=3', 'd=4']
-  const seen = await slowRead(rig, (count) => {
-    const pairs = overwrites[count - 1]
-    return pairs === undefined ? undefined : overwrite(rig, pairs)
-  })
-  assert.equal(seen, 'a=1 c=1 b=2 c=3 d=4')
-})
+onCluster(
+  'a read to the end of a compacted topic gets the keys that are overwritten meanwhile',
+  {},
+  async (rig) => {
+    await rig.put('a=1 b=1 c=1 d=1')
+    const overwrites = ['b=2 d=2', 'c=3 d=3', 'd=4']
+    const seen = await slowRead(rig, (count) => {
+      const pairs = overwrites[count - 1]
+      return pairs === undefined ? undefined : overwrite(rig, pairs)
+    })
+    assert.equal(seen, 'a=1 c=1 b=2 c=3 d=4')
+  },
+)
 
 onCluster("a group's read gets keys that are overwritten beyond its prefetch", {}, async (rig) => {
   const keys = Array.from({ length: 8 }, (_, n) => `k${n}`)
@@ -57,7 +61,7 @@ onCluster("a group's read gets keys that are overwritten beyond its prefetch", {
 })
 
 onCluster(
-  'a read gets every live key of a topic that is too large to describe',
+  'a read gets every live key of a compacted topic that is too large to describe',
   {},
   async (rig) => {
     const describe: ClusterAdmin['describeTopic'] = Reflect.get(
@@ -94,7 +98,7 @@ onCluster(
 )
 
 onCluster(
-  'older gaps and a roll neither move the end nor fail the read',
+  'earlier compaction gaps and a roll neither extend nor fail a read to the end',
   { deleteRetentionMs: 0, segmentEntries: 1, minCleanableRatio: 1 },
   async (rig) => {
     await overwrite(rig, 'a=1 b=1 b=2')
@@ -103,7 +107,7 @@ onCluster(
   },
 )
 
-onCluster('a read that compaction keeps overtaking fails', {}, async (rig) => {
+onCluster('a read to the end fails if compaction keeps overtaking it', {}, async (rig) => {
   await rig.put('a=1 b=1')
   await assert.rejects(
     slowRead(rig, (count) => rig.put(`a=${count} b=${count}`).then(() => rig.compact())),
@@ -112,7 +116,7 @@ onCluster('a read that compaction keeps overtaking fails', {}, async (rig) => {
 })
 
 onCluster(
-  'a read fails if a tombstone expires meanwhile',
+  'a read to the end fails if a tombstone expires during the read',
   { deleteRetentionMs: 1000 },
   async (rig) => {
     const expire = (count: number): Promise<void> | undefined =>
@@ -126,7 +130,7 @@ onCluster(
 )
 
 onCluster(
-  'a table drops a key whose tombstone expired while it was cut off',
+  'an SDK table drops a key whose tombstone expired while the client was cut off',
   { deleteRetentionMs: 1000 },
   async (rig) => {
     await rig.put('a=1 b=1')
@@ -154,7 +158,7 @@ onCluster(
 )
 
 onCluster(
-  'overlapping calls and a paused partition carry over to the next pass',
+  'concurrent next() calls and a pause stay in effect when compaction extends a read',
   {},
   async (rig) => {
     await rig.put('a=1 b=1')

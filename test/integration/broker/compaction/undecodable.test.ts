@@ -4,7 +4,7 @@ import { EastGuardClient } from '../../../../src/client/client.ts'
 import { withKafkaCluster } from '../../listeners/kafka/client.ts'
 import { poll, withTopic } from '../../listeners/kafka/partition.ts'
 
-test('an undecodable batch stops only its job, with an alert, until it is deleted', () =>
+test('an undecodable batch stops only its own compaction job, with an alert, until it is deleted', () =>
   withKafkaCluster(async (cluster) => {
     const { native } = cluster
     const admin = native.admin()

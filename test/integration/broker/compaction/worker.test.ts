@@ -14,7 +14,7 @@ import { simWorld } from '../../../../src/sim/world.ts'
 import { startBroker } from '../../../../src/testing.ts'
 import { driven } from '../../../unit/ports/support.ts'
 
-test('a worker starts on demand, is reused, and ends when idle or stopped', () => {
+test('the compaction worker starts on demand, is reused, and ends when idle or stopped', () => {
   const { clock } = simWorld(1)
   const sleep = (ms: number): Promise<void> => new Promise((resolve) => clock.after(ms, resolve))
   const started: Worker<void, void>[] = []
@@ -39,7 +39,7 @@ test('a worker starts on demand, is reused, and ends when idle or stopped', () =
   })
 })
 
-test('an exception in the thread rejects the call and later calls with its message', async () => {
+test('an exception in the compaction worker rejects the current and later calls with its message', async () => {
   const worker = new ThreadWorker('./build/bin/compaction-worker.js')
   const expected = /crashed: .*the first request starts a partition/
   await assert.rejects(worker.call({ kind: 'endMap' }), expected)
@@ -48,7 +48,7 @@ test('an exception in the thread rejects the call and later calls with its messa
   await worker.stop()
 })
 
-test('a thread that dies fails one job with an alert, and shutdown ends its successor', async () => {
+test('a compaction worker that dies fails one job with an alert, and shutdown stops its replacement', async () => {
   await using broker = await startBroker({ config: { retention_check_ms: '1h' } })
   await using client = new EastGuard({ seeds: [broker.address] })
   const admin = client.admin()

@@ -47,7 +47,7 @@ test('producers and a tailing consumer carry on across splits and merges', () =>
     )
   }))
 
-test('a repeated request returns its result, and an impossible one names the cause', () =>
+test('a repeated split or merge returns the same result, and an impossible one names the cause', () =>
   withTopic({ maxRanges: 3 }, async ({ admin, active }) => {
     const refused = (call: Promise<unknown>, message: RegExp): Promise<void> =>
       assert.rejects(call, { code: 'RANGE_FIXED', message })
@@ -71,7 +71,7 @@ test('a repeated request returns its result, and an impossible one names the cau
     await refused(admin.splitRange('fixed', 0), /range_mode fixed/)
   }))
 
-test('retention drops a parent while its last leader is down', () =>
+test('retention drops a parent range while its last leader is down', () =>
   withTopic({ retentionMs: 5000 }, async ({ client, admin, brokers, active, sleep }) => {
     await client.producer().send({ topic: 't', partition: 7, value: 'old' })
     const [leader] = (await active()).map(leaderOf)
@@ -118,7 +118,7 @@ test('a hot partition is reported once and causes no split', () =>
     )
   }))
 
-test('a busy topic with one partition is told to add partitions, and then splits', () =>
+test('a busy single-partition topic logs advice to add partitions, and splits once they are added', () =>
   withTopic({ ...AUTO, partitions: 1 }, async ({ client, admin, active, sleep, logs }) => {
     const producer = client.producer()
     const writeTo = async (partitions: number): Promise<void> => {

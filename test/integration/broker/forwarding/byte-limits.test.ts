@@ -70,14 +70,14 @@ test('a caller refuses an oversized request, and any request while 64 MiB are in
   assert.equal(await call(EMPTY), 0)
 })
 
-test('a server refuses calls while 64 MiB of requests are running', async () => {
+test('a broker refuses peer calls while 64 MiB of requests are running', async () => {
   const { call, replies } = serving(new Uint8Array(1))
   await Promise.all([call(HALF_LIMIT), call(HALF_LIMIT), call()])
   await call()
   assert.deepEqual(replies(), ['TOO_MANY_REQUESTS', 'ok', 'ok', 'ok'])
 })
 
-test('unread replies stop new calls at 64 MiB and are dropped at 128 MiB', async () => {
+test('unread replies stop new peer calls at 64 MiB and are dropped at 128 MiB', async () => {
   const { call, replies } = serving(HALF_LIMIT)
   for (let i = 0; i < 3; i++) await call()
   assert.deepEqual(replies(), ['ok', 'ok', 'TOO_MANY_REQUESTS'])
@@ -85,7 +85,7 @@ test('unread replies stop new calls at 64 MiB and are dropped at 128 MiB', async
   assert.deepEqual(replies(), ['ok', 'ok', 'ok', 'ok'])
 })
 
-test('an oversized response becomes an error', async () => {
+test('an oversized response to a peer call becomes an error', async () => {
   const { call, replies } = serving(OVERSIZED)
   await call()
   assert.deepEqual(replies(), ['FRAME_TOO_LARGE'])

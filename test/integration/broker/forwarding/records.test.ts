@@ -9,7 +9,7 @@ const numbers = (from: number, to: number): number[] =>
 const outcomes = (results: AppendResult[]): unknown[] =>
   results.map((one) => (one instanceof EastGuardError ? one.code : one.baseOffset))
 
-test('the context decides between redirects, remote reads and forwarding', () =>
+test('the routing mode of a request selects a redirect, a remote read or forwarding', () =>
   withCluster({ replicationFactor: 1 }, async ({ outsider, leader, topicId, write, read }) => {
     const kafka = { ...requestContext(), routing: 'remote-reads' } as const
     assert.deepEqual(outcomes(await write(outsider, [7], requestContext())), ['NOT_LEADER'])

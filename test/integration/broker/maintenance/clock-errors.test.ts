@@ -1,4 +1,4 @@
-// Deadlines that delete something, against wrong clocks and long outages.
+// Retention, compaction and offset expiry under wrong clocks and long outages.
 
 import assert from 'node:assert/strict'
 import { OFFSETS_TOPIC } from '../../../../src/model/topic/system-topics.ts'
@@ -38,7 +38,7 @@ onCluster(
 )
 
 onCluster(
-  'records written after a start with the clock a year behind are kept once it is right',
+  'records written with the clock a year behind are not expired early once it is corrected',
   { policy: { retentionMs: 20_000, segmentEntries: 1 } },
   async (cluster) => {
     await withClockOff(cluster, -YEAR_MS, async () => {
@@ -78,7 +78,7 @@ async function assertTombstoneGoesLater(cluster: Cluster): Promise<void> {
 }
 
 onCluster(
-  'a tombstone expires after a job under a clock that was a year ahead',
+  'a tombstone expires after compaction under a clock that was a year ahead',
   TOMBSTONES,
   async (cluster) => {
     await withClockOff(cluster, YEAR_MS, () => compactTombstone(cluster))
@@ -106,7 +106,7 @@ async function assertGroupExpiresLater(cluster: Cluster): Promise<void> {
 }
 
 onCluster(
-  'offsets get a whole period after an outage longer than their retention',
+  'committed offsets get a full retention period after an outage longer than that period',
   OFFSETS,
   async (cluster) => {
     await cluster.admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC })
@@ -116,7 +116,7 @@ onCluster(
 )
 
 onCluster(
-  'offsets expire after a commit under a clock that was a year ahead',
+  'committed offsets expire after a commit under a clock that was a year ahead',
   OFFSETS,
   async (cluster) => {
     await withClockOff(cluster, YEAR_MS, () =>
@@ -127,7 +127,7 @@ onCluster(
 )
 
 onCluster(
-  'offsets get a whole period after an outage that their leader has stayed up for',
+  'committed offsets survive a long outage during which only their leader stayed up',
   { ...OFFSETS, brokers: 3 },
   async (cluster) => {
     await cluster.admin.resetOffsets('g', { offset: 0 }, { topic: TOPIC })

@@ -1,4 +1,4 @@
-// Whole brokers and a client in virtual time, for tests of what brokers delete by themselves.
+// Whole brokers and a client in virtual time, for tests of retention, compaction and expiry.
 
 import assert from 'node:assert/strict'
 import { type Mock, mock, test } from 'node:test'

@@ -73,10 +73,14 @@ onCluster(
   },
 )
 
-onCluster('a purge frees a full disk', { brokers: 3, settings }, async (cluster) => {
-  await cluster.put('a=1')
-  await fillDisks(cluster, 3)
-  await cluster.admin.alterTopic(TOPIC, { retentionMs: 1000 })
-  await cluster.pause(5000)
-  assert.equal(await cluster.contents(), '')
-})
+onCluster(
+  'lowering retention_ms deletes records while all disks are full',
+  { brokers: 3, settings },
+  async (cluster) => {
+    await cluster.put('a=1')
+    await fillDisks(cluster, 3)
+    await cluster.admin.alterTopic(TOPIC, { retentionMs: 1000 })
+    await cluster.pause(5000)
+    assert.equal(await cluster.contents(), '')
+  },
+)

@@ -28,7 +28,7 @@ async function assertKept(cluster: Cluster, written: number, limit: number, fact
 }
 
 onCluster(
-  'a size limit is kept across a restart, and approached from above',
+  'retention_bytes keeps at least the limit and at most 30% more, also across a restart',
   { policy: { retentionBytes: 4 * MIB } },
   async (cluster) => {
     await fill(cluster, 0, 4210)
@@ -43,7 +43,7 @@ onCluster(
 )
 
 onCluster(
-  'the newest records of all ranges are kept across a split and a fail-over',
+  'retention_bytes keeps the newest records of all ranges across a split and a fail-over',
   { brokers: 4, policy: { partitions: 4, retentionBytes: 2 * MIB } },
   async (cluster) => {
     await fill(cluster, 0, 1500, 4)
@@ -61,7 +61,7 @@ onCluster(
   },
 )
 
-test('early rolls come in a burst, and then once a second', () => {
+test('the early roll budget allows a burst of 32 rolls, then one per second', () => {
   const budget = new EarlyRollBudget()
   const taken = (fromMs: number, toMs: number): number =>
     Array.from({ length: toMs - fromMs }, (_, i) => budget.take(fromMs + i)).filter(Boolean).length
@@ -171,7 +171,7 @@ onCluster(
 )
 
 onCluster(
-  'the metric also shows a deadline that is missed behind the job of another topic',
+  'the compaction delay metric rises while a topic waits for the job of another topic',
   { policy: { ...COMPACTED, maxCompactionLagMs: 2000 } },
   async (cluster) => {
     const commit = holdNext('CommitCompaction')
@@ -209,7 +209,7 @@ onCluster(
 )
 
 onCluster(
-  'a job that a full disk has stopped is retried within max_compaction_lag_ms',
+  'a compaction job stopped by a full disk is retried within max_compaction_lag_ms',
   { policy: { ...COMPACTED, maxCompactionLagMs: 6000 } },
   async (cluster) => {
     await cluster.put('a=secret a')
@@ -223,7 +223,7 @@ onCluster(
 )
 
 onCluster(
-  'equal compaction lags roll twenty times per lag',
+  'equal minimum and maximum compaction lags roll the segment twenty times per lag period',
   { policy: { ...COMPACTED, minCompactionLagMs: 100_000, maxCompactionLagMs: 100_000 } },
   async (cluster) => {
     for (let n = 0; n < 60; n++) await cluster.put('a=1').then(() => cluster.pause(200))

@@ -17,7 +17,7 @@ async function fiveSegments(cluster: Cluster): Promise<void> {
 
 for (const featureLevel of [1, 2]) {
   onCluster(
-    `a drop does not delete the output of a job that was running (level ${featureLevel})`,
+    `deleteRecords keeps the output of a running compaction job (feature level ${featureLevel})`,
     { featureLevel, policy: { segmentEntries: 1 } },
     async (cluster) => {
       await fiveSegments(cluster)
@@ -37,7 +37,7 @@ for (const featureLevel of [1, 2]) {
 }
 
 onCluster(
-  'a drop does not delete the output of a job that began after it was proposed',
+  'a delayed segment drop keeps the output of a compaction job that started later',
   { policy: { segmentEntries: 1, cleanupPolicy: 'compact', minCompactionLagMs: 60_000 } },
   async (cluster) => {
     await fiveSegments(cluster)
@@ -54,7 +54,7 @@ onCluster(
 
 for (const changes of [{ retentionMs: -1 }, { cleanupPolicy: 'compact' }] as const) {
   onCluster(
-    `a drop that was proposed earlier deletes nothing after ${JSON.stringify(changes)}`,
+    `a delayed retention drop deletes nothing after the policy change ${JSON.stringify(changes)}`,
     { policy: { retentionMs: 1000 } },
     async (cluster) => {
       const drop = holdNext('DropSegments')
@@ -90,17 +90,21 @@ async function drainDuringJob(cluster: Cluster, isHeld: () => boolean, release: 
 
 const DRAIN = { brokers: 4, policy: { cleanupPolicy: 'compact', segmentEntries: 1 } } as const
 
-onCluster('a commit is refused after a replica of its output was removed', DRAIN, (cluster) => {
-  const commit = holdNext('CommitCompaction')
-  return drainDuringJob(
-    cluster,
-    () => commit.isHeld,
-    () => commit.release(),
-  )
-})
+onCluster(
+  'a compaction commit is refused after a replica of its output was removed',
+  DRAIN,
+  (cluster) => {
+    const commit = holdNext('CommitCompaction')
+    return drainDuringJob(
+      cluster,
+      () => commit.isHeld,
+      () => commit.release(),
+    )
+  },
+)
 
 onCluster(
-  'a job aborts if a replica of its output is removed before the commit (level 1)',
+  'compaction aborts if a replica of its output is removed before the commit (feature level 1)',
   { ...DRAIN, featureLevel: 1 },
   (cluster) => {
     let release: (() => void) | undefined

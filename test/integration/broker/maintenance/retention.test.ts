@@ -61,7 +61,7 @@ function topicWith(openedAt: readonly number[], policy: Partial<TopicPolicy>): T
 const at = (nowMs: number) => ({ earliestMs: nowMs, latestMs: nowMs, uptimeMs: 0 })
 const none = (): number => 0
 
-test('a segment is as old as the moment at which it was sealed', () => {
+test('time retention measures the age of a segment from when it was sealed', () => {
   const topic = topicWith([0, 100_000, 200_000, 300_000], { retentionMs: 50_000 })
   assert.deepEqual(dropsOf(topic, at(149_999), none), [])
   assert.deepEqual(dropsOf(topic, at(150_000), none), [{ range: 0, belowSegment: 2 }])
@@ -69,7 +69,7 @@ test('a segment is as old as the moment at which it was sealed', () => {
   assert.deepEqual(dropsOf(topic, at(9_000_000), none), [{ range: 0, belowSegment: 4 }])
 })
 
-test('a sealing time in the future or the past gives way to the next plausible one', () => {
+test('time retention replaces an implausible seal time with the next plausible seal time', () => {
   for (const wrongMs of [0, 9e12]) {
     const topic = topicWith([1e9, wrongMs, 1e9 + 200_000], { retentionMs: 50_000 })
     assert.deepEqual(dropsOf(topic, at(1e9 + 249_999), none), [])
@@ -77,7 +77,7 @@ test('a sealing time in the future or the past gives way to the next plausible o
   }
 })
 
-test('a segment is dropped only if the newer ones reach the size limit', () => {
+test('size retention drops a segment only if the newer segments reach the limit', () => {
   const topic = topicWith([0, 1, 2, 3], { retentionMs: -1, retentionBytes: 2 * MIB })
   const each = (bytes: number) => (): number => bytes
   assert.deepEqual(dropsOf(topic, at(9), each(MIB / 2)), [])
@@ -86,7 +86,7 @@ test('a segment is dropped only if the newer ones reach the size limit', () => {
   assert.deepEqual(dropsOf(topic, at(9), each(100 * MIB)), [{ range: 0, belowSegment: 4 }])
 })
 
-test('size retention keeps the limit through any lineage, whatever the timestamps', () => {
+test('size retention keeps at least the limit after any splits and merges, whatever the timestamps', () => {
   const bytesOf = (range: number, { segment }: Segment): number =>
     ((range * 7 + segment * 13) % 10) * 100_000
   let dropped = 0
@@ -124,7 +124,7 @@ test('size retention keeps the limit through any lineage, whatever the timestamp
   assert.ok(dropped > 100)
 })
 
-test('settled segments count though the broker that leads has no copy of them', async () => {
+test('size retention counts settled segments of which the leader has no replica', async () => {
   await using rig = await Rig.make({ segmentEntries: 1, retentionMs: -1, retentionBytes: MIB })
   rig.placement = [A, B]
   for (let segment = 1; segment <= 3; segment++) {

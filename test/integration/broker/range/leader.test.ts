@@ -1,10 +1,10 @@
-// When the leader of a range ends its segment.
+// Roll timing on the leader of a range.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { A, Rig } from '../replication/rig.ts'
 
-test('a full segment whose end was taken back takes more for a while before it is ended again', async () => {
+test('after a cancelled roll, a full segment accepts more batches before the roll is retried', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
   rig.placement = []
   const attempts = (): number => new Set(rig.given.map(({ attempt }) => attempt)).size

@@ -44,7 +44,7 @@ test('a timestamp lookup that finds a damaged segment is redirected, and the seg
   assert.deepEqual(mended, [log.key])
 })
 
-test('a segment that is dropped while it is searched for a time does not end the search', async () => {
+test('a timestamp lookup continues when the segment that it is searching is dropped', async () => {
   await using rig = await sealed(2)
   logOf(rig, 1).readByTime = async () => {
     await drop(rig, 2)
@@ -53,7 +53,7 @@ test('a segment that is dropped while it is searched for a time does not end the
   assert.equal((await rig.node(A).broker.partitions.findOffset(rig.key.topicId, 0, 0)).offset, 1)
 })
 
-test('nor does one that is dropped while another is searched', async () => {
+test('a timestamp lookup continues when a later segment is dropped during the search', async () => {
   await using rig = await sealed(3)
   logOf(rig, 1).readByTime = async () => {
     await drop(rig, 3)

@@ -51,7 +51,7 @@ test('a restarted sole replica reports its end offset once it knows that no othe
   await assert.rejects(end(rig, again), { code: 'NOT_REPLICA' })
 })
 
-test('nor does it say that there is no record so young before it has learned that', async () => {
+test('a restarted sole replica redirects a timestamp lookup if another broker took over', async () => {
   await using rig = await Rig.make({ minInsyncReplicas: 1 })
   const again = await aloneAndRestarted(rig)
   again.broker.parts.metadata.readBarrier = () => goOnAtB(rig)
@@ -66,7 +66,7 @@ test('nor does it say that there is no record so young before it has learned tha
   })
 })
 
-test('a restarted sole replica reports no offset as out of range', async () => {
+test('a restarted sole replica returns an empty read, not OFFSET_OUT_OF_RANGE, past its end', async () => {
   await using rig = await Rig.make({ minInsyncReplicas: 1 })
   await aloneAndRestarted(rig)
   assert.deepEqual(await rig.read(A, 2), [])

@@ -32,7 +32,7 @@ async function digestOf({ disk }: Member, path: string): Promise<string | undefi
 }
 
 for (const [name, inject] of Object.entries(FAULTS)) {
-  test(`${name} is repaired in sealed and open segments on any replica`, () =>
+  test(`a scrub repairs ${name} in sealed and open segments on any replica`, () =>
     withCluster({}, async (cluster) => {
       const expected = [...VALUES]
       for (const member of cluster.members) {
@@ -110,7 +110,7 @@ test('describing a topic notices a deleted file without a scrub', () =>
     assert.equal(await metric(member, 'repaired_total'), 1)
   }))
 
-test('a damaged copy is kept when the other replicas have undetected damage', () =>
+test('a damaged replica is kept when the other replicas have undetected damage', () =>
   withCluster({}, async (cluster) => {
     const [member, ...others] = cluster.members
     const path = segmentFile(member, 0)
@@ -128,7 +128,7 @@ test('a damaged copy is kept when the other replicas have undetected damage', ()
     assert.equal(await cluster.inSync(), 0)
   }))
 
-test('damage to the only copy is counted once, shown as not in sync, and fails the command', () =>
+test('damage to the only replica is counted once, shown as not in sync, and fails the scrub command', () =>
   withCluster({ replicationFactor: 1 }, async (cluster) => {
     const member = cluster.members.find((one) => segmentFiles(one).length > 0) ?? assert.fail()
     member.disk.flipBit(segmentFile(member, 0), 6000, 0)
@@ -147,7 +147,7 @@ test('damage to the only copy is counted once, shown as not in sync, and fails t
     assert.deepEqual(await cluster.values(), VALUES)
   }))
 
-test('a file that cannot be opened and a stopped broker are reported, but not as damage', () =>
+test('a scrub reports a file that cannot be opened and a stopped broker, but not as damage', () =>
   withCluster({}, async (cluster) => {
     const [, , member] = cluster.members
     await assert.rejects(cluster.admin.scrub('other'), { code: 'UNKNOWN_TOPIC' })

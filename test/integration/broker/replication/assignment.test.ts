@@ -21,7 +21,7 @@ function partOf(rig: Rig, node: NodeId): string {
   return `    ${nameOf(node)} ${role}; entries by segment: ${entries.join(', ')}`
 }
 
-test('brokers take their roles from the log, as a dialogue', async () => {
+test('brokers take their leader and follower roles from the metadata log, matching the transcript', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
   const lines: string[] = []
   const tell = async (note: string): Promise<void> => {

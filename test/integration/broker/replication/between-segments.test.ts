@@ -28,7 +28,7 @@ async function rollTo(rig: Rig, placement: readonly NodeId[]): Promise<void> {
   await rig.until('the successor is open', () => rig.segments().length === 2)
 }
 
-test('a late high watermark of the segment before makes nothing readable on a follower', async () => {
+test('a late high watermark of the previous segment makes nothing readable on a follower', async () => {
   await using rig = await Rig.make()
   for (const value of ['0', '1', '2']) await rig.produce(A, value)
   await rollTo(rig, [A, B, C])
@@ -63,7 +63,7 @@ test('a late high watermark of the previous segment acknowledges nothing on the 
   assert.deepEqual(await rig.read(B), [0, 1, 2, 3])
 })
 
-test('a fence whose sync ends when the successor is open concerns nothing of that one', async () => {
+test('a fence that completes after the successor has opened fails and leaves the successor writable', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, '0')
   const log = rig.node(B).store.find(rig.key)
@@ -83,7 +83,7 @@ test('a fence whose sync ends when the successor is open concerns nothing of tha
   assert.equal(rig.entriesAt(B, 2), 1)
 })
 
-test('a retry that waits for an entry which the seal cuts off is not answered by the next entry of that number', async () => {
+test('a retried batch whose entry a seal truncated is not acknowledged by a later entry of that number', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, '0')
   const { key } = rig
@@ -103,7 +103,7 @@ test('a retry that waits for an entry which the seal cuts off is not answered by
   assert.deepEqual(codes, ['NOT_LEADER', 'NOT_LEADER'])
 })
 
-test('a batch below the end of its segment is acknowledged, though the next one has ended as well when its leader hears of it', async () => {
+test('a batch below the sealed end is acknowledged even if its leader learns of two rolls at once', async () => {
   await using rig = await Rig.make()
   rig.placement = []
   rig.node(C).store.automatic = false
@@ -127,7 +127,7 @@ test('a batch below the end of its segment is acknowledged, though the next one 
   assert.deepEqual(await answer, { offset: 0, code: undefined })
 })
 
-test('a retry whose segment is dropped before its leader sees the roll is answered without waiting for a later segment', async () => {
+test('a retried batch gets NOT_LEADER if its segment is dropped before its leader sees the roll', async () => {
   await using rig = await Rig.make()
   rig.placement = []
   rig.node(C).store.automatic = false

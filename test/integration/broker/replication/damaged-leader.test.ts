@@ -39,7 +39,7 @@ async function afterWrite(
   assert.deepEqual(violations, [])
 }
 
-test('sends and offset lookups are retried until an intact replica returns', () =>
+test('sends and offset lookups on a damaged leader are retried until an intact replica returns', () =>
   afterWrite(2, async (cluster, send) => {
     await cutLeader(cluster, TOPIC)
     const pending: Promise<unknown>[] = []
@@ -58,7 +58,7 @@ test('sends and offset lookups are retried until an intact replica returns', () 
     )
   }))
 
-test('a send fails with DAMAGED if there is no other replica', () =>
+test('a send to a damaged leader fails with DAMAGED if there is no other replica', () =>
   afterWrite(1, async (cluster, send) => {
     await cutLeader(cluster, TOPIC)
     await assert.rejects(send('after'), { code: 'DAMAGED' })

@@ -70,7 +70,7 @@ test('entries are not cached once all followers have read them, or with a single
   }
 })
 
-test('nothing is kept when all has been committed', () => {
+test('the cache of encoded entries is cleared once all entries are committed', () => {
   const { log, source } = make(2)
   log.add(5)
   source.read(0, 1000)

@@ -43,7 +43,7 @@ function part(entries: readonly Entry[], last: boolean, key: typeof KEY = KEY): 
   return { kind: 'fetched', id: 1, failed: undefined, last, place: placeOfKey(key), entries }
 }
 
-test('entries that come part by part over a slow link are waited for as long as parts come', async () => {
+test('a repair fetch over a slow link does not time out while parts keep arriving', async () => {
   const { clock, client, result } = asked()
   const model = new Model()
   for (let i = 0; i < 10; i++) {
@@ -54,7 +54,7 @@ test('entries that come part by part over a slow link are waited for as long as 
   assert.deepEqual(plain(result.entries), plain(model.entries))
 })
 
-test('a fetch from a stalled peer times out', async () => {
+test('a repair fetch from a stalled peer times out', async () => {
   const { clock, client, result } = asked()
   client.receive(OTHER, part([new Model().make(0, 100)], false))
   clock.advance(PATIENCE_MS)
@@ -62,7 +62,7 @@ test('a fetch from a stalled peer times out', async () => {
   assert.match(result.failed ?? '', /timed out/)
 })
 
-test('entries of another segment than the one asked for are not taken', async () => {
+test('a repair fetch fails if the response holds entries of another segment', async () => {
   for (const other of [
     { ...KEY, segment: 2 },
     { ...KEY, range: 1 },
@@ -74,7 +74,7 @@ test('entries of another segment than the one asked for are not taken', async ()
   }
 })
 
-test('the first request to a broker waits for the connection; later ones fail fast', async () => {
+test('the first repair fetch from a broker waits for the connection; later fetches fail fast', async () => {
   const sent: string[] = []
   let up = false
   const links = { send: (_: unknown, { kind }: { kind: string }) => up && sent.push(kind) > 0 }

@@ -47,7 +47,7 @@ test('a replica with diverged range state reports it at the next roll and adopts
   ])
 })
 
-test('replicas that fold the same go on without it, and go through no producers to know that', async () => {
+test('replicas with equal range state keep it across a roll, and the follower does not encode it', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
   const { state } = copyAt(rig, B)
   assert.ok(state !== undefined)

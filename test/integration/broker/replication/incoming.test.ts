@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { A, B, Rig } from './rig.ts'
 
-test('a follower whose link has no room for its answer gives it later: nothing is asked twice on a connection', async () => {
+test('a follower retries its response to a channel open when the link is full, with no extra roll', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, '0')
   const links = rig.node(B).broker.parts.data

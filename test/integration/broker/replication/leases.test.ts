@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { A, B, Rig } from './rig.ts'
 
-test('a follower whose leader has had no lease for long sends readers elsewhere: another may lead, and both be cut off from it', async () => {
+test('a follower redirects readers while its leader has been without a lease for a long time', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, '0')
   await rig.until('B knows', async () => (await rig.read(B)).length === 1)

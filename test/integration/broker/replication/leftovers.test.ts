@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { storeSnapshot } from '../../../../src/broker/staging/stager.ts'
 import { A, B, C, Rig } from './rig.ts'
 
-test('of a package whose segment another token has opened while it was being written nothing is kept', async () => {
+test('a staged snapshot is discarded if its segment opens under another token during the write', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, '0')
   rig.placement = [A, B]

@@ -132,7 +132,7 @@ test('a follower whose connection closes is replaced before the time-out', () =>
     assert.deepEqual(await segments(), [3, 2])
   }))
 
-test('a connection that is reset and reopened causes no roll', () =>
+test('a replication connection that is reset and reopened causes no roll', () =>
   withCluster(async ({ world, follower, write, segments }) => {
     world.network.resetConnections(follower.host)
     await write(20)

@@ -1,4 +1,4 @@
-// Acknowledgements and timeouts for package transfers between brokers.
+// Acknowledgements and timeouts for snapshot transfers between brokers.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
@@ -65,7 +65,7 @@ function world(): World {
   return { receiver: new SnapshotReceiver(context, links), told, writes, clock }
 }
 
-test('a package that an earlier connection brought is no answer to the number that a new one gives to another', async () => {
+test('a snapshot from an earlier connection does not acknowledge a new transfer with the same number', async () => {
   const { receiver, told, writes } = world()
   receiver.receive(HOLDER, stageOf(1, 2))
   // The holder restarts: its orders begin at 1 again.
@@ -79,7 +79,7 @@ test('a package that an earlier connection brought is no answer to the number th
   assert.deepEqual(told, [{ kind: 'stage-stored', order: 1, failed: undefined }])
 })
 
-test('a package that comes again while it is being written is not written twice at a time', async () => {
+test('a snapshot that is resent while it is being written is written only once', async () => {
   const { receiver, told, writes } = world()
   receiver.receive(HOLDER, stageOf(1, 2))
   receiver.onLinkChanged(HOLDER)
@@ -90,7 +90,7 @@ test('a package that comes again while it is being written is not written twice 
   assert.deepEqual(told, [{ kind: 'stage-stored', order: 1, failed: undefined }])
 })
 
-test('of a package that was given up nothing is kept', async () => {
+test('the received parts of a cancelled snapshot transfer are discarded', async () => {
   const { receiver, told, writes } = world()
   const whole = stageOf(1, 2)
   const [first, rest] = [whole.state.subarray(0, 1), whole.state.subarray(1)]
@@ -106,7 +106,7 @@ test('of a package that was given up nothing is kept', async () => {
   assert.deepEqual(told, [{ kind: 'stage-stored', order: 2, failed: undefined }])
 })
 
-test('a tail of another segment than the one before the successor is not stored', async () => {
+test('a snapshot is refused unless its tail entries belong to the preceding segment', async () => {
   const { receiver, told, writes } = world()
   const { key } = stageOf(1, 2)
   const stage = { ...stageOf(1, 2), tailFrom: 0, end: 1, entries: [new Model().make(0, 100)] }
@@ -133,7 +133,7 @@ function refusals(told: readonly DataControlMessage[]): readonly number[] {
   })
 }
 
-test('an announced package is rejected before it arrives if other transfers have used the space', () => {
+test('a snapshot is refused at its first part if other transfers have used the memory budget', () => {
   const { receiver, told } = world()
   for (let order = 1; order <= 200; order++) {
     receiver.receive(order % 2 === 0 ? HOLDER : ANOTHER, announced(order, 4 * MIB))
@@ -148,7 +148,7 @@ test('an announced package is rejected before it arrives if other transfers have
   assert.equal(told.length, 200 - taken)
 })
 
-test('space is released when the sender cancels, the link breaks or the package is on disk', async () => {
+test('snapshot memory is released when the sender cancels, the link breaks or the write completes', async () => {
   const { receiver, told, writes } = world()
   const large = announced(1, 256 * MIB - 3)
   receiver.receive(HOLDER, large)
@@ -170,7 +170,7 @@ test('space is released when the sender cancels, the link breaks or the package 
   assert.equal(told.length, 1)
 })
 
-test('long-idle transfers are evicted when space is short', () => {
+test('long-idle snapshot transfers are evicted when memory is short', () => {
   const { receiver, told, clock } = world()
   receiver.receive(HOLDER, announced(1, 100 * MIB))
   receiver.receive(ANOTHER, announced(2, 100 * MIB))
@@ -190,7 +190,7 @@ test('long-idle transfers are evicted when space is short', () => {
   assert.equal(told.length, 2)
 })
 
-test('a tail may be no larger than what was announced leaves room for', () => {
+test('a snapshot is refused if its announced state and its tail together exceed the size limit', () => {
   const { receiver, told, writes } = world()
   const entry = new Model().make(0, 100)
   const part = { ...stageOf(1, 2), end: 1, entries: [entry] }
@@ -252,7 +252,7 @@ class SlowLink {
   }
 }
 
-test('a package is waited for as long as the link takes of it, and then as long as a disk may need', async () => {
+test('a snapshot transfer does not time out while it progresses, and allows time for the disk write', async () => {
   const link = new SlowLink()
   link.store(40 * MIB)
   await link.passes(16_000)
@@ -264,14 +264,14 @@ test('a package is waited for as long as the link takes of it, and then as long 
   assert.equal(link.outcome, 'stored')
 })
 
-test('a package is not waited for when its replica never says what became of it', async () => {
+test('a snapshot transfer times out if the replica never confirms it', async () => {
   const link = new SlowLink()
   link.store(MIB)
   await link.passes(stageTimeoutMs + 1000)
   assert.match(link.outcome ?? '', /has not stored/)
 })
 
-test('a transfer is abandoned if its link stalls or it makes no progress across reconnects', async () => {
+test('a snapshot transfer is abandoned if its link stalls or it makes no progress across reconnects', async () => {
   const stuck = new SlowLink()
   stuck.store(40 * MIB)
   await stuck.passes(8000)

@@ -10,17 +10,17 @@ function to(nodeId: NodeId, segment: number): Redirect {
   return { segment, brokers: [{ nodeId, address: addressOf(nodeId) }] }
 }
 
-test('a follower names the leader, its address and the segment', async () => {
+test('a follower redirects a producer with the leader, its address and the segment', async () => {
   await using rig = await Rig.make()
   assert.equal((await rig.produce(C, '0')).code, 'NOT_LEADER')
   assert.deepEqual(rig.redirects, [to(A, 1)])
 })
 
 for (const [then, placement] of [
-  ['follows', [B, C, A]],
-  ['has no part', [B, C]],
+  ['is a follower', [B, C, A]],
+  ['is not a replica', [B, C]],
 ] as const) {
-  test(`a leader that ${then} after a roll sends on what was in flight, what waited and what comes`, async () => {
+  test(`a former leader that ${then} after a roll redirects in-flight, queued and new batches`, async () => {
     await using rig = await Rig.make()
     await rig.produce(A, '0')
     const { key } = rig

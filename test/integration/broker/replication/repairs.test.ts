@@ -94,7 +94,7 @@ async function repaired({ repairs, clock, topic, store }: World): Promise<boolea
   return false
 }
 
-test('missing final entries come from another replica or from a local or remote tail', async () => {
+test('a repair copies missing final entries from another replica or from a local or remote tail', async () => {
   for (const from of ['replica', 'own tail', 'tail elsewhere']) {
     const w = world(from === 'replica' ? undefined : 8)
     const log = w.store.create(KEY, LISTENER)
@@ -142,7 +142,7 @@ test('a damaged replica is replaced only when another replica has the whole segm
   assert.deepEqual(plain(w.store.find(KEY)?.entries), plain(entries()))
 })
 
-test('a damaged tail here is as none: others keep it too', async () => {
+test('a repair uses the tail on another broker when the local tail is damaged', async () => {
   const w = world(8)
   const log = w.store.create(KEY, LISTENER)
   for (const entry of entries().slice(0, 8)) log.append(entry)

@@ -29,7 +29,7 @@ test('a replica about to be deleted is not reported as complete, so no other is 
   assert.deepEqual(rig.segments()[0]?.replicas, [B, C, A])
 })
 
-test('a damaged copy is not described as held', async () => {
+test('describing a topic does not report a damaged local replica as held', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, '0')
   const { broker, store } = rig.node(B)

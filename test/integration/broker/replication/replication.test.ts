@@ -7,7 +7,7 @@ import { ACKS_LEADER } from '../../../../src/broker/common/sinks.ts'
 import type { NodeId } from '../../../../src/model/ids.ts'
 import { A, B, C, Rig } from './rig.ts'
 
-test('a batch is acknowledged when all replicas have it on their disks, and read from each of them', async () => {
+test('an acknowledged batch is stored on all replicas and becomes readable from each', async () => {
   await using rig = await Rig.make()
   assert.deepEqual(await rig.produce(A, 'one'), { offset: 0, code: undefined })
   for (const id of [A, B, C]) assert.equal(rig.entriesAt(id, 1), 1)
@@ -29,7 +29,7 @@ test('an entry that one follower has not synced is neither acknowledged to acks=
   assert.equal((await all).offset, 1)
 })
 
-test('a full segment rolls while producers wait, and offsets run on', async () => {
+test('a full segment rolls while producers wait, and offsets stay contiguous', async () => {
   await using rig = await Rig.make({ segmentEntries: 3 })
   const answers = await Promise.all(Array.from({ length: 10 }, (_, i) => rig.produce(A, `${i}`)))
   assert.deepEqual(
@@ -57,7 +57,7 @@ test('an unreachable follower is excluded: the roll acknowledges the batch, and 
   assert.equal(await rig.read(C, 2), 'NOT_REPLICA')
 })
 
-test('a leader out of reach is fenced, a follower leads on, and the old leader acknowledges nothing', async () => {
+test('after an unreachable leader is fenced, a follower leads and the old leader acknowledges nothing', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'before')
   rig.net.cut(A, B)
@@ -80,7 +80,7 @@ test('a leader out of reach is fenced, a follower leads on, and the old leader a
   assert.equal((await rig.produce(A, 'lost')).code, 'NOT_LEADER')
 })
 
-test('a fenced follower takes nothing more from its leader', async () => {
+test('a fenced follower accepts no more entries from its leader', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'before')
   rig.placement = []
@@ -94,7 +94,7 @@ test('a fenced follower takes nothing more from its leader', async () => {
   assert.equal((await lost).offset, 1)
 })
 
-test('a fence is answered when what it found in flight is durable', async () => {
+test('a replica responds to a fence only after its in-flight entries are durable', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'before')
   rig.placement = []
@@ -120,7 +120,7 @@ test('a fence is answered when what it found in flight is durable', async () => 
   assert.ok((await inFlight).offset < Math.max(...ends))
 })
 
-test('a follower takes its own next entry from its leader, and nothing else', async () => {
+test('a follower appends only the next expected entry, and only from its leader', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'one')
   const follower = rig.followerAt(B)
@@ -141,7 +141,7 @@ test('a follower takes its own next entry from its leader, and nothing else', as
   assert.equal(rig.entriesAt(B, 1), 2)
 })
 
-test('a follower opens its segment to the leader alone, under the token that committed, of one start of it', async () => {
+test('a follower opens a channel only for its leader, with the committed token and the same boot count', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'one')
   const { key } = rig
@@ -181,7 +181,7 @@ test('a broker reports a fenced segment until it has a successor, in case the co
   for (const id of [A, B]) assert.deepEqual(saidBy(id), [])
 })
 
-test('without a lease nothing is accepted', async () => {
+test('a leader without a lease appends nothing, and the produce times out', async () => {
   await using rig = await Rig.make()
   rig.unleased.add(A)
   const answer = rig.produce(A, 'too early')
@@ -189,7 +189,7 @@ test('without a lease nothing is accepted', async () => {
   assert.equal(rig.entriesAt(A, 1), 0)
 })
 
-test('a leader that is cut from all others answers what waits within five seconds', async () => {
+test('an isolated leader fails in-flight produces with NOT_LEADER within five seconds', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'before')
   rig.placement = []
@@ -202,7 +202,7 @@ test('a leader that is cut from all others answers what waits within five second
   assert.ok(rig.clock.monotonic() - beganMs < 5000)
 })
 
-test('min_insync_replicas above what a segment has refuses acks=all at once, until the segment has rolled onto more', async () => {
+test('acks=all is refused while a segment has fewer replicas than min_insync_replicas, until a roll adds more', async () => {
   await using rig = await Rig.make()
   rig.placement = [A, B]
   const { key } = rig
@@ -236,7 +236,7 @@ test('when the coordinator refuses a roll, waiting and new requests are rejected
   assert.equal((await rig.produce(A, 'after')).offset, 2)
 })
 
-test('a leader that gave an end appends nothing, and acknowledges nothing, before it knows what became of it', async () => {
+test('a leader that reported its segment end holds new batches until the roll is cancelled', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
   rig.placement = []
   await Promise.all([rig.produce(A, '0'), rig.produce(A, '1')])
@@ -249,7 +249,7 @@ test('a leader that gave an end appends nothing, and acknowledges nothing, befor
   assert.equal((await waits).offset, 2)
 })
 
-test('a broker that restarts continues no open segment, and says so', async () => {
+test('a restarted follower reports its restart and rejoins only in the next segment', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'before')
   rig.placement = []
@@ -273,7 +273,7 @@ test('a broker that restarts continues no open segment, and says so', async () =
   await rig.until('C has it', () => rig.entriesAt(C, 2) === 1)
 })
 
-test('a follower answers out of range for nothing above what it knows', async () => {
+test('a follower returns an empty read, not OFFSET_OUT_OF_RANGE, past its end', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'one')
   assert.equal(await rig.read(A, 5), 'OFFSET_OUT_OF_RANGE')
@@ -288,7 +288,7 @@ test('a leader that reported its segment end returns no out-of-range error, sinc
   assert.deepEqual(await rig.read(A, 5), [])
 })
 
-test('a follower whose open segment is damaged is left out', async () => {
+test('a follower whose open segment is damaged is reported as failed, and writes continue', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'before')
   await rig.until('B is up to date', async () => (await rig.read(B)).length === 1)
@@ -304,7 +304,7 @@ test('a follower whose open segment is damaged is left out', async () => {
   )
 })
 
-test('staged data is dropped when another token commits, and a tail when its segment is settled', async () => {
+test('a staged tail is deleted when its segment is settled', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'before')
   rig.placement = [A, B]
@@ -375,7 +375,7 @@ test('a reader of a reassigned replica gets a redirect, not an out-of-range erro
   await assert.rejects(async () => cursor.next(1), { code: 'NOT_REPLICA' })
 })
 
-test('a follower whose stream has just ended serves on, and sends readers elsewhere when it has heard nothing for long', async () => {
+test('a follower that loses its leader keeps serving reads for a while, then redirects readers', async () => {
   await using rig = await Rig.make()
   await rig.produce(A, 'one')
   await rig.until('B knows', async () => (await rig.read(B)).length === 1)
@@ -400,7 +400,7 @@ test('a roll does not redirect a reader that is tailing a follower', async () =>
   assert.deepEqual(told, [[]])
 })
 
-test('of a time that no record has reached, leader and follower say up to where they know of none', async () => {
+test('leader and follower return the end offset for a timestamp later than all records', async () => {
   await using rig = await Rig.make()
   for (let i = 0; i < 2; i++) await rig.produce(A, `${i}`)
   await rig.until('B knows', async () => (await rig.read(B)).length === 2)
@@ -411,7 +411,7 @@ test('of a time that no record has reached, leader and follower say up to where 
   assert.deepEqual(await rig.node(B).broker.partitions.findOffset(topicId, 0, later), known)
 })
 
-test('a segment that ended without entries keeps no time from being found', async () => {
+test('a timestamp lookup skips a sealed segment that has no entries', async () => {
   await using rig = await Rig.make({ segmentEntries: 1 })
   await rig.produce(A, '0')
   await rig.until('an empty one is open', () => rig.segments().length === 2)
@@ -423,7 +423,7 @@ test('a segment that ended without entries keeps no time from being found', asyn
   assert.deepEqual(await rig.node(A).broker.partitions.findOffset(topicId, 0, later), none)
 })
 
-test('a time is looked for where all is that is old', async () => {
+test('a timestamp lookup gets NOT_REPLICA from a broker that lacks an older segment', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
   for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
   const key = { ...rig.key, segment: 1 }
@@ -432,7 +432,7 @@ test('a time is looked for where all is that is old', async () => {
   await assert.rejects(partitions.findOffset(key.topicId, 0, 0), { code: 'NOT_REPLICA' })
 })
 
-test('a damaged copy, when there is no other, is the best that an end by force can be made from, and is read up to it', async () => {
+test('a forced end on a damaged sole replica keeps its intact entries readable', async () => {
   await using rig = await Rig.make({ minInsyncReplicas: 1 })
   for (let i = 0; i < 4; i++) await rig.produce(A, `${i}`)
   const { key } = rig
@@ -491,7 +491,7 @@ test('a returning replica discards entries past a forced end, never serves them,
   }
 })
 
-test('a broker reports nothing about a segment that it does not hold', async () => {
+test('a broker refuses to fence or inspect a segment that it does not hold', async () => {
   await using rig = await Rig.make()
   const nowhere = { ...rig.key, segment: 7 }
   await assert.rejects(rig.node(B).replicas.fence(nowhere), EastGuardError)

@@ -21,7 +21,7 @@ test('a damaged replica of a sealed segment is discarded and copied again', asyn
   assert.deepEqual(await rig.node(B).replicas.inspect(key), await rig.node(A).replicas.inspect(key))
 })
 
-test('a copy does not count until it is durable, because another replica may then be deleted', async () => {
+test('a repaired replica does not count until it is durable, because another may then be deleted', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
   for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
   const { replicas, store } = rig.node(B)
@@ -44,7 +44,7 @@ test('a read that finds a damaged sealed segment is redirected, and the replica 
   await rig.until('B is whole', async () => (await rig.read(B)).length === 3)
 })
 
-test('a broker digests two segments at a time, however many it is asked for', async () => {
+test('a broker computes at most two segment digests at a time', async () => {
   await using rig = await Rig.make({ segmentEntries: 1 })
   for (let i = 0; i < 6; i++) await rig.produce(A, `${i}`)
   const { replicas, store } = rig.node(A)
@@ -64,7 +64,7 @@ test('a broker digests two segments at a time, however many it is asked for', as
   assert.equal(most, 2)
 })
 
-test('a digest reports progress, so a slow one is not mistaken for a stalled one', async () => {
+test('a slow digest computation reports progress, so it is not mistaken for a stalled one', async () => {
   await using rig = await Rig.make({ segmentEntries: 2 })
   for (let i = 0; i < 3; i++) await rig.produce(A, `${i}`)
   const { replicas, store } = rig.node(A)
@@ -82,7 +82,7 @@ test('a digest reports progress, so a slow one is not mistaken for a stalled one
   assert.deepEqual(told, [1, 2])
 })
 
-test('a queued copy reports the progress of the copies ahead of it', async () => {
+test('a queued repair reports the progress of the repairs ahead of it', async () => {
   await using rig = await Rig.make({ segmentEntries: 1 })
   for (let i = 0; i < 6; i++) await rig.produce(A, `${i}`)
   const { replicas, store } = rig.node(B)

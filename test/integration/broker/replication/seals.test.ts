@@ -40,7 +40,7 @@ async function stage(): Promise<Stage> {
   return made
 }
 
-test('a seal that found no room is tried again until there is some', async () => {
+test('a seal that fails on a full disk is retried until there is space', async () => {
   const s = await stage()
   const roomAgain = s.disk.fail({ operation: 'write', fault: 'full', times: 1e9 })
   s.seals.seal(KEY, s.segment, 5)
@@ -59,7 +59,7 @@ test('a seal that found no room is tried again until there is some', async () =>
   await s.r.engine.close()
 })
 
-test('none is tried again of a broker that stops, whether it failed before or fails then', async () => {
+test('a failed seal is not retried after the broker stops', async () => {
   for (const before of [true, false]) {
     const s = await stage()
     s.disk.fail({ operation: 'write', fault: 'full', times: 1e9 })

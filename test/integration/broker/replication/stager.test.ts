@@ -73,7 +73,7 @@ class World {
   }
 }
 
-test('an order that is repeated is answered with how much has moved, until there is an outcome', async () => {
+test('a repeated staging request reports the bytes transferred until staging completes', async () => {
   const world = new World()
   await world.order('one')
   const [sent] = world.sent
@@ -90,7 +90,7 @@ test('an order that is repeated is answered with how much has moved, until there
   assert.deepEqual(outcomes, [true, true])
 })
 
-test('a fold with many producers is written in turns with others', async () => {
+test('range state with many producers is encoded over several event loop turns', async () => {
   const state = new RangeState(0, [0], 1000)
   for (let i = 0; i < 5000; i++) {
     state.fold(entryOf({ partition: 0, id: i, epoch: 0, first: 0, count: 1 }, i, i, 0))
@@ -108,7 +108,7 @@ function large(bytes: number): RangeState {
   return Object.defineProperty(new RangeState(0, [0], 1000), 'encodedBytesMax', { value: bytes })
 }
 
-test('staging to slow replicas stays within its memory budget: large packages wait, small ones do not', async () => {
+test('staging to slow replicas stays within its memory budget: large snapshots wait, small ones do not', async () => {
   const world = new World()
   for (let range = 1; range <= 8; range++) await world.order('one', range, large(60 * MIB))
   assert.deepEqual(world.ranges, [1, 2, 3, 4])
@@ -128,7 +128,7 @@ test('staging to slow replicas stays within its memory budget: large packages wa
   assert.deepEqual(world.ranges.slice(8), [10])
 })
 
-test('packages under a token that was given up are sent no further', async () => {
+test('snapshot transfers stop when their staging token is replaced or cancelled', async () => {
   const world = new World()
   await world.order('one')
   await world.order('two')
@@ -176,7 +176,7 @@ function rollOf(rig: Rig, segment: number): CommandOf<'RollSegment'> {
   }
 }
 
-test('packages of a segment that others have ended are sent no further, though the next one has ended by then', async () => {
+test('snapshot transfers stop when other brokers have rolled the segment and its successor', async () => {
   const { rig, givenUp } = await staging()
   await using _ = rig
   apply(rig.metadata.state, rollOf(rig, 1), rig.metadata.state.appliedIndex + 1)
@@ -184,14 +184,14 @@ test('packages of a segment that others have ended are sent no further, though t
   assert.equal(givenUp.length, 1)
 })
 
-test('packages of a topic that is deleted are sent no further', async () => {
+test('snapshot transfers stop when their topic is deleted', async () => {
   const { rig, givenUp } = await staging()
   await using _ = rig
   await rig.metadata.propose({ kind: 'DeleteTopic', topicId: rig.key.topicId })
   assert.equal(givenUp.length, 1)
 })
 
-test('a leader that hands on what it has takes its end not back meanwhile', async () => {
+test('a leader does not cancel its roll while staging makes progress', async () => {
   const { frozenTimeoutMs } = SEGMENT_TIMING
   const world = new World()
   const { clock, segment } = world

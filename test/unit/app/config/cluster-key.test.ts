@@ -25,7 +25,7 @@ function faultOf(inputs: ConfigInputs): string {
 
 const FILE = { cluster_key_file: 'key' }
 
-test('a key comes from any source, or from a file of up to four lines', () => {
+test('a cluster key is read from the environment, the config file or a key file with several keys', () => {
   assert.deepEqual(loadConfig({}).clusterKeys, [])
   const env = { EASTGUARD_CLUSTER_KEY: KEY }
   assert.deepEqual(loadConfig({ env }).clusterKeys, [utf8(KEY)])
@@ -37,7 +37,7 @@ test('a key comes from any source, or from a file of up to four lines', () => {
   assert.deepEqual(two.clusterKeys, [utf8(NEXT), utf8(KEY)])
 })
 
-test('errors about a key do not reveal the key', () => {
+test('errors about a cluster key do not reveal the key', () => {
   const messages = [
     faultOf({ flags: { cluster_key: SHORT } }),
     faultOf({ flags: FILE, ...holding(`${KEY}\n${SHORT}`) }),
@@ -53,7 +53,7 @@ test('errors about a key do not reveal the key', () => {
   assert.match(messages[0] ?? '', /less than 16 characters/)
 })
 
-test('a file of keys must be there, readable, and hold keys', () => {
+test('a cluster key file must exist, be readable and hold one to four keys', () => {
   assert.match(faultOf({ flags: FILE, readFile: () => undefined }), /the file key .* not exist/)
   assert.match(faultOf({ flags: FILE }), /set cluster_key instead/)
   assert.match(faultOf({ flags: FILE, ...holding(' \n\n') }), /0 lines with keys/)
@@ -66,7 +66,7 @@ test('a file of keys must be there, readable, and hold keys', () => {
   assert.match(faultOf({ flags: FILE, readFile }), /cannot be read: EACCES/)
 })
 
-test('listening beyond loopback without a key causes a warning', () => {
+test('listening beyond loopback without a cluster key causes a warning', () => {
   const host = { host: '0.0.0.0' }
   const warned = (inputs: ConfigInputs): boolean =>
     loadConfig(inputs).warnings.some((line) => line.includes('no cluster key'))

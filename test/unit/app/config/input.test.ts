@@ -27,14 +27,14 @@ test('Kubernetes service variables are ignored, even when they are named like a 
   assert.deepEqual(warnings, [])
 })
 
-test('an unknown variable gives a warning without its value', () => {
+test('an unknown environment variable gives a warning that omits its value', () => {
   assert.deepEqual(loadConfig({ env: { EASTGUARD_CLIENT_PROT: '3000' } }).warnings, [
     'ignoring the unknown environment variable EASTGUARD_CLIENT_PROT; did you mean EASTGUARD_CLIENT_PORT?',
   ])
   assert.match(loadConfig({ env: { EASTGUARD_PORT: '3000' } }).warnings.join(), /EASTGUARD_PORT/)
 })
 
-test('choices ignore case, and log levels accept the names other loggers use', () => {
+test('enumerated config values ignore case, and log levels accept the names other loggers use', () => {
   const levels = ['INFO', 'Debug\r', 'WARNING', 'trace', 'FATAL']
   assert.deepEqual(
     levels.map((level) => loadConfig({ env: { LOG_LEVEL: level } }).config.logLevel),

@@ -25,7 +25,7 @@ function faultOf(inputs: ConfigInputs): string {
 
 const yaml = (text: string) => (path: string) => (path === 'eastguard.yaml' ? text : undefined)
 
-test('without any source every key has its default', () => {
+test('every config key has its default when no source sets it', () => {
   const { config, sources, warnings } = loadConfig({ machineName: 'box' })
   assert.equal(config.dataDir, './data')
   assert.equal(config.clientPort, 2921)
@@ -39,7 +39,7 @@ test('without any source every key has its default', () => {
   for (const key of CONFIG_KEYS) assert.equal(sources[key].kind, 'default')
 })
 
-test('for any set of sources the strongest one that speaks wins', () => {
+test('config precedence is flag, prefixed variable, bare variable, file, default', () => {
   const sources = fc.record({
     flag: fc.option(fc.integer({ min: 1, max: 65_535 }), { nil: undefined }),
     prefixed: fc.option(fc.integer({ min: 1, max: 65_535 }), { nil: undefined }),
@@ -69,12 +69,12 @@ test('for any set of sources the strongest one that speaks wins', () => {
   )
 })
 
-test('bare HOST is not read, EASTGUARD_HOST is', () => {
+test('the HOST variable is ignored, and EASTGUARD_HOST sets the host', () => {
   assert.equal(loadConfig({ env: { HOST: 'shell' } }).config.host, '127.0.0.1')
   assert.equal(loadConfig({ env: { EASTGUARD_HOST: '::1' } }).config.host, '::1')
 })
 
-test('the file of the specification is understood', () => {
+test('a YAML file with ports, hosts, vnodes_per_node and seeds is loaded', () => {
   const { config, warnings } = loadConfig({
     readFile: yaml(
       'client_port: 2921\ncluster_port: 2922\ndata_port: 2923\nhost: "0.0.0.0"\nadvertise_host: "127.0.0.1"\nvnodes_per_node: 256\njoin_seed_nodes:\n  - "127.0.0.1:2922"\n',
@@ -85,12 +85,12 @@ test('the file of the specification is understood', () => {
   assert.match(warnings.join(), /no authentication/)
 })
 
-test('a wildcard host is advertised by the name of the machine', () => {
+test('a broker with a wildcard host advertises the machine name', () => {
   const { config } = loadConfig({ flags: { host: '0.0.0.0' }, machineName: 'box' })
   assert.equal(config.advertiseHost, 'box')
 })
 
-test('an unknown key names key, value and source, and what was perhaps meant', () => {
+test('the error for an unknown config key gives its value, its source and a suggestion', () => {
   assert.match(
     faultOf({ readFile: yaml('clientport: 3000') }),
     /clientport is 3000 \(file eastguard.yaml\).*did you mean client_port/,
@@ -98,7 +98,7 @@ test('an unknown key names key, value and source, and what was perhaps meant', (
   assert.match(faultOf({ flags: { nonsense: 'x' } }), /--nonsense/)
 })
 
-test('a bad value names key, value, source and what is allowed; all errors are reported together', () => {
+test('invalid config values are reported together, each with its key, source and allowed values', () => {
   const message = faultOf({
     flags: { client_port: '70000' },
     env: { WAL_FILE_BYTES: 'plenty', EASTGUARD_LOG_LEVEL: 'loud' },
@@ -111,7 +111,7 @@ test('a bad value names key, value, source and what is allowed; all errors are r
   assert.match(message, /host is 5/)
 })
 
-test('a seed that is no address names what one is, and the port that is none', () => {
+test('the error for a malformed seed quotes it and gives the expected host:port form', () => {
   for (const seed of ['127.0.0.1:99999', '127.0.0.1:0', 'a:b:c']) {
     const message = faultOf({ flags: { join_seed_nodes: seed } })
     assert.ok(message.includes(`'${seed}'`), message)
@@ -119,13 +119,13 @@ test('a seed that is no address names what one is, and the port that is none', (
   }
 })
 
-test('a file that was asked for must exist and be a mapping', () => {
+test('a config file must exist if named, be valid YAML and hold a mapping', () => {
   assert.match(faultOf({ configPath: 'no.yaml', readFile: () => undefined }), /no.yaml does not/)
   assert.match(faultOf({ readFile: yaml('- a\n- b') }), /keys and values/)
   assert.match(faultOf({ readFile: yaml('a: [') }), /not valid YAML/)
 })
 
-test('the metadata may be divided into as many shards as a cluster can name, and no more', () => {
+test('metadata_shards accepts the maximum shard count and refuses more', () => {
   const { config } = loadConfig({ flags: { metadata_shards: String(SHARDS_MAX) } })
   assert.equal(config.metadataShards, SHARDS_MAX)
   assert.match(faultOf({ flags: { metadata_shards: String(2 * SHARDS_MAX) } }), /metadata_shards/)
@@ -142,7 +142,7 @@ test('names are limited to the length that the inter-broker protocol carries', (
   assert.equal(config.hostLabel, config.displayName)
 })
 
-test('values that contradict one another are refused', () => {
+test('config values that contradict one another are refused', () => {
   assert.match(faultOf({ flags: { unflushed_bytes_max: '256MiB' } }), /less than cache_bytes/)
   assert.match(faultOf({ flags: { http_port: '2921' } }), /both 2921/)
   assert.match(faultOf({ flags: { default_min_insync_replicas: '5' } }), /at most/)
@@ -151,7 +151,7 @@ test('values that contradict one another are refused', () => {
   assert.throws(() => configOf({ block_bytes: 2 ** 28 }), { code: 'INVALID_CONFIG' })
 })
 
-test('sizes and durations are read in the forms that people write', () => {
+test('sizes and durations are parsed with units such as 64MiB and 30s', () => {
   assert.deepEqual(
     ['64MiB', '1GB', '512', '1.5KiB', '-1', 7].map(parseSize),
     [67_108_864, 1_000_000_000, 512, 1536, -1, 7],
@@ -166,7 +166,7 @@ test('sizes and durations are read in the forms that people write', () => {
   }
 })
 
-test('every numeric key accepts and keeps every allowed value', () => {
+test('size and duration keys accept -1 only if they may be unlimited', () => {
   for (const key of CONFIG_KEYS) {
     const { kind, unlimited } = keySpec(key)
     if (kind !== 'size' && kind !== 'duration') continue
@@ -175,7 +175,7 @@ test('every numeric key accepts and keeps every allowed value', () => {
   }
 })
 
-test('default_acks is what new topics get, also as a number in a file', () => {
+test('default_acks sets the acks of new topics, and may be a number in a YAML file', () => {
   const acksOf = (inputs: ConfigInputs): string =>
     defaultPolicy(loadConfig(inputs).config, 3).acksDefault
   assert.equal(acksOf({}), 'all')

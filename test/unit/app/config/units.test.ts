@@ -40,7 +40,7 @@ test('single-letter sizes are binary, and GB stays decimal', () => {
     assert.equal(parseSize(text), undefined, text)
 })
 
-test('the broker configuration uses the same units', () => {
+test('the broker configuration accepts the same size and duration units', () => {
   assert.equal(configOf({ default_retention_ms: '1h30m' }).defaultRetentionMs, 5_400_000)
   assert.equal(configOf({ default_retention_bytes: '1G' }).defaultRetentionBytes, 2 ** 30)
   assert.throws(() => configOf({ default_retention_ms: '6M' }), /ambiguous: write 6min .* 180d/)

@@ -22,7 +22,7 @@ test('periodic tasks started at different times run on the same ticks', async ()
   assert.deepEqual(moments, [100, 200, 200, 300, 300, 400, 400, 400])
 })
 
-test('after one that came late the next is at least half the time away', async () => {
+test('after a late tick, the next aligned tick is at least half an interval away', async () => {
   const clock = new SimClock()
   await clock.advance(180, settling())
   assert.equal(msUntilAlignedTick(clock, 100), 120)

@@ -18,7 +18,7 @@ function rig() {
   return { clock, log, clocks }
 }
 
-test('nothing looks older than it is, nor is stamped as such, whichever clock is wrong and by how much', () => {
+test('the cluster time bounds contain the true time when any single broker clock is wrong', () => {
   const offMs = fc.integer({ min: -20 * YEAR_MS, max: 20 * YEAR_MS })
   const holds = fc.property(fc.integer({ min: 1, max: 6 }), fc.nat(), offMs, (others, who, off) => {
     const { clock, clocks } = rig()
@@ -37,7 +37,7 @@ test('nothing looks older than it is, nor is stamped as such, whichever clock is
   fc.assert(holds)
 })
 
-test('a broker that hears none of the others calls nothing old', () => {
+test('a broker without recent peer clock readings has no lower bound on the time', () => {
   const { clock, clocks } = rig()
   assert.equal(clocks.earliest(false), Number.NEGATIVE_INFINITY)
   clocks.onPeerClock(node(1), clock.wall())
@@ -46,7 +46,7 @@ test('a broker that hears none of the others calls nothing old', () => {
   assert.equal(clocks.earliest(false), Number.NEGATIVE_INFINITY)
 })
 
-test('a broker without others goes by a clock that was set only after a day', () => {
+test('a single broker trusts a jump of its wall clock only after a day', () => {
   for (const off of [-YEAR_MS, YEAR_MS]) {
     const { clock, clocks } = rig()
     const trueMs = clock.wall()
@@ -65,7 +65,7 @@ test('a broker without others goes by a clock that was set only after a day', ()
   }
 })
 
-test('only the broker whose clock is wrong says so, once in an hour', () => {
+test('only a broker whose clock differs from its peers logs the skew, and repeats are suppressed', () => {
   const told = (offMs: number, ...others: readonly number[]): readonly unknown[] => {
     const { clock, log, clocks } = rig()
     for (const [i, other] of others.entries()) clocks.onPeerClock(node(i), clock.wall() + other)

@@ -144,26 +144,26 @@ function oneRecord(): Uint8Array {
   return builder.finish()
 }
 
-test('a gap wider than a batch can span is covered by several batches', async () => {
+test('a compaction gap wider than a batch can span is covered by several batches', async () => {
   const batch = oneRecord()
   placeBatch(batch, 2 ** 33, 1)
   const { log } = await pass([batch], 2 ** 33, { logStart: 2 ** 33 })
   assert.deepEqual(recordsOf(log), recordsOf([batch]))
 })
 
-test('an undecodable batch stops the pass and is named', () =>
+test('an undecodable batch stops compaction with an error that gives its partition and offset', () =>
   assert.rejects(pass([withByte(oneRecord(), 22, 1)], 0, {}), {
     code: 'DECODE_FAILED',
     message: /partition 0, offset 0/,
   }))
 
-test('records before the oldest survivor are read only once', async () => {
+test('compaction reads records before the oldest surviving record only once', async () => {
   const log = Array.from({ length: 6 }, oneRecord)
   for (const [offset, batch] of log.entries()) placeBatch(batch, offset, 1)
   assert.deepEqual((await pass(log, 0, {})).reads, [0, 2, 4, 5])
 })
 
-test('each record keeps its codec and its snappy framing', async () => {
+test('compaction keeps the codec and snappy framing of each record', async () => {
   const log: Uint8Array[] = []
   const encodings = [...CODECS, 'unframed', 'none', 'unframed', 'snappy'] as const
   for (const [offset, encoding] of encodings.entries()) {

@@ -17,7 +17,7 @@ function leased(world: World, number: number, topicId: TopicId): boolean {
 }
 
 describe('a segment leader', () => {
-  it('is confirmed as soon as it leads, and for as long as its coordinator hears it', async () => {
+  it('gets a lease at once and keeps it while it can reach its coordinator', async () => {
     const world = new World(2)
     await world.run(20)
     const topicId = world.create('a', [2])
@@ -33,7 +33,7 @@ describe('a segment leader', () => {
     assert.equal(leased(world, 2, topicId), false)
   })
 
-  it('that ends its segment has a successor in a moment', async () => {
+  it('that reports its segment end gets a successor segment within 10 ms', async () => {
     const world = new World(1)
     const topicId = world.create('a', [1])
     const machine = world.machine(1)
@@ -57,7 +57,7 @@ describe('a segment leader', () => {
     assert.equal(world.replicasOf(topicId)[0], 1)
   })
 
-  it('whose disk is stuck is not confirmed', async () => {
+  it('whose disk sync is stuck loses its lease and is replaced', async () => {
     const world = new World(2)
     const topicId = world.create('a', [2, 1])
     await world.run(500)
@@ -70,7 +70,7 @@ describe('a segment leader', () => {
 })
 
 describe('a broker whose disk is full', () => {
-  it('gives its open segments to others that have room, gets nothing, and takes part again when it has room', async () => {
+  it('is removed from open segments, and is added back once it has space', async () => {
     const world = new World(3)
     const led = world.create('led', [2, 1, 3], 2)
     const followed = world.create('followed', [1, 3, 2], 2)
@@ -114,7 +114,7 @@ describe('a broker whose disk is full', () => {
     assert.deepEqual(world.sealed(topicId)?.replicas.map(Number), [1, 2, 4])
   })
 
-  it('keeps its open segments where the others are too few for them, or full as well', async () => {
+  it('keeps its open segments if the other brokers are too few or also full', async () => {
     const world = new World(3)
     world.create('two', [1, 2, 3], 3)
     await world.run(500)
@@ -134,7 +134,7 @@ describe('a broker whose disk is full', () => {
 })
 
 describe('a coordinator', () => {
-  it('that may have a successor confirms nothing', async () => {
+  it('that may have been deposed renews no leases', async () => {
     const world = new World(2)
     const topicId = world.create('a', [1])
     await world.run(500)
@@ -156,7 +156,7 @@ describe('a coordinator', () => {
     assert.equal(leased(world, 2, topicId), true)
   })
 
-  it('gives a new leader time to ask, whenever it was elected itself', async () => {
+  it('gives a new segment leader time to request its first lease before fencing it', async () => {
     const world = new World(2)
     await world.run(leaseGraceMs * 2)
     world.cut.add(node(2))
@@ -167,7 +167,7 @@ describe('a coordinator', () => {
     assert.deepEqual(world.fenced(1), [])
   })
 
-  it('confirms no lease of a segment that it has fenced', async () => {
+  it('renews no lease for a segment that it has fenced', async () => {
     const world = new World(2)
     const topicId = world.create('a', [2])
     await world.run(500)
@@ -194,7 +194,7 @@ describe('a coordinator', () => {
     assert.deepEqual(world.fenced(1), [])
   })
 
-  it('that is deposed forgets what it was at', async () => {
+  it('that is deposed stops fencing, and the new coordinator takes over', async () => {
     const world = new World(3)
     world.create('a', [2])
     await world.run(500)
@@ -208,7 +208,7 @@ describe('a coordinator', () => {
     assert.ok(world.fenced(3).length > 0)
   })
 
-  it('limits its concurrent work', async () => {
+  it('fences at most 64 segments at a time, and eventually all of them', async () => {
     const world = new World(2)
     for (let i = 0; i < 300; i++) world.create(`t${i}`, [2])
     await world.run(500)
@@ -239,8 +239,8 @@ describe('a coordinator', () => {
   })
 })
 
-describe('a leader that is silent', () => {
-  it('is fenced, and another one leads when its lease has surely run out', async () => {
+describe('lease expiry', () => {
+  it('a leader that is cut off is replaced only after its lease has expired', async () => {
     const world = new World(3)
     const topicId = world.create('a', [2, 1, 3], 2)
     await world.run(1000)
@@ -258,7 +258,7 @@ describe('a leader that is silent', () => {
     assert.equal(leased(world, replicas[0] as number, topicId), true)
   })
 
-  it('keeps its segments when the coordinator changes and it is heard again', async () => {
+  it('a reachable leader keeps its segments when the coordinator changes', async () => {
     const world = new World(3)
     const topicId = world.create('a', [2, 3], 1)
     await world.run(1000)
@@ -268,7 +268,7 @@ describe('a leader that is silent', () => {
     assert.equal(leased(world, 2, topicId), true)
   })
 
-  it('counts for a new coordinator as confirmed at its election', async () => {
+  it('a new coordinator waits a full lease grace period before replacing a silent leader', async () => {
     const world = new World(3)
     world.create('a', [2, 3], 1)
     await world.run(1000)
@@ -283,8 +283,8 @@ describe('a leader that is silent', () => {
   })
 })
 
-describe('a broker that has started again', () => {
-  it('has its segments succeeded, not all at once, those that are waited for first', async () => {
+describe('a restarted broker', () => {
+  it('has its segments rolled in batches, starting with those that have waiting requests', async () => {
     const world = new World(2)
     const topics = Array.from({ length: 300 }, (_, i) => world.create(`t${i}`, [2, 1]))
     await world.run(1000)
@@ -303,7 +303,7 @@ describe('a broker that has started again', () => {
 })
 
 describe('a coordinator that is deposed', () => {
-  it('ends nothing any more', async () => {
+  it('does not complete a pending roll, and the new coordinator performs it', async () => {
     const world = new World(3)
     const topicId = world.create('a', [2])
     await world.run(500)
@@ -322,8 +322,8 @@ describe('a coordinator that is deposed', () => {
   })
 })
 
-describe('brokers that come and go', () => {
-  it('fill the empty seats, and leave the others where they are', async () => {
+describe('a broker that dies and returns', () => {
+  it('leaves and rejoins the replica set without moving the other replicas', async () => {
     const world = new World(3)
     const topicId = world.create('a', [1, 2, 3], 2)
     await world.run(500)
@@ -379,7 +379,7 @@ describe('a sealed segment', () => {
     assert.equal(world.sealed(topicId)?.digest, 'd')
   })
 
-  it('is held by another broker when one of its own is away for too long, and not before', async () => {
+  it('gets a replacement for a dead replica only after the repair delay', async () => {
     const world = new World(4)
     const topicId = await rolled(world, [1, 2, 3])
     await world.run(3000)
@@ -395,7 +395,7 @@ describe('a sealed segment', () => {
     assert.deepEqual(world.sealed(topicId)?.replicas.map(Number), [1, 2, 4])
   })
 
-  it('leaves a broker that is drained, as the open one does', async () => {
+  it('is moved off a draining broker, as is the open segment', async () => {
     const world = new World(4)
     const topicId = await rolled(world, [1, 2, 3])
     await world.run(3000)

@@ -49,8 +49,8 @@ function refusal(run: () => unknown): EastGuardError {
   throw new Error('it was not refused')
 }
 
-describe('an end by force', () => {
-  it('is reported with all known details and left unchanged', async () => {
+describe('a forced end', () => {
+  it('without an end entry reports the state of the replicas and changes nothing', async () => {
     const { world, topicId } = await stuck()
     assert.deepEqual(force(world, 1, topicId, -1, -1), {
       segment: 1,
@@ -62,7 +62,7 @@ describe('an end by force', () => {
     assert.deepEqual(world.rolls, [])
   })
 
-  it('ends the segment where the operator says', async () => {
+  it('seals the segment at the entry that the operator gives', async () => {
     const { world, topicId } = await stuck()
     assert.equal(force(world, 1, topicId, 1, 5).segment, 1)
     await world.run(100)
@@ -82,7 +82,7 @@ describe('an end by force', () => {
     assert.deepEqual(world.rolls, [])
   })
 
-  it('is refused while the range is well, or its end can still be found', async () => {
+  it('is refused for a healthy range', async () => {
     const world = new World(2)
     const topicId = world.create('a', [2, 1])
     await world.run(500)
@@ -121,7 +121,7 @@ describe('a range that cannot be sealed automatically', () => {
     assert.ok(sent.every(({ message }) => message.kind !== 'troubles'))
   })
 
-  it('is accepted from known brokers only, up to the report limit of a coordinator', () => {
+  it('is accepted in reports from known brokers only, up to 256 ranges per coordinator', () => {
     const world = new World(2)
     const key = { topicId: world.create('a', [1, 2], 1), range: 0, segment: 1 }
     const troubles = Array.from({ length: 300 }, () => ({ key, text: 'x' }))

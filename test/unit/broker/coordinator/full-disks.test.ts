@@ -24,20 +24,20 @@ async function endsOnce(world: World, { topicId }: SegmentKey): Promise<void> {
   assert.equal(world.rolls.length, 1)
 }
 
-test('an old segment of a lone broker that is full is sealed', async () => {
+test('a single broker with a full disk seals a segment that has reached its age limit', async () => {
   const [world, key] = await filled([1], [1])
   world.machine(1).giveEnd(key, 0, 'old')
   await endsOnce(world, key)
 })
 
-test('a segment of a lone broker that restarts while it is full is sealed', async () => {
+test('a single broker that restarts with a full disk seals its open segment', async () => {
   const [world, key] = await filled([1], [1])
   world.stop(world.machine(1))
   world.start(world.machine(1))
   await endsOnce(world, key)
 })
 
-test('with two of three full, one that has refused entries leads the successor, so that it stays empty', async () => {
+test('with two of three disks full, a full broker leads the next segment so that it stays empty', async () => {
   const [world, key] = await filled([1, 2, 3], [2, 3])
   const failed = [{ node: node(3), why: 'full' }]
   const given = { attempt: 0, end: END, highWatermark: 4, failed, why: 'follower-failed' } as const

@@ -4,7 +4,7 @@ import { node } from '../../core/metadata/support.ts'
 import { World } from './world.ts'
 
 describe('a sealed segment with a lost replica and no replacement broker', () => {
-  it('is settled by those that are left', async () => {
+  it('is settled by the remaining replicas', async () => {
     const world = new World(3)
     const topicId = world.create('a', [1, 2, 3], 2)
     await world.run(500)
@@ -16,7 +16,7 @@ describe('a sealed segment with a lost replica and no replacement broker', () =>
     assert.equal(world.sealed(topicId)?.digest, 'd')
   })
 
-  it('keeps no other waiting', async () => {
+  it('does not delay the settling of other segments', async () => {
     const world = new World(3)
     const topics = Array.from({ length: 100 }, (_, i) => world.create(`t${i}`, [1, 2, 3], 2))
     await world.run(500)
@@ -36,8 +36,8 @@ describe('a sealed segment with a lost replica and no replacement broker', () =>
   })
 })
 
-describe('a replica that is asked again while it reads a segment', () => {
-  it('says that it does, and reads it once', async () => {
+describe('a replica that gets a repeated inspect request while it reads a segment', () => {
+  it('responds that it is still reading, and reads the segment only once', async () => {
     const world = new World(2)
     const topicId = world.create('a', [1, 2], 2)
     const machine = world.machine(2)

@@ -16,8 +16,8 @@ function frozen(world: World): number {
   return asked.size
 }
 
-describe('of many ranges', () => {
-  it('all are led by others soon after a broker has died, however many could take its place', async () => {
+describe('a coordinator with many ranges', () => {
+  it('moves all ranges off an unreachable leader within five seconds', async () => {
     const world = new World(4)
     const topics = Array.from({ length: TOPICS }, (_, i) => world.create(`t${i}`, [2, 1, 3], 2))
     await world.run(500)
@@ -27,7 +27,7 @@ describe('of many ranges', () => {
     assert.equal(left.length, 0, `${left.length} of ${TOPICS} wait`)
   })
 
-  it('few are kept from going on at a time when a broker is back that all of them should have', async () => {
+  it('pauses at most 16 ranges at a time to add a replica to all of them', async () => {
     const world = new World(3)
     for (const machine of world.machines) machine.stageMs = 20
     const topics = Array.from({ length: TOPICS }, (_, i) => world.create(`t${i}`, [2, 1], 2))

@@ -3,8 +3,8 @@ import { describe, it } from 'node:test'
 import { node } from '../../core/metadata/support.ts'
 import { World } from './world.ts'
 
-describe('a policy that is altered', () => {
-  it('unblocks a range that had too few brokers', async () => {
+describe('altering a topic policy', () => {
+  it('unblocks a range with too few brokers when min_insync_replicas is lowered', async () => {
     const world = new World(2)
     const topicId = world.create('a', [1, 2], 2)
     await world.run(500)
@@ -17,7 +17,7 @@ describe('a policy that is altered', () => {
     assert.deepEqual(world.replicasOf(topicId), [1])
   })
 
-  it('has more brokers hold a range that was seen to a moment ago', async () => {
+  it('adds replicas to open and recently sealed segments when the replication factor is raised', async () => {
     const world = new World(3)
     const topicId = world.create('a', [1, 2], 2)
     await world.run(500)
@@ -29,7 +29,7 @@ describe('a policy that is altered', () => {
     assert.deepEqual(new Set(world.sealed(topicId)?.replicas.map(Number)), new Set([1, 2, 3]))
   })
 
-  it('settles what could not be while too few were left', async () => {
+  it('settles a segment with too few live replicas when min_insync_replicas is lowered', async () => {
     const world = new World(2)
     const topicId = world.create('a', [1, 2], 2)
     await world.run(500)

@@ -26,7 +26,7 @@ test('a planned roll and each replica change of the sealed segment are logged wi
   logged(world, `removing a replica from a sealed segment: ${node(2)} is drained or removed`)
 })
 
-test('a fail-over is logged with what the leader failed at', async () => {
+test('a fail-over is logged with the reason why the leader failed', async () => {
   const world = new World(2)
   world.create('a', [2, 1])
   await world.run(500)

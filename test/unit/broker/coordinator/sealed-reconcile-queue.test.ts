@@ -8,7 +8,7 @@ import { idOf } from '../../core/segment/reconciler-script.ts'
 import { World } from '../../core/segment/sealed-harness.ts'
 import { manualClock } from '../../storage/support/ports.ts'
 
-test('a sealed segment makes room for others when nothing of it moves, and not for taking long', () => {
+test('a sealed segment gives up its reconcile slot when it stalls, but not while it progresses', () => {
   const world = new World('ABC', 'ABC')
   const { topicId, policy, segment: one } = world.view
   const segments = Array.from({ length: 33 }, (_, i) => ({

@@ -3,8 +3,8 @@ import { describe, it } from 'node:test'
 import { node } from '../../core/metadata/support.ts'
 import { World } from './world.ts'
 
-describe('brokers that stop', () => {
-  it('hand over what they lead before they stop', async () => {
+describe('brokers that shut down', () => {
+  it('hand over leadership and leave their open segments first', async () => {
     const world = new World(3)
     const one = world.create('a', [2, 3])
     const other = world.create('b', [2])
@@ -35,7 +35,7 @@ describe('brokers that stop', () => {
     }
   })
 
-  it('do not wait for others that take nothing', async () => {
+  it('do not wait for a handover when all other brokers are also stopping', async () => {
     const world = new World(2)
     world.create('a', [1, 2], 2)
     await world.run(500)
@@ -47,7 +47,7 @@ describe('brokers that stop', () => {
     assert.equal(drained.length, 2)
   })
 
-  it('say once that too few are left, not of each range', async () => {
+  it('log the lack of brokers once, not once per range', async () => {
     const world = new World(2)
     for (let i = 0; i < 200; i++) world.create(`t${i}`, [1, 2], 2)
     await world.run(500)
@@ -62,7 +62,7 @@ describe('brokers that stop', () => {
     ])
   })
 
-  it('do not wait for others when there are none', async () => {
+  it('do not wait for a handover in a single-broker cluster', async () => {
     const world = new World(1)
     world.create('a', [1])
     await world.run(500)
@@ -77,7 +77,7 @@ describe('brokers that stop', () => {
     assert.equal(done, true)
   })
 
-  it('wait for others that are only slow', async () => {
+  it('wait for a slow handover to complete', async () => {
     const world = new World(3)
     const topicId = world.create('a', [2, 1, 3], 2)
     await world.run(500)

@@ -50,15 +50,15 @@ async function settled(state: MetadataState): Promise<MemoryLog> {
   return log
 }
 
-test('with no other replica all that was recovered is committed', async () => {
+test('a sole replica treats all recovered entries as committed', async () => {
   assert.equal((await settled(topicOn(NODES.slice(0, 1)))).highWatermark, 5)
 })
 
-test('with other replicas, only entries that an envelope marks as committed count; the rest may be truncated', async () => {
+test('with other replicas, only recovered entries that are marked as committed count as committed', async () => {
   assert.equal((await settled(topicOn(NODES))).highWatermark, 3)
 })
 
-test('a start does not fail for want of room to seal a segment', async () => {
+test('startup does not fail when there is no disk space to seal a recovered segment', async () => {
   const state = topicOn(NODES)
   const [topic] = state.topics.values()
   const range = topic?.ranges[0]

@@ -45,7 +45,7 @@ function troubles(brokers: readonly Broker[]): readonly string[] {
   )
 }
 
-test('brokers with one key are a cluster, and no packet of theirs can be read', async () => {
+test('brokers with the same cluster key form a cluster and send only encrypted packets', async () => {
   const net = new Net(71)
   const packets: Uint8Array[] = []
   const all = await net.cluster(['a', 'b', 'c'], { ...WITH_KEY, ports: recorded(packets) })
@@ -59,7 +59,7 @@ test('brokers with one key are a cluster, and no packet of theirs can be read', 
   }
 })
 
-test('brokers with another key, or none, form no part of a cluster and disturb nobody', async () => {
+test('brokers with a wrong or missing cluster key cannot join and do not disturb the members', async () => {
   const net = new Net(72)
   const inside = await net.cluster(['a', 'b', 'c'], WITH_KEY)
   const outside = [
@@ -88,7 +88,7 @@ test('brokers with another key, or none, form no part of a cluster and disturb n
   assert.equal(await inside[0]?.metric('unopened_packets_total'), 50)
 })
 
-test('both sides of a refusal log what has to hold, and not again at every attempt', async () => {
+test('both sides log a cluster key mismatch once, with the setting to correct', async () => {
   const net = new Net(73)
   const a = await net.start('a', [], WITH_KEY)
   const n = await net.start('n')
@@ -116,7 +116,7 @@ test('both sides of a refusal log what has to hold, and not again at every attem
   }
 })
 
-test('a rolling restart rotates the key without losing members', async () => {
+test('a rolling restart rotates the cluster key without losing members', async () => {
   const net = new Net(76)
   const names = ['a', 'b', 'c']
   const brokers = new Map<string, Broker>()
@@ -139,7 +139,7 @@ test('a rolling restart rotates the key without losing members', async () => {
   }
 })
 
-test('packets replayed much later by another sender have no effect', async () => {
+test('membership packets replayed much later by another sender have no effect', async () => {
   const net = new Net(74)
   const packets: Uint8Array[] = []
   const options = { ...WITH_KEY, ports: recorded(packets) }
@@ -177,7 +177,7 @@ test('packets replayed much later by another sender have no effect', async () =>
   assert.equal(await a.metric('malformed_packets_total'), 0)
 })
 
-test('links go over sealed connections, and a broker with another key gets none', async () => {
+test('control links use encrypted connections, and a broker with another key cannot connect', async () => {
   const net = new PeerNet(75)
   const onPort = (name: string, ...keys: [string, ...string[]]) => ({
     streams: (real: Streams): Streams => {

@@ -12,7 +12,7 @@ function others(all: readonly Broker[], name: string): readonly Broker[] {
   return all.filter((one) => one.name !== name)
 }
 
-test('a broker that is killed is found dead in bounded time, and its address stays known', async () => {
+test('a killed broker is declared dead in bounded time, and its address stays known', async () => {
   const net = new Net(11)
   const all = await net.cluster(FIVE)
   const living = others(all, 'c')
@@ -26,7 +26,7 @@ test('a broker that is killed is found dead in bounded time, and its address sta
   }
 })
 
-test('a broker that comes back with a higher boot count is counted on again', async () => {
+test('a dead broker that restarts with a higher boot count is alive again on all brokers', async () => {
   const net = new Net(12)
   const all = await net.cluster(FIVE)
   const living = others(all, 'c')
@@ -62,7 +62,7 @@ test('a broker that leaves is marked as gone at once and is never suspected', as
   }
 })
 
-test('a broker that has left is counted on again when it starts again', async () => {
+test('a broker that has left rejoins the cluster when it restarts', async () => {
   const net = new Net(22)
   const all = await net.cluster(['a', 'b', 'c'])
   const leaver = net.brokers.get('b') as Broker
@@ -77,7 +77,7 @@ test('a broker that has left is counted on again when it starts again', async ()
   await net.until('all see it', () => agreed([...living, again]), 5000)
 })
 
-test('events caused by an event handler are delivered in order', async () => {
+test('leader hints announced from a membership event handler reach other brokers', async () => {
   const net = new Net(23)
   const [a] = await net.cluster(['a', 'b'])
   assert.ok(a !== undefined)
@@ -90,7 +90,7 @@ test('events caused by an event handler are delivered in order', async () => {
   assert.ok(c.hints.length >= 2)
 })
 
-test('leaving ends at once for a broker that is alone, or takes no part', async () => {
+test('leaving returns at once for a broker that is alone or has not joined', async () => {
   const net = new Net(14)
   const alone = await net.start('a')
   await net.run(10)
@@ -102,7 +102,7 @@ test('leaving ends at once for a broker that is alone, or takes no part', async 
   assert.match(String(joining.failed), /the broker is shutting down/)
 })
 
-test('a partition that outlasts the suspicion heals: each side takes the other back', async () => {
+test('both sides of a long network partition rejoin after it heals', async () => {
   const net = new Net(15)
   const all = await net.cluster(FIVE)
   const [left, right] = [all.slice(0, 2), all.slice(2)]
@@ -115,7 +115,7 @@ test('a partition that outlasts the suspicion heals: each side takes the other b
   await net.until('all see all', () => agreed(all), 40_000)
 })
 
-test('a whole cluster that restarts finds itself by the addresses that its brokers remember', async () => {
+test('a fully restarted cluster reforms from stored peer addresses, without seeds', async () => {
   const net = new Net(16)
   const names = Array.from({ length: 20 }, (_, i) => `n${i}`)
   const before = await net.cluster(names)
@@ -142,7 +142,7 @@ test('a broker that resumes after a long pause suspects no peers', async () => {
   assert.ok(sleeper.log.every((line) => !line.includes('dead')))
 })
 
-test('a punctual timer is never mistaken for a process pause', async () => {
+test('healthy brokers probe once a second, and no probe fails', async () => {
   const net = new Net(18)
   const all = await net.cluster(['a', 'b', 'c'])
   await net.run(120_000)
@@ -154,7 +154,7 @@ test('a punctual timer is never mistaken for a process pause', async () => {
   }
 })
 
-test('a copy of a disk that is restored to an earlier start is refused, and stops taking part', async () => {
+test('a broker restored from an older disk image is refused, and a later boot is accepted', async () => {
   const net = new Net(19)
   const all = await net.cluster(['a', 'b', 'c'])
   const living = others(all, 'b')
@@ -190,7 +190,7 @@ test('shard leadership reaches all brokers, and the newest term wins', async () 
   assert.ok(!c.hints.slice(c.hints.indexOf('7 4 b')).includes('7 3 a'))
 })
 
-test('listeners hear of each view once, in order, and the last is the one that holds', async () => {
+test('listeners get each membership view once and in order, ending with the current view', async () => {
   const net = new Net(21)
   const all = await net.cluster(['a', 'b', 'c'])
   const [a] = all as [Broker]

@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { foundedByMistake } from '../../../../src/broker/membership/event-log.ts'
 import { agreed, idOf, Net, SHARDS } from './support.ts'
 
-test('a broker without seeds founds a cluster, and writes it down before it has joined', async () => {
+test('a broker without seeds founds a cluster and persists its identity', async () => {
   const net = new Net(1)
   const a = await net.start('a')
   await net.run(10)
@@ -15,7 +15,7 @@ test('a broker without seeds founds a cluster, and writes it down before it has 
   assert.ok(a.log.includes('info: a new cluster was founded'))
 })
 
-test('two brokers become one cluster, and whoever joins takes its shards from it', async () => {
+test('a joining broker adopts the identity and shard count of the cluster', async () => {
   const net = new Net(2)
   const a = await net.start('a')
   const b = await net.start('b', ['a'], { metadataShards: 8 })
@@ -40,7 +40,7 @@ test('two brokers become one cluster, and whoever joins takes its shards from it
 })
 
 for (const size of [5, 20]) {
-  test(`${size} brokers join through lists of all of them, themselves among these`, async () => {
+  test(`${size} brokers form one cluster from a seed list that names all of them`, async () => {
     const net = new Net(size)
     const names = Array.from({ length: size }, (_, i) => `n${i}`)
     const [first = '', ...others] = names
@@ -51,7 +51,7 @@ for (const size of [5, 20]) {
   })
 }
 
-test('a founder by mistake hears of the other cluster, and what to do; that one goes on', async () => {
+test('a broker that founded a cluster by mistake yields to the existing cluster, with a hint', async () => {
   const net = new Net(7)
   const [a, b] = await net.cluster(['a', 'b'])
   await net.run(1000)
@@ -74,7 +74,7 @@ test('a founder by mistake hears of the other cluster, and what to do; that one 
   await net.until('the other cluster is whole', () => agreed([a, restarted]))
 })
 
-test('of two clusters that others have joined neither yields', async () => {
+test('when two clusters with several members each discover each other, neither yields', async () => {
   const net = new Net(8)
   const [a, b] = await net.cluster(['a', 'b'])
   const lost = await net.start('lost')

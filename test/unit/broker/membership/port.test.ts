@@ -44,7 +44,7 @@ async function dial(process: SimProcess, to: Address, net: Net): Promise<Dialled
   return new Dialled(await opening)
 }
 
-test('garbage on the port is counted and dropped, and the cluster does not mind', async () => {
+test('random bytes on the cluster port are counted and dropped without affecting membership', async () => {
   const net = new Net(31)
   const all = await net.cluster(['a', 'b', 'c'])
   const [a] = all as [Broker]
@@ -62,7 +62,7 @@ test('garbage on the port is counted and dropped, and the cluster does not mind'
   assert.ok(agreed(all))
 })
 
-test('a sync that is malformed, too large or too slow gets no answer and is closed', async () => {
+test('a malformed, oversized or incomplete sync request is closed without a response', async () => {
   const net = new Net(32)
   const all = await net.cluster(['a', 'b'])
   const [a] = all as [Broker]
@@ -121,7 +121,7 @@ test('a sync with an unresponsive peer does not delay other syncs', async () => 
   assert.ok(net.now() - from < 2000)
 })
 
-test('a request to an unresponsive peer ends at the given timeout', async () => {
+test('a sync request to an unresponsive peer fails at the given timeout', async () => {
   const net = new Net(43)
   const hole = net.world.process('hole')
   let open = 0
@@ -164,7 +164,7 @@ test('a broker waiting for unresponsive seeds logs that once and joins when one 
   await net.until('all join', () => agreed([a, b, c]), 25_000)
 })
 
-test('a broker all of whose seeds are itself under other names founds a cluster', async () => {
+test('a broker founds a cluster if all its seeds are aliases of itself', async () => {
   const net = new Net(36)
   const a = await net.start('a', ['other-name', 'a'], {
     ports: (ports) => {
@@ -184,7 +184,7 @@ test('a broker all of whose seeds are itself under other names founds a cluster'
   )
 })
 
-test('a seed that is a client port is asked whether it is a cluster port', async () => {
+test('a seed that is a client port is logged with a hint to use the cluster_port', async () => {
   const net = new Net(44)
   const refusal = new EastGuardError('HELLO_REQUIRED', 'a sync is no hello')
   await net.world.process('other').ports.streams.listen(addressOf('other'), (connection) => {
@@ -228,7 +228,7 @@ async function slowJoiner(
   return { broker, write: () => write?.(), sent: () => sent }
 }
 
-test('nothing goes out of a new broker before its cluster is written down', async () => {
+test('a joining broker sends no packets before it has persisted the cluster identity', async () => {
   const net = new Net(37)
   const a = await net.start('a')
   const { broker: b, write, sent } = await slowJoiner(net)
@@ -246,7 +246,7 @@ test('nothing goes out of a new broker before its cluster is written down', asyn
   await net.until('all are in', () => agreed([a, b, c]), 20_000)
 })
 
-test('a new broker that leaves before its cluster is written down says so afterwards', async () => {
+test('a joining broker announces that it leaves only after persisting the cluster identity', async () => {
   const net = new Net(42)
   const a = await net.start('a')
   const { broker: b, write, sent } = await slowJoiner(net)
@@ -261,7 +261,7 @@ test('a new broker that leaves before its cluster is written down says so afterw
   assert.ok(a.log.includes('info: a broker has left the cluster: b'))
 })
 
-test('a disk that fails while the cluster is written down ends the attempt to join', async () => {
+test('a join fails if the cluster identity cannot be persisted', async () => {
   const net = new Net(38)
   const a = await net.start('a')
   const b = await net.start('b', ['a'], {
@@ -274,7 +274,7 @@ test('a disk that fails while the cluster is written down ends the attempt to jo
   assert.ok(!agreed([a, b]))
 })
 
-test('a sync that comes byte by byte is answered like any other', async () => {
+test('a sync request that arrives byte by byte gets a response', async () => {
   const net = new Net(41)
   await net.start('a')
   const stranger = net.world.process('stranger')
@@ -313,7 +313,7 @@ function openPort(process: SimProcess, address: Address): Promise<ClusterPort> {
   )
 }
 
-test('links between brokers share the port with syncs', async () => {
+test('control links share the cluster port with membership syncs', async () => {
   const net = new PeerNet(39)
   /** Of a machine: everything that listens goes through a cluster port. */
   const shared = (name: string) => ({
@@ -349,7 +349,7 @@ test('links between brokers share the port with syncs', async () => {
   }
 })
 
-test('TCP and UDP have one number, chosen again when UDP finds it taken', async () => {
+test('an ephemeral cluster port uses a number that is free for both TCP and UDP', async () => {
   const machine = simWorld(40).process('a')
   for (let port = 20_000; port < 20_003; port++) {
     await machine.ports.datagrams.bind({ host: 'a', port }, () => {})

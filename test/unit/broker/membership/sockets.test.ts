@@ -61,7 +61,7 @@ function sees({ members }: Started, count: number): Promise<void> {
   })
 }
 
-test('brokers join over sockets, on ports that are chosen for them, and leave', async () => {
+test('brokers join and leave a cluster over real sockets on ephemeral ports', async () => {
   const all = [await start('a'), await start('b'), await start('c')]
   const [a, b, c] = all as [Started, Started, Started]
   const founded: ClusterIdentity = await a.members.join([])

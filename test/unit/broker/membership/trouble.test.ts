@@ -42,7 +42,7 @@ async function restart(net: Net, name: string, chance: Prng): Promise<void> {
 }
 
 for (let seed = 1; seed <= seedCount(6, 2); seed++) {
-  test(`after trouble of every kind all see all again (seed ${seed})`, async () => {
+  test(`membership converges after random process and network faults (seed ${seed})`, async () => {
     const net = new Net(seed)
     const chance = prng(seed)
     const before = await net.cluster(NAMES)

@@ -5,7 +5,7 @@ import { apply, emptyState } from '../../../../src/core/metadata/machine.ts'
 import { nodeId, topicId } from '../../../../src/model/ids.ts'
 import { POLICY_DEFAULTS } from '../../../../src/model/topic/policy.ts'
 
-test("a node's catalog has the segments that are kept on it, and no others'", () => {
+test("a broker's catalog lists only the segments of which it is a replica", () => {
   const nodes = [nodeId('a'.repeat(32)), nodeId('b'.repeat(32)), nodeId('c'.repeat(32))] as const
   const id = topicId('1'.repeat(32))
   const state = emptyState()

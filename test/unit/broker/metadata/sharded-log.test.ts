@@ -68,7 +68,7 @@ function isError(code: ErrorCode): (error: unknown) => boolean {
   return (error) => error instanceof EastGuardError && error.code === code
 }
 
-test('a proposal is answered with its own result, in the order proposed', async () => {
+test('concurrent metadata proposals are applied in order, and each gets its own result', async () => {
   const { log } = await open(simDisk().mount())
   const [first, second, third] = await Promise.all([
     log.propose(create(1)),
@@ -81,7 +81,7 @@ test('a proposal is answered with its own result, in the order proposed', async 
   await log.close()
 })
 
-test('listeners hear of a change before its proposer is answered', async () => {
+test('metadata listeners are notified of a change before its proposal resolves', async () => {
   const { log } = await open(simDisk().mount())
   const heard: (readonly TopicId[])[] = []
   const stop = log.onChange((changed) => void heard.push(changed))
@@ -95,7 +95,7 @@ test('listeners hear of a change before its proposer is answered', async () => {
   await log.close()
 })
 
-test('proposals of one turn share a sync', async () => {
+test('metadata proposals made in one event loop turn share a disk sync', async () => {
   const sim = simDisk()
   const { log } = await open(sim.mount())
   await log.propose(create(0))
@@ -105,7 +105,7 @@ test('proposals of one turn share a sync', async () => {
   await log.close()
 })
 
-test('a closed log refuses, after it has answered what it took', async () => {
+test('a closing metadata log completes accepted proposals and refuses new proposals', async () => {
   const { log } = await open(simDisk().mount())
   const last = log.propose(create(1))
   const closing = log.close()
@@ -114,7 +114,7 @@ test('a closed log refuses, after it has answered what it took', async () => {
   await closing
 })
 
-test('a disk failure rejects pending and later requests and is reported once', async () => {
+test('a disk failure rejects pending and later metadata proposals and is reported once', async () => {
   const { log, journal, failures } = await open(simDisk().mount())
   const cause = new Error('no more')
   Object.assign(journal, { sync: () => Promise.reject(cause) })
@@ -134,7 +134,7 @@ test('a full disk rejects new topics but accepts changes that free space', async
   await log.close()
 })
 
-test('a command that its bytes cannot say never reaches the journal', async () => {
+test('a metadata command that cannot be encoded is rejected and not applied', async () => {
   const { log } = await open(simDisk().mount())
   await assert.rejects(log.propose({ ...create(1), timeMs: -1 }))
   await assert.rejects(log.propose({ ...create(1), creationToken: 'x'.repeat(70_000) }))
@@ -169,7 +169,7 @@ async function churn(log: ShardedLog, steps: number): Promise<void> {
   }
 }
 
-test('the state comes back after every kind of end, through snapshots too, and the journal stays short', async () => {
+test('metadata is recovered after a close or a crash, and snapshots keep the journal short', async () => {
   const sim = simDisk({ seed: 3 })
   let expected: Uint8Array | undefined
   for (let boot = 1; boot <= 5; boot++) {
@@ -183,7 +183,7 @@ test('the state comes back after every kind of end, through snapshots too, and t
   }
 })
 
-test('acknowledged changes survive a crash at any operation', async () => {
+test('acknowledged metadata changes survive a crash at any disk operation', async () => {
   for (let operation = 1; ; operation += 3) {
     const sim = simDisk({ seed: operation })
     let answered = 0

@@ -95,7 +95,7 @@ test('a problem with a sealed segment is reported without hiding problems with t
   }
 })
 
-test('all are counted, and a few are named, the unavailable first', () => {
+test('the health report counts all unhealthy ranges and lists 20, unavailable ranges first', () => {
   const state = stateWith(ALL)
   for (let i = 2; i <= 60; i++) {
     const replicas = [i % 2 === 0 ? THREE : ONE]

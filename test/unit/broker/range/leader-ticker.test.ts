@@ -4,7 +4,7 @@ import { LeaderTicker } from '../../../../src/broker/range/leader-ticker.ts'
 import { FollowerFailureDetector } from '../../../../src/core/segment/follower-failure-detector.ts'
 import { manualClock } from '../../storage/support/ports.ts'
 
-test('a clock that is late says for how long the broker stood still, and one that is hardly late says nothing', () => {
+test('a late tick reports how long the broker stalled, and a slightly late tick reports no stall', () => {
   const clock = manualClock()
   const ticking = new LeaderTicker(clock, new FollowerFailureDetector(750), () => 0)
   const told: [number, number][] = []

@@ -13,7 +13,7 @@ function produce(slot: number, deadline: number): ProduceRequest {
   return { ...produceRequest('0'.repeat(32), 0, new Batch(10), sink), deadline, slot }
 }
 
-test('a queue that never runs empty keeps no batch that it has handed on', () => {
+test('a produce queue that never empties holds no reference to dequeued batches', () => {
   const queue = new ProduceQueue(new ProduceQueueBudget(20))
   queue.push(produce(0, 0))
   for (let slot = 1; slot < 100; slot++) {
@@ -23,7 +23,7 @@ test('a queue that never runs empty keeps no batch that it has handed on', () =>
   assert.equal(queryObjects(Batch, { format: 'count' }), queue.size)
 })
 
-test('produces that are late leave and give their bytes back; the others keep their order', () => {
+test('expired produces leave the queue and release their bytes; the others keep their order', () => {
   const budget = new ProduceQueueBudget(100)
   const queue = new ProduceQueue(budget)
   for (const [slot, deadline] of [9, 5, 7, 1].entries()) queue.push(produce(slot, deadline))

@@ -46,7 +46,7 @@ test('a waiter woken by a roll loads the range state of the newly opened segment
   assert.deepEqual(asked, ['2 token-2'])
 })
 
-test('a waiter is redirected, and not told of damage, when a roll takes the range elsewhere', async () => {
+test('a waiting request gets NOT_LEADER, not DAMAGED, when a roll moves the range to other brokers', async () => {
   const copy = replicaWith(() => Promise.resolve(undefined))
   let loading: Promise<void> | undefined
   copy.watchers.add(0, { wake: () => void (loading ??= copy.ensureLoaded()) })

@@ -31,7 +31,7 @@ class Disk {
   }
 }
 
-test('clients take turns, so that one that reads little does not wait for all that another asks for', async () => {
+test('file reads alternate between clients, so a small reader does not wait for a large backlog', async () => {
   const disk = new Disk()
   const [greedy, other, small] = [newReadAccount(), newReadAccount(), newReadAccount()]
   for (let i = 1; i <= 50; i++) disk.ask(greedy, `g${i}`, 4 * MIB)
@@ -44,7 +44,7 @@ test('clients take turns, so that one that reads little does not wait for all th
   assert.equal(await disk.end('s'), 'g2 o1 o2 g3')
 })
 
-test('a read that is larger than all that may be read goes alone', async () => {
+test('a file read larger than the whole read budget runs alone', async () => {
   const disk = new Disk()
   disk.ask(newReadAccount(), 'a', MIB)
   disk.ask(newReadAccount(), 'large', 64 * MIB)
@@ -54,7 +54,7 @@ test('a read that is larger than all that may be read goes alone', async () => {
   assert.equal(await disk.end('large'), 'b')
 })
 
-test('reads are skipped for a backlogged client and for cancelled requests', async () => {
+test('file reads are skipped for a backlogged client and for cancelled requests', async () => {
   const disk = new Disk()
   const client = newReadAccount()
   const reader = {}

@@ -6,7 +6,7 @@ import type { Watcher } from '../../../../src/broker/common/sinks.ts'
 import type { Cursor } from '../../../../src/broker/read/cursor.ts'
 import { ConsumeStream } from '../../../../src/broker/read/stream.ts'
 
-test('a reader that has read more elsewhere than this replica has waits, and is pushed nothing', () => {
+test('a consume stream positioned past the high watermark of its replica waits and pushes nothing', () => {
   const waiting: Watcher[] = []
   let end = 5
   const cursor = {

@@ -22,7 +22,7 @@ async function largeBatch(codec: (typeof CODECS)[number]): Promise<Uint8Array> {
 }
 
 for (const codec of CODECS) {
-  test(`a record is found in a large batch with codec ${codec}`, async () => {
+  test(`a timestamp lookup finds a record in a large batch with codec ${codec}`, async () => {
     assert.deepEqual(await newSearch().inBatch(await largeBatch(codec), 2, 0), {
       offset: 1,
       timestamp: 2,
@@ -30,7 +30,7 @@ for (const codec of CODECS) {
   })
 }
 
-test('batches count against the limit only if they lack the promised timestamp', async () => {
+test('a batch counts against the decompression limit only if its max timestamp is overstated', async () => {
   const search = newSearch()
   const batch = withMaxTimestamp(await largeBatch('gzip'), 99)
   for (let i = 0; i < 30; i++) assert.equal((await search.inBatch(batch, 2, 0))?.offset, 1)
@@ -38,7 +38,7 @@ test('batches count against the limit only if they lack the promised timestamp',
   await assert.rejects(search.inBatch(batch, 50, 0), /decompression limit of 256 MiB/)
 })
 
-test('a scan of many records yields to the event loop', async () => {
+test('a timestamp lookup over many records yields to the event loop', async () => {
   const builder = new BatchBuilder()
   for (let i = 0; i < 50_000; i++) builder.append(null, null, [], i)
   let turns = 0

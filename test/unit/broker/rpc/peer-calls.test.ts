@@ -41,7 +41,7 @@ function loopback(): { calls: PeerCalls; deliver: () => Promise<void>; link: Dat
   return { calls, deliver, link }
 }
 
-test('responses and typed errors reach the caller', async () => {
+test('responses and typed errors of a peer call reach the caller', async () => {
   const { calls, deliver } = loopback()
   const fields = { hint: 'retry', detail: { segment: 3 } }
   calls.register(ECHO, (n) =>
@@ -62,7 +62,7 @@ test('responses and typed errors reach the caller', async () => {
   assert.equal(echoed, 7)
 })
 
-test('a failure says whether the call may have run, and a failed call is not sent later', async () => {
+test('a failed peer call reports whether it may have run, and is not sent later', async () => {
   const { calls, deliver, link } = loopback()
   const ran: number[] = []
   calls.register(ECHO, (n) => ran.push(n))
@@ -80,7 +80,7 @@ test('a failure says whether the call may have run, and a failed call is not sen
   assert.deepEqual(ran, [3])
 })
 
-test('calls beyond the limit are refused, and stopping fails the rest', async () => {
+test('peer calls beyond the limit are refused, and stopping fails the pending calls', async () => {
   const { calls } = loopback()
   const pending = Promise.all(
     Array.from({ length: CALLS_MAX }, () => calls.call(PEER, ECHO, 1, 100)),

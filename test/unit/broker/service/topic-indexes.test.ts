@@ -54,7 +54,7 @@ class Metadata {
   }
 }
 
-test('totals and pages match a full scan as topics, brokers and alerts change', () => {
+test('topic totals and list pages match a full scan as topics, brokers and alerts change', () => {
   const random = prng(1)
   const metadata = new Metadata()
   const totals = new TopicTotals(metadata)
@@ -92,7 +92,7 @@ test('totals and pages match a full scan as topics, brokers and alerts change', 
   }
 })
 
-test('after one of 2,000 topics rolls, a read looks up only that topic', (t) => {
+test('after one of 2,000 topics rolls, the topic indexes look up only that topic', (t) => {
   const metadata = new Metadata()
   const totals = new TopicTotals(metadata)
   const list = new TopicList(metadata)

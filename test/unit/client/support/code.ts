@@ -1,4 +1,4 @@
-// For assert.rejects: the code that an error must have, and whether it must say that the record may be stored.
+// A matcher for assert.rejects that checks the code of an error and, optionally, its maybeStored flag.
 
 import assert from 'node:assert/strict'
 import type { EastGuardError, ErrorCode } from '../../../../src/base/errors.ts'

@@ -8,7 +8,7 @@ it('topic names of letters, digits, dots, underscores and hyphens are allowed', 
   }
 })
 
-it('any other name is refused with a reason', () => {
+it('an empty, reserved, overlong or malformed topic name is refused with a reason', () => {
   const cases: readonly (readonly [string, RegExp])[] = [
     ['', /empty/],
     ['.', /may not be/],
@@ -29,7 +29,7 @@ it('any other name is refused with a reason', () => {
   }
 })
 
-it('system topics are known by their name', () => {
+it('a system topic is recognised by its name', () => {
   assert.equal(isSystemTopic('__eastguard_offsets'), true)
   assert.equal(isSystemTopic('eastguard'), false)
 })

@@ -17,7 +17,7 @@ it('murmur2 matches Kafka', () => {
   for (const [key, hash] of KNOWN) assert.equal(murmur2(Buffer.from(key)), hash, key)
 })
 
-it('every key has one partition, and it exists', () => {
+it('the partitioner maps each key deterministically to an existing partition', () => {
   fc.assert(
     fc.property(fc.uint8Array(), fc.integer({ min: 1, max: 100_000 }), (key, partitions) => {
       const partition = partitionOf(key, partitions)

@@ -41,7 +41,7 @@ const GOOD: TopicPolicy = {
 }
 
 describe('a topic policy', () => {
-  it('of defaults is allowed', () => {
+  it('with default values is valid', () => {
     checkPolicy(GOOD)
   })
 
@@ -79,11 +79,11 @@ describe('a topic policy', () => {
     })
   }
 
-  it('may be without limit where that is allowed', () => {
+  it('accepts -1 as unlimited for retention_ms and retention_bytes', () => {
     checkPolicy({ ...GOOD, retentionMs: -1, retentionBytes: -1 })
   })
 
-  it('is the same after its texts were read', () => {
+  it('is unchanged by encoding as text and parsing', () => {
     assert.deepEqual(parsePolicy(policyTexts(GOOD)), GOOD)
   })
 
@@ -100,7 +100,7 @@ describe('a topic policy', () => {
     assert.deepEqual(defaultPolicy(loadConfig({ given: {} }).config, 3), expected)
   })
 
-  it('as text refuses an invalid key, number or word, and names the valid ones', () => {
+  it('is refused when parsed from text with an invalid key, number or choice', () => {
     const cases: readonly (readonly [string, string, RegExp])[] = [
       ['colour', 'red', /'colour'/],
       ['partitions', 'many', /partitions is 'many'/],

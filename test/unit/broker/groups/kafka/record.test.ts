@@ -4,7 +4,7 @@ import { fromHex, toHex } from '../../../../../src/base/bytes.ts'
 import { fromStored, toStored } from '../../../../../src/broker/groups/kafka/record.ts'
 import type { GroupSnapshot } from '../../../../../src/model/group/kafka-group.ts'
 
-test('format 1 of a stored group keeps its bytes', () => {
+test('a stored Kafka group in format 1 encodes to fixed bytes and decodes again', () => {
   const snapshot: GroupSnapshot = {
     phase: 'Stable',
     generationId: 7,

@@ -53,7 +53,7 @@ async function simulate(cluster: SimulatedCluster): Promise<void> {
   assert.ifError(failures[0])
 }
 
-test('groups stay safe under faults and settle afterwards', async () => {
+test('Kafka groups stay safe under faults and settle afterwards', async () => {
   for (let seed = 1; seed <= seedCount(500, 20); seed++) {
     const cluster = new SimulatedCluster(seed)
     await driven(cluster.world.clock, () => simulate(cluster)).catch((cause: unknown) => {

@@ -5,7 +5,7 @@ import { type Broker, SHARDS, World } from './world.ts'
 
 const FILES_MAX = 4
 
-test('a disk without room for snapshots is tried now and then, and the journal does not grow by that', async () => {
+test('a metadata snapshot that fails on a full disk is retried at intervals without growing the journal', async () => {
   const world = new World(1, 1)
   const [broker] = world.brokers as [Broker]
   const { disk } = broker
@@ -38,7 +38,7 @@ test('a disk without room for snapshots is tried now and then, and the journal d
   assert.deepEqual(world.truth.violations, [])
 })
 
-test('a broker that stops waits for no snapshot whose records find no room in the journal', async () => {
+test('shutdown does not wait for a metadata snapshot that is blocked by a full journal', async () => {
   const world = new World(1, 1)
   const [broker] = world.brokers as [Broker]
   const { disk } = broker

@@ -65,7 +65,7 @@ function elected(): readonly [Member, Member] {
   return pair
 }
 
-test('an acknowledgement extends the lease from the send time, and binds the follower longer', () => {
+test('a heartbeat acknowledgement extends the lease from the send time, and the follower withholds votes for longer', () => {
   const [leader, follower] = elected()
   leader.heartbeats.tick(leader, 1800, 0)
   leader.heartbeats.flush()
@@ -93,7 +93,7 @@ test('an acknowledgement extends the lease from the send time, and binds the fol
   assert.equal(follower.raft.hasWork, false)
 })
 
-test('a heartbeat takes the normal path if it carries news or the replica is syncing', () => {
+test('a coalesced heartbeat is passed to Raft if its leader, term or commit index differs, or the replica is syncing', () => {
   for (const { from = 1, term = 1, commit = 1, busy = false } of [
     { from: 3 },
     { term: 0 },

@@ -10,7 +10,7 @@ import { createTopic, node, placement } from '../../../core/metadata/support.ts'
 import { settling } from '../../../ports/support.ts'
 import { SHARDS, World } from './world.ts'
 
-test('only a creation is held back, and not from its proposer or its replicas', async (t) => {
+test('the metadata feed delays only topic creations, and not to their proposer or replicas', async (t) => {
   const world = new World(1, 4)
   for (const broker of world.brokers) world.start(broker)
   await world.run(3000)
@@ -31,7 +31,7 @@ test('only a creation is held back, and not from its proposer or its replicas', 
   )
 })
 
-test('held messages leave in order, with the next message to the peer or after 20 ms', async () => {
+test('delayed feed messages are sent in order, with the next message to the peer or after 20 ms', async () => {
   const clock = new SimClock()
   const settle = settling()
   const frames: unknown[] = []

@@ -111,7 +111,7 @@ async function follow(linkMs: number, isLost: (message: number) => boolean): Pro
   return parts - Math.ceil(data.length / PART_BYTES)
 }
 
-test('a snapshot of any size reaches a copy in parts, of which one at a time is on its way', async () => {
+test('a feed follower receives a metadata snapshot in chunks, one at a time', async () => {
   assert.equal(await follow(10, () => false), 0)
 })
 
@@ -121,7 +121,7 @@ test('a snapshot transfer over a slow link is not restarted while chunks keep ar
   await follow(1500, () => false)
 })
 
-test('of a snapshot that loses parts on the way only those are sent again', async () => {
+test('only the lost chunks of a metadata snapshot are sent again', async () => {
   let lost = 0
   const sentAgain = await follow(10, (message) => {
     const loses = message % 4 === 0
@@ -131,7 +131,7 @@ test('of a snapshot that loses parts on the way only those are sent again', asyn
   assert.ok(lost > 1 && sentAgain <= lost, `${lost} lost, ${sentAgain} sent again`)
 })
 
-test('a leader of a newer term is asked at once, however long the source before it has been silent', () => {
+test('a feed follower contacts a new shard leader at once, even after a long silence from the old leader', () => {
   const clock = manualClock()
   const copy = new ShardStateMachine(SHARD, {
     changed: () => {},

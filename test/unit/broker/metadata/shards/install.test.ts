@@ -41,7 +41,7 @@ function noRoom({ disk }: Broker): () => void {
   return disk.fail({ operation: 'write', path: SNAPSHOT_FILE, fault: 'full', times })
 }
 
-test('a broker that closes waits for the snapshot that it is writing: its journal is closed afterwards', async () => {
+test('closing the metadata log waits for a snapshot that is being installed', async () => {
   const { world, joining, log, join } = await behind()
   let writing = false
   let release: () => void = () => {}
@@ -66,7 +66,7 @@ test('a broker that closes waits for the snapshot that it is writing: its journa
   assert.ok(joining.disk.paths().includes(SNAPSHOT_FILE))
 })
 
-test('a broker whose disk has no room for a snapshot waits until there is, and hears nothing of the shard meanwhile', async () => {
+test('a broker without space for a metadata snapshot retries, and catches up once there is space', async () => {
   const { world, joining, log, join } = await behind()
   const room = noRoom(joining)
   const { failures } = joining.disk
@@ -88,7 +88,7 @@ test('a broker whose disk has no room for a snapshot waits until there is, and h
   assert.ok(joining.disk.paths().includes(SNAPSHOT_FILE))
 })
 
-test('a broker that waits for room for a snapshot can be closed', async () => {
+test('the metadata log can be closed while a snapshot waits for disk space', async () => {
   const { world, joining, log, join } = await behind()
   noRoom(joining)
   await join()

@@ -95,7 +95,7 @@ async function withoutLeader({ metrics }: Broker): Promise<number> {
   return Number(found?.[1])
 }
 
-test('who is cut off counts its shards as without a leader, and says so once; who was removed does not, though it hears none', async () => {
+test('an isolated shard member reports a leaderless shard once, and a removed member does not', async () => {
   const world = await group(4)
   const [leader, removed, , cutOff] = world.brokers as [Broker, Broker, Broker, Broker]
   await change(world, leader, 'remove', removed)

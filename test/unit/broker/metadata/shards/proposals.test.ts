@@ -53,7 +53,7 @@ function pass({ clock, proposals }: Asked, ms: number): void {
   proposals.tick()
 }
 
-test('a proposal whose only offer was rejected is retried and counts as not applied', async () => {
+test('a proposal that is refused at every attempt fails with METADATA_UNAVAILABLE', async () => {
   const asked = ask()
   for (const refusal of ['leadership-is-leaving', 'not-leader'] as const) {
     refuse(asked, refusal)
@@ -65,7 +65,7 @@ test('a proposal whose only offer was rejected is retried and counts as not appl
   assert.equal(await asked.outcome, 'METADATA_UNAVAILABLE')
 })
 
-test('a refusal says nothing of a proposal that was offered twice: the other offer may be taken', async () => {
+test('a proposal that was sent twice and refused once fails with TIMEOUT, since it may be applied', async () => {
   for (const refusal of ['leadership-is-leaving', 'too-much-under-way', 'storage-full'] as const) {
     const asked = ask()
     pass(asked, 600)
@@ -87,7 +87,7 @@ test('an unanswered proposal triggers a leader lookup, in case the broker missed
   ])
 })
 
-test('a proposal for one term is offered in no other', async () => {
+test('a proposal bound to a Raft term is never sent in another term', async () => {
   const late = ask(TERM - 1)
   assert.equal(late.offers.length, 0)
   assert.equal(await late.outcome, 'METADATA_UNAVAILABLE')
@@ -121,7 +121,7 @@ test('a proposal for one term is offered in no other', async () => {
   assert.equal(taken.offers.length, 3)
 })
 
-test('a leader lookup carries no command; only an offer does', async () => {
+test('the leader lookup for an accepted proposal does not resend the command', async () => {
   const asked = ask()
   asked.proposals.onResponse({
     kind: 'propose-answer',

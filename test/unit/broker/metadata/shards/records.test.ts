@@ -23,19 +23,19 @@ function written(...entries: readonly (readonly [number, number])[]): readonly U
   return entries.map(([index, term]) => entryRecord(entry(index, term)))
 }
 
-test('an entry of another term takes the place of all that followed', () => {
+test('on journal replay, a Raft entry with a different term replaces the entries from its index on', () => {
   assert.equal(restored(...written([1, 1], [2, 1], [3, 1], [2, 2])), '1/1 2/2 in 0')
   assert.equal(restored(...written([1, 1], [2, 1], [2, 2], [2, 1], [3, 3])), '1/1 2/1 3/3 in 0')
 })
 
-test('entries that a checkpoint writes again stay, however few of them a crash lets through', () => {
+test('journal replay keeps all Raft entries when a crash interrupts a checkpoint that rewrites them', () => {
   const log = written([1, 1], [2, 1], [3, 2], [4, 2])
   for (let again = 0; again <= 3; again++) {
     assert.equal(restored(...log, ...log.slice(1, 1 + again)), '1/1 2/1 3/2 4/2 in 0')
   }
 })
 
-test('the greater term counts, whichever record is the newer', () => {
+test('journal replay restores the highest Raft term, whatever the order of the records', () => {
   const term = (of: number): Uint8Array => hardStateRecord({ term: of, vote: undefined })
   assert.equal(restored(term(2), ...written([1, 1]), term(1)), '1/1 in 2')
 })

@@ -60,7 +60,7 @@ async function run(clock: ManualClock, ms: number): Promise<void> {
   for (let at = 0; at < ms; at += 500) clock.advance(500)
 }
 
-test('a shard that comes back to a keeper again and again is handed over more and more seldom', async () => {
+test('repeated leadership transfers of the same shard back off exponentially', async () => {
   const clock = manualClock()
   const there = [1, 2, 3].map(node)
   const ring = there.map((id) => ({ node: id, hostLabel: id, rackLabel: '' }))
@@ -108,7 +108,7 @@ test('a newly started rebalancer gives unseen members the same grace period as m
   assert.equal(changedAtMs[0], 10_500)
 })
 
-test('in one tick few shards get a learner, but all promote theirs', async () => {
+test('one rebalancer tick adds at most 32 learners, but promotes all existing learners', async () => {
   const there = [1, 2, 3].map(node)
   for (const [learners, kind, times] of [
     [[], 'add-learner', 32],
@@ -161,14 +161,14 @@ async function stepTimes(
   return times
 }
 
-test('empty shards take several steps per tick, within a larger budget', async () => {
+test('the rebalancer moves empty shards several steps per tick, within a larger budget', async () => {
   const times = await stepTimes([node(1)], { hasTopics: () => false })
   const firstTick = times.filter((at) => at < 1500)
   assert.equal(firstTick.length, 1024)
   assert.deepEqual([...new Set(firstTick)], [1000, 1050, 1100, 1150])
 })
 
-test('only a sole voter acts before the view has been stable for the full period', async () => {
+test('only a sole voter rebalances before membership has been stable for the full period', async () => {
   assert.equal((await stepTimes([node(1)], { stableMs: 2000 }))[0], 1000)
   assert.equal((await stepTimes([node(1), node(2)], { stableMs: 2000 }))[0], 2500)
 })

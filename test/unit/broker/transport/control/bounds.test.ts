@@ -60,7 +60,7 @@ describe('the queue for a peer that does not read', () => {
 })
 
 describe('a message sent while connecting', () => {
-  it('is kept up to a bound, and goes first when the link is up', async () => {
+  it('is queued up to a limit and sent first once the link is up', async () => {
     const net = new Net(3)
     const a = await net.start('a', { settings: { dialBytesMax: 10 * KIB } })
     const b = await net.start('b')
@@ -73,7 +73,7 @@ describe('a message sent while connecting', () => {
     assert.deepEqual(b.numbersFrom(a), [1, 2, 3, 6])
   })
 
-  it('goes with the dial when that fails: it would come late', async () => {
+  it('is dropped if the connection attempt fails', async () => {
     const net = new Net(4)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -101,8 +101,8 @@ describe('a message sent while connecting', () => {
   })
 })
 
-describe('a message that no frame can hold', () => {
-  it('is dropped and reported, while the other messages arrive', async () => {
+describe('a control message', () => {
+  it('over the frame size limit is dropped and reported, while other messages arrive', async () => {
     const net = new Net(6)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -116,7 +116,7 @@ describe('a message that no frame can hold', () => {
     assert.ok(a.log.some((line) => line.includes('exceed the frame size limit')))
   })
 
-  it('arrives when it is almost so large', async () => {
+  it('just under the frame size limit is delivered', async () => {
     const net = new Net(6)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -152,8 +152,8 @@ async function sendFor(net: Net, from: Node, to: Node, ms: number): Promise<void
   }
 }
 
-describe('dials', () => {
-  it('that are refused come again after pauses that double, with jitter, up to two seconds', async () => {
+describe('connection attempts of a control link', () => {
+  it('back off exponentially with jitter, up to two seconds, when they are refused', async () => {
     const net = new Net(7)
     const calls: number[] = []
     const most = { atOnce: 0 }
@@ -183,7 +183,7 @@ describe('dials', () => {
     assert.equal(most.atOnce, 1)
   })
 
-  it('end when the hello is not answered', async () => {
+  it('fail after a second if the handshake gets no response', async () => {
     const net = new Net(9)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -213,7 +213,7 @@ describe('dials', () => {
     assert.equal(calls.length, 3)
   })
 
-  it('come at once again when a link is lost that has held, whatever pauses were before', async () => {
+  it('restart without back-off when a stable link is lost', async () => {
     const net = new Net(18)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -229,7 +229,7 @@ describe('dials', () => {
     await net.until('the link is up', () => a.peers.isConnected(b.id), 60)
   })
 
-  it('are paced also when a peer takes connections and drops them at once', async () => {
+  it('back off when a peer accepts connections and drops them at once', async () => {
     const net = new Net(11)
     const calls: number[] = []
     const a = await net.start('a', { streams: watched(net, calls, { atOnce: 0 }) })
@@ -243,8 +243,8 @@ describe('dials', () => {
   })
 })
 
-describe('stop', () => {
-  it('sends what waits, then ends all connections, and hears nothing more', async () => {
+describe('stopping the control transport', () => {
+  it('flushes queued messages, closes all connections and receives nothing more', async () => {
     const net = new Net(12)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -276,7 +276,7 @@ describe('stop', () => {
     assert.deepEqual(a.events, ['b up'])
   })
 
-  it('does not wait for a peer that takes nothing', async () => {
+  it('waits only about a second for a peer that does not read', async () => {
     const net = new Net(13)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -296,7 +296,7 @@ describe('stop', () => {
     assert.equal(await a.metric('connections'), 0)
   })
 
-  it('gives up dials and pauses, and may be called in each state and twice', async () => {
+  it('cancels connection attempts and back-off in any state, and may be done twice', async () => {
     for (const afterMs of [0, 0.2, 1, 500, 1010, 1020]) {
       const net = new Net(14)
       const a = await net.start('a')
@@ -328,7 +328,7 @@ describe('stop', () => {
     assert.equal(await b.metric('failed_dials_total'), 1)
   })
 
-  it('may be called from a receive handler', async () => {
+  it('is allowed from a receive handler', async () => {
     const net = new Net(16)
     const a = await net.start('a')
     const b = await net.start('b')

@@ -6,8 +6,8 @@ import fc from 'fast-check'
 import { seedCount } from '../../../../support/seed-count.ts'
 import { Net, numbered } from './support.ts'
 
-describe('links between brokers', () => {
-  it('bring everything in order, each to the right one, while nothing goes wrong', async () => {
+describe('control links between brokers', () => {
+  it('deliver every message in order to its recipient when there are no faults', async () => {
     const sends = fc.array(
       fc.record({
         from: fc.nat(2),
@@ -60,7 +60,7 @@ describe('links between brokers', () => {
     assert.ok((b.clocks.get(a.id) ?? 0) >= beganMs + 4000)
   })
 
-  it('carry what one turn sends in one frame', async () => {
+  it('carry messages that are sent together in one frame', async () => {
     const net = new Net(1)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -72,7 +72,7 @@ describe('links between brokers', () => {
     assert.deepEqual(b.together, [256])
   })
 
-  it('are made when something is sent, and only that way', async () => {
+  it('are opened by the first send, and only in its direction', async () => {
     const net = new Net(1)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -87,7 +87,7 @@ describe('links between brokers', () => {
     assert.deepEqual([await a.metric('links'), await b.metric('connections')], [1, 1])
   })
 
-  it('stay up for as long as nothing breaks, idle or not', async () => {
+  it('stay up through an hour without messages', async () => {
     const net = new Net(1)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -99,7 +99,7 @@ describe('links between brokers', () => {
     assert.deepEqual(a.events, ['b up'])
   })
 
-  it('let a receiver answer at once', async () => {
+  it('allow a reply from within a receive handler', async () => {
     const net = new Net(1)
     const a = await net.start('a')
     const b = await net.start('b')

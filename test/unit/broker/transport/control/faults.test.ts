@@ -26,10 +26,10 @@ async function keepSending(
   }
 }
 
-describe('a link that is reset', () => {
+describe('a control link that is reset', () => {
   for (const [what, from, to] of [
-    ['on the way out', 'a', 'b'],
-    ['on the way back', 'b', 'a'],
+    ['in the outbound direction', 'a', 'b'],
+    ['in the inbound direction', 'b', 'a'],
   ] as const) {
     it(`${what} after any byte reconnects without duplicating or reordering messages`, async () => {
       // More than a hello and a frame are long.
@@ -96,7 +96,7 @@ describe('a half-open connection', () => {
     assert.deepEqual(a.events.slice(0, 2), ['b up', 'b down'])
   })
 
-  it('is closed by the side that only listens, when not even pings come', async () => {
+  it('is closed by the accepting side when pings stop arriving', async () => {
     const net = new Net(9)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -110,7 +110,7 @@ describe('a half-open connection', () => {
   })
 })
 
-describe('a peer that does not answer', () => {
+describe('an unreachable peer', () => {
   it('delays neither its senders nor other peers', async () => {
     const net = new Net(10)
     const a = await net.start('a')
@@ -137,7 +137,7 @@ describe('a peer that does not answer', () => {
     assert.equal(b.numbersFrom(a).at(-1), number)
   })
 
-  it('and one that refuses connections are logged once until they return', async () => {
+  it('that refuses connections causes one warning, however many attempts fail', async () => {
     const net = new Net(11)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -170,7 +170,7 @@ describe('a slow link', () => {
 })
 
 describe('a process that was paused', () => {
-  it('does not take its own pause for its peer’s', async () => {
+  it('does not mistake its own pause for a dead link', async () => {
     const net = new Net(13)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -185,7 +185,7 @@ describe('a process that was paused', () => {
 })
 
 describe('a restarted broker', () => {
-  it('is linked to at once when it dials, whatever pause was under way', async () => {
+  it('is reconnected at once when it dials, despite any pending back-off', async () => {
     const net = new Net(14)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -225,7 +225,7 @@ describe('random faults between three brokers', () => {
     forMs: fc.oneof(fc.nat(300), fc.nat(8000)),
   })
 
-  it('messages come once and in order, and everything gets through again afterwards', async () => {
+  it('never duplicate or reorder control messages, and delivery resumes afterwards', async () => {
     const holds = fc.asyncProperty(
       fc.nat(),
       fc.array(fault, { minLength: 1, maxLength: 12 }),

@@ -1,12 +1,12 @@
-// Brokers remember their peers. A broker started from an outdated data directory is rejected and
-// stops sending.
+// Brokers persist the boot ids of their peers. A broker started from an outdated data directory is
+// rejected and stops sending.
 
 import assert from 'node:assert/strict'
 import { describe, it } from 'node:test'
 import { newestStart } from '../../../../../src/model/cluster/boot-history.ts'
 import { idOf, Memory, Net, startNumber, startsTo } from './support.ts'
 
-describe('a broker that is met', () => {
+describe('the boot id of a connecting broker', () => {
   it('is remembered by peers on both inbound and outbound connections', async () => {
     const net = new Net(1)
     const a = await net.start('a', { bootCount: 3 })
@@ -17,7 +17,7 @@ describe('a broker that is met', () => {
     assert.deepEqual(a.memory.met(b.id), startNumber(5))
   })
 
-  it('is greeted only when that is kept, and others do not wait for it', async () => {
+  it('is persisted before the handshake completes, without delaying other peers', async () => {
     const net = new Net(2)
     const memory = new Memory()
     const a = await net.start('a')
@@ -43,7 +43,7 @@ describe('a broker that is met', () => {
     await net.until('it came', () => b.numbersFrom(again).length === 2)
   })
 
-  it('is rejected when it cannot be persisted, and reconnects', async () => {
+  it('fails the handshake if it cannot be persisted, and a later attempt succeeds', async () => {
     const net = new Net(3)
     const memory = new Memory()
     const a = await net.start('a')
@@ -64,7 +64,7 @@ describe('a broker that is met', () => {
     await net.until('it is let in', () => a.send(b, 2) && b.numbersFrom(a).length > 0)
   })
 
-  it('is refused when a later start was met while its own was being kept', async () => {
+  it('is refused if a later boot is seen while it is being persisted', async () => {
     const net = new Net(4)
     const memory = new Memory()
     const b = await net.start('b', { memory })
@@ -80,11 +80,11 @@ describe('a broker that is met', () => {
   })
 })
 
-describe('an older copy of a broker', () => {
+describe('a broker restored from an older data directory', () => {
   const copies = {
-    'that is behind': startsTo(4),
-    'that has come as far by itself': startsTo(5, 5, 1),
-    'that has come further by itself': startsTo(20, 5, 1),
+    'with a lower boot count': startsTo(4),
+    'with a diverged history and an equal boot count': startsTo(5, 5, 1),
+    'with a diverged history and a higher boot count': startsTo(20, 5, 1),
   }
   for (const [what, starts] of Object.entries(copies)) {
     it(`${what} is rejected, learns which peer rejected it, and stops sending`, async () => {
@@ -128,7 +128,7 @@ describe('an older copy of a broker', () => {
     })
   }
 
-  it('is accepted by boot count when its start history is too short', async () => {
+  it('is accepted by boot count when its boot history is too short to compare', async () => {
     const net = new Net(7)
     const memory = new Memory()
     memory.starts.set(idOf('a'), startNumber(5))
@@ -141,7 +141,7 @@ describe('an older copy of a broker', () => {
   })
 })
 
-describe('a refusal for another reason', () => {
+describe('a handshake refused because the address belongs to another broker', () => {
   it('does not make any broker stop sending', async () => {
     const net = new Net(8)
     const a = await net.start('a')

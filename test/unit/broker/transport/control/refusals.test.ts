@@ -74,7 +74,7 @@ function messageFrame(number: number): Uint8Array {
   return frame
 }
 
-describe('a broker refuses, and says why', () => {
+describe('a broker refuses a control connection', () => {
   const cases: Readonly<Record<string, (to: Node) => Partial<Hello>>> = {
     'the connecting broker belongs to cluster dddd': () => ({
       clusterId: clusterId('d'.repeat(32)),
@@ -86,7 +86,7 @@ describe('a broker refuses, and says why', () => {
     'unsupported protocol version 1 to 2': () => ({ version: 1, versionMax: 2 }),
   }
   for (const [why, wrong] of Object.entries(cases)) {
-    it(`with an invalid handshake: ${why}`, async () => {
+    it(`with an invalid handshake, giving a reason that contains "${why}"`, async () => {
       const net = new Net(1)
       const b = await net.start('b')
       const stranger = await Stranger.dial(net, b)
@@ -100,7 +100,7 @@ describe('a broker refuses, and says why', () => {
     })
   }
 
-  it('a start before one that it has met, and takes the same and later ones', async () => {
+  it('from an earlier boot of a known peer, and accepts the same or a later boot', async () => {
     const net = new Net(1)
     const b = await net.start('b')
     await Stranger.greeted(net, 'a', b, 5)
@@ -113,7 +113,7 @@ describe('a broker refuses, and says why', () => {
     await Stranger.greeted(net, 'a', b, 6)
   })
 
-  it('also when only its own link has met the later one', async () => {
+  it('from an earlier boot when it saw the later boot only on an outbound link', async () => {
     const net = new Net(1)
     const a = await net.start('a', { bootCount: 3 })
     const b = await net.start('b')
@@ -125,7 +125,7 @@ describe('a broker refuses, and says why', () => {
     assert.match(old.text, /directory is stale/)
   })
 
-  it('more connections than it keeps', async () => {
+  it('beyond its connection limit', async () => {
     const net = new Net(1)
     const b = await net.start('b', { settings: { connectionsMax: 2 } })
     await Stranger.greeted(net, 'x', b)
@@ -138,7 +138,7 @@ describe('a broker refuses, and says why', () => {
     await Stranger.greeted(net, 'z', b)
   })
 
-  it('the oldest that says nothing, when another needs its place', async () => {
+  it('that has waited longest without a handshake, when a new connection needs its slot', async () => {
     const net = new Net(1)
     const b = await net.start('b', { settings: { connectionsMax: 3 } })
     const broker = await Stranger.greeted(net, 'x', b)
@@ -182,7 +182,7 @@ describe('a dialer that is refused', () => {
     )
   })
 
-  it('does not speak to another node that lives at the address', async () => {
+  it('sends no messages to a different broker at the address of its peer', async () => {
     const net = new Net(3)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -206,7 +206,7 @@ describe('a dialer that is refused', () => {
 })
 
 describe('a newer connection of a node', () => {
-  it('replaces the older: nothing more is taken from that', async () => {
+  it('replaces the older connection, whose later messages are ignored', async () => {
     const net = new Net(4)
     const b = await net.start('b')
     const older = await Stranger.greeted(net, 'a', b)
@@ -232,8 +232,8 @@ describe('a newer connection of a node', () => {
   })
 })
 
-describe('bytes that no broker writes', () => {
-  it('end the connection that brought them, whenever they come, and disturb no other', async () => {
+describe('invalid frames on a control link', () => {
+  it('close their connection at any stage, and affect no other connection', async () => {
     const net = new Net(5)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -316,7 +316,7 @@ describe('bytes that no broker writes', () => {
     assert.equal(await b.metric('bad_frames_total'), 150)
   })
 
-  it('are what does not wait for the welcome', async () => {
+  it('include a ping sent before the welcome, which closes the connection', async () => {
     const net = new Net(6)
     const memory = new Memory()
     memory.keep = () => new Promise(() => undefined)
@@ -330,7 +330,7 @@ describe('bytes that no broker writes', () => {
     assert.ok(b.log.some((line) => line.endsWith('unexpected ping frame before the welcome')))
   })
 
-  it('are frames in the wrong place, too, from one that was greeted', async () => {
+  it('include a hello, welcome or pong from the dialer after the handshake', async () => {
     const net = new Net(6)
     const b = await net.start('b')
     for (const frame of [helloFrame(helloOf('x', b)), welcome, pongFrame(1)]) {
@@ -369,7 +369,7 @@ describe('bytes that no broker writes', () => {
     }
   })
 
-  it('are nothing that a link listens to once it was refused, in the same chunk or not', async () => {
+  it('include a welcome that follows a refusal, which does not bring the link up', async () => {
     for (let seed = 1; seed <= 20; seed++) {
       const net = new Net(seed)
       const a = await net.start('a')
@@ -392,7 +392,7 @@ describe('bytes that no broker writes', () => {
     }
   })
 
-  it('are what comes on a link that is up and is no pong', async () => {
+  it('include a second welcome from the dialled peer, which closes the link', async () => {
     const net = new Net(8)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -413,7 +413,7 @@ describe('bytes that no broker writes', () => {
 })
 
 describe('a connection whose peer never identifies itself', () => {
-  it('is closed after a while, however many bytes trickle in', async () => {
+  it('is closed after the handshake timeout, even if bytes keep trickling in', async () => {
     const net = new Net(9)
     const b = await net.start('b')
     const stranger = await Stranger.dial(net, b)
@@ -426,8 +426,8 @@ describe('a connection whose peer never identifies itself', () => {
   })
 })
 
-describe('a peer that does not take its pongs', () => {
-  it('is closed before they fill the memory', async () => {
+describe('a peer that sends pings but does not read the pongs', () => {
+  it('is disconnected before the queued pongs exceed a memory limit', async () => {
     const net = new Net(10)
     const b = await net.start('b')
     const stranger = await Stranger.greeted(net, 'a', b)

@@ -36,7 +36,7 @@ function peersOf(
   })
 }
 
-test('links carry small and large frames over sockets both ways, and close on request', async () => {
+test('control links carry small and large frames both ways over sockets, and close on request', async () => {
   const addresses = new Map<NodeId, Address>()
   const sizes = Array.from({ length: 300 }, (_, i) => (i % 50 === 49 ? 900_000 : i * 7))
   const got: number[] = []

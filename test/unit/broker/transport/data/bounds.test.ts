@@ -7,8 +7,8 @@ import { DataNet } from './support.ts'
 
 const KIB = 1024
 
-describe('a peer that takes nothing', () => {
-  it('holds no more memory than a connection may, and the others get theirs', async () => {
+describe('a data link to a peer that does not read', () => {
+  it('holds no more memory than the connection limit, and does not delay other peers', async () => {
     const net = new DataNet(1)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -30,7 +30,7 @@ describe('a peer that takes nothing', () => {
     await net.until('the deaf one has all', () => deaf.every((one) => one.acked === one.end))
   })
 
-  it('drops words beyond a bound, and counts them', async () => {
+  it('drops and counts control messages beyond the queue limit', async () => {
     const net = new DataNet(2)
     const a = await net.start('a', { settings: { wordBytesMax: 10 * KIB } })
     const b = await net.start('b')
@@ -49,7 +49,7 @@ describe('a peer that takes nothing', () => {
     assert.equal(b.words.filter((kind) => kind === 'watermarks').length, taken)
   })
 
-  it('is detected by the dialer, which keeps serving other peers', async () => {
+  it('is detected as half-open by the dialer, which reconnects and delivers the entry', async () => {
     const net = new DataNet(3)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -78,8 +78,8 @@ describe('a large entry on a slow link', () => {
   })
 })
 
-describe('a peer that is not there', () => {
-  it('is dialled again after pauses that grow, however many flows want it', async () => {
+describe('an unreachable peer on the data port', () => {
+  it('is redialled with growing back-off, however many flows are waiting', async () => {
     const net = new DataNet(6)
     const calls: number[] = []
     const watched = (real: Streams): Streams => ({
@@ -106,7 +106,7 @@ describe('a peer that is not there', () => {
     assert.equal(again.events.at(-1), 'a in up 1')
   })
 
-  it('that comes and goes all the time gets few connections, and none is left over', async () => {
+  it('that keeps resetting connections is redialled at a limited rate, and no connection leaks', async () => {
     const net = new DataNet(7)
     const a = await net.start('a')
     const b = await net.start('b')

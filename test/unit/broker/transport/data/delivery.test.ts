@@ -20,7 +20,7 @@ async function allArrive(net: DataNet, withinMs: number = 20_000): Promise<void>
 }
 
 describe('links on the data port', () => {
-  it('bring all entries of all channels, large and small, in order', async () => {
+  it('deliver all entries of all channels, large and small, in order', async () => {
     const appends = fc.array(
       fc.record({
         from: fc.nat(2),
@@ -63,7 +63,7 @@ describe('links on the data port', () => {
     assert.deepEqual([await a.metric('links'), await b.metric('connections')], [1, 1])
   })
 
-  it('are dialled when a word is to be sent, which its sender has to repeat', async () => {
+  it('are opened by a control message, which is dropped until the link is up', async () => {
     const net = new DataNet(1)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -78,7 +78,7 @@ describe('links on the data port', () => {
     assert.equal(a.links.send(b.id, { kind: 'acks', of: [] }), false)
   })
 
-  it('stay up for as long as nothing breaks, idle or not', async () => {
+  it('stay up through an hour without entries', async () => {
     const net = new DataNet(1)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -109,7 +109,7 @@ describe('links on the data port', () => {
     assert.equal(await a.metric('failed_dials_total'), dials)
   })
 
-  it('carry an entry as large as any may be', async () => {
+  it('carry an entry of the maximum size', async () => {
     const net = new DataNet(2)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -120,10 +120,10 @@ describe('links on the data port', () => {
   })
 })
 
-describe('a connection that is reset', () => {
+describe('a data connection that is reset', () => {
   for (const [what, from, to] of [
-    ['on the way out', 'a', 'b'],
-    ['on the way back', 'b', 'a'],
+    ['in the outbound direction', 'a', 'b'],
+    ['in the inbound direction', 'b', 'a'],
   ] as const) {
     it(`${what} after any byte reconnects and resumes at the next entry`, async () => {
       // More than a hello, the words and some frames are long.
@@ -152,7 +152,7 @@ describe('random faults between three brokers', () => {
     forMs: fc.oneof(fc.nat(300), fc.nat(8000)),
   })
 
-  it('entries come once and in order, and all of them come in the end', async () => {
+  it('do not prevent any entry from arriving exactly once and in order', async () => {
     const holds = fc.asyncProperty(
       fc.nat(),
       fc.array(fault, { minLength: 1, maxLength: 10 }),

@@ -53,8 +53,8 @@ function run(flows: FlowScheduler, bytes: number): void {
   }
 }
 
-describe('flows that are all ready', () => {
-  it('send the same number of bytes, whatever the sizes of what they send', () => {
+describe('the flow scheduler with all flows ready', () => {
+  it('gives each flow about the same number of bytes, whatever its frame size', () => {
     const sizes = fc.array(fc.integer({ min: 1000, max: 300 * KIB }), {
       minLength: 2,
       maxLength: 6,
@@ -73,7 +73,7 @@ describe('flows that are all ready', () => {
     fc.assert(holds, { numRuns: 30 })
   })
 
-  it('give bulk a quarter, and all that is left', () => {
+  it('gives bulk flows a quarter of the bytes, or all of them when no other flow is ready', () => {
     const flows = new FlowScheduler()
     const plain = [10 * KIB, 100 * KIB].map((size) => new Backlog(false, () => size))
     const bulk = [70 * KIB, 64 * KIB].map((size) => new Backlog(true, () => size))
@@ -88,8 +88,8 @@ describe('flows that are all ready', () => {
   })
 })
 
-describe('a flow', () => {
-  it('is not asked before it is ready, nor again before it is ready again', () => {
+describe('a scheduled flow', () => {
+  it('is polled only after it signals that it is ready', () => {
     const flows = new FlowScheduler()
     const one = new Backlog(false, () => 10, 3)
     const turn = flows.add(one)
@@ -106,7 +106,7 @@ describe('a flow', () => {
     assert.equal(one.asked, 3)
   })
 
-  it('that is closed is not asked, also when it was ready, and when it closes while it is asked', () => {
+  it('is not polled after it closes, even if it was ready or closes during a poll', () => {
     const flows = new FlowScheduler()
     const one = new Backlog(false, () => 10)
     const turn = flows.add(one)
@@ -129,7 +129,7 @@ describe('a flow', () => {
     assert.deepEqual([one.asked, asked], [0, 1])
   })
 
-  it('that says it is ready while it has nothing is asked again', () => {
+  it('is polled again if it signals ready during a poll that returns nothing', () => {
     const flows = new FlowScheduler()
     const answers: (readonly Uint8Array[])[] = [[], [new Uint8Array(5)]]
     const turn = flows.add({
@@ -143,7 +143,7 @@ describe('a flow', () => {
     assert.equal(flows.next().length, 1)
   })
 
-  it('that sent more than its turn lets the others catch up', () => {
+  it('that exceeded its share lets the other flows catch up', () => {
     const flows = new FlowScheduler()
     const large = new Backlog(false, (n) => (n === 0 ? 1024 * KIB : 10 * KIB))
     const small = new Backlog(false, () => 10 * KIB)

@@ -15,7 +15,7 @@ import { Node, startNumber } from '../control/support.ts'
 import { CLUSTER, DataNet, idOf, Memory, startsTo } from './support.ts'
 
 describe('a damaged entry', () => {
-  it('is not received; it breaks the connection, is counted, and comes again whole', async () => {
+  it('is not delivered: the connection closes, the error is counted, and the entry is resent', async () => {
     const net = new DataNet(1)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -37,8 +37,8 @@ describe('a damaged entry', () => {
   })
 })
 
-describe('a broker that does not belong here', () => {
-  it('is refused when it is of another cluster', async () => {
+describe('a broker that connects to the data port', () => {
+  it('is refused if it belongs to another cluster', async () => {
     const net = new DataNet(2)
     const a = await net.start('a', { clusterId: clusterId('d'.repeat(32)) })
     const b = await net.start('b')
@@ -49,7 +49,7 @@ describe('a broker that does not belong here', () => {
     assert.ok(a.log.some((line) => line.includes('(cluster)')))
   })
 
-  it('is rejected as an outdated copy, is notified, and stops sending', async () => {
+  it('is refused if its data directory is outdated, is notified, and stops sending', async () => {
     const net = new DataNet(3)
     const memory = new Memory()
     memory.starts.set(idOf('a'), startNumber(5))
@@ -65,7 +65,7 @@ describe('a broker that does not belong here', () => {
     assert.equal(await a.metric('failed_dials_total'), dials)
   })
 
-  it('is not greeted when it means another port, and disturbs no link there', async () => {
+  it('is refused if it speaks the cluster port protocol, without disturbing its data link', async () => {
     const net = new DataNet(4)
     const b = await net.start('b')
     const a = await net.start('a')
@@ -82,7 +82,7 @@ describe('a broker that does not belong here', () => {
     await wrong.peers.stop()
   })
 
-  it('is accepted again, and state tied to its previous run is reported as closed', async () => {
+  it('is accepted after a restart, and the links of its previous boot are reported as closed', async () => {
     const net = new DataNet(5)
     const a = await net.start('a')
     const b = await net.start('b')
@@ -101,7 +101,7 @@ describe('a broker that does not belong here', () => {
   })
 })
 
-describe('a message that goes the wrong way', () => {
+describe('a data port message sent in the wrong direction', () => {
   it('breaks the connection and is not received', async () => {
     const net = new DataNet(8)
     const b = await net.start('b')
@@ -136,13 +136,13 @@ async function connected(net: DataNet, streams: Streams): Promise<Connection> {
   return connection
 }
 
-describe('with a cluster key', () => {
+describe('data links with a cluster key', () => {
   const sealedWith =
     (key: string) =>
     (real: Streams, { ports }: SimProcess): Streams =>
       encryptedStreams(real, keysOf(ports, [key]), new KeyRefusals(ports))
 
-  it('entries arrive as without one, large and small', async () => {
+  it('deliver large and small entries', async () => {
     const net = new DataNet(6)
     const a = await net.start('a', { streams: sealedWith('the key of the cluster') })
     const b = await net.start('b', { streams: sealedWith('the key of the cluster') })
@@ -153,7 +153,7 @@ describe('with a cluster key', () => {
     await net.until('all arrive', () => small.acked === 50 && large.acked === 10)
   })
 
-  it('a peer with a wrong or missing key is rejected', async () => {
+  it('refuse a peer with a wrong or missing key', async () => {
     const net = new DataNet(7)
     const b = await net.start('b', { streams: sealedWith('the key of the cluster') })
     const a = await net.start('a', { streams: sealedWith('another key of a cluster') })

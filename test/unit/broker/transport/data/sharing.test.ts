@@ -96,9 +96,9 @@ const FAR: Link = { bytesPerMs: GIGABIT, latencyMs: 0.5, syncMs: 0, entryBytes: 
 const NEAR: Link = { ...FAR, latencyMs: 0.1, syncMs: 0.5 }
 
 for (const bulk of [false, true]) {
-  describe(`a small flow beside a ${bulk ? 'bulk' : 'plain'} one with a standing backlog`, () => {
+  describe(`a small flow that shares a link with a backlogged ${bulk ? 'bulk' : 'plain'} flow`, () => {
     for (const [what, link] of [
-      ['the window', { ...FAR, bytesPerMs: 10 * GIGABIT }],
+      ['the network window', { ...FAR, bytesPerMs: 10 * GIGABIT }],
       ['a link of 10 Gbit/s', { ...NEAR, bytesPerMs: 10 * GIGABIT }],
       ['a link of 1 Gbit/s', FAR],
       ['a short link of 1 Gbit/s', NEAR],
@@ -108,7 +108,7 @@ for (const bulk of [false, true]) {
         { ...FAR, bytesPerMs: GIGABIT / 10, latencyMs: 5, entryBytes: 30 * KIB },
       ],
     ] as const) {
-      it(`waits for the buffers, not the backlog, when that fills ${what}`, async () => {
+      it(`is delayed only by the buffers, not by the backlog that saturates ${what}`, async () => {
         const [bound, beside] = await waits(link, bulk)
         assert.ok(beside <= bound, `p99 ${beside} ms exceeds ${bound} ms`)
       })
@@ -136,9 +136,9 @@ describe('the bulk lane', () => {
   })
 })
 
-describe('flows that are small by their rate and together fill the link', () => {
+describe('many low-rate flows that together saturate a link', () => {
   for (const batchBytes of [30 * KIB, 140 * KIB]) {
-    it(`do not starve a copy with their entries of ${batchBytes} bytes`, async () => {
+    it(`do not starve a bulk transfer when their entries are ${batchBytes} bytes`, async () => {
       const link = { ...FAR, bytesPerMs: 2000, latencyMs: 30, entryBytes: 140 * KIB }
       const { net, a, b, small, large } = await pairOn(link, true)
       const length = Math.ceil((1200 * KIB) / batchBytes)

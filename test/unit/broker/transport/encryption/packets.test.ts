@@ -19,7 +19,7 @@ for (const [name, secrets] of [
   const sealOf = (...keys: [string, ...string[]]) => packetCipher(keysOf({ secrets, random }, keys))
   const seal = sealOf(OLD)
 
-  test(`${name}: packets of every size open, and the largest still fits`, () => {
+  test(`${name} cipher: packets up to the maximum size decrypt to their plaintext`, () => {
     for (let length = 0; length <= PACKET_BYTES_MAX - PACKET_ENCRYPTION_BYTES; length += 17) {
       const packet = prng(length).bytes(length)
       const sealed = seal.encrypt(packet)
@@ -29,7 +29,7 @@ for (const [name, secrets] of [
     assert.equal(seal.decrypt(new Uint8Array(PACKET_BYTES_MAX + 1)), undefined)
   })
 
-  test(`${name}: no two packets are sealed with one key`, () => {
+  test(`${name} cipher: encrypting the same packet twice gives different ciphertexts`, () => {
     const packet = new Uint8Array(50)
     const [one, other] = [seal.encrypt(packet), seal.encrypt(packet)].map((sealed) =>
       Buffer.from(sealed).subarray(PACKET_ENCRYPTION_BYTES - 16),
@@ -37,7 +37,7 @@ for (const [name, secrets] of [
     assert.notDeepEqual(one, other)
   })
 
-  test(`${name}: what is changed or cut anywhere does not open`, () => {
+  test(`${name} cipher: a modified or truncated packet fails to decrypt`, () => {
     const sealed = seal.encrypt(prng(2).bytes(100))
     for (let at = 0; at < sealed.length; at++) {
       const changed = sealed.map((byte, i) => (i === at ? byte ^ 1 : byte))
@@ -46,13 +46,13 @@ for (const [name, secrets] of [
     }
   })
 
-  test(`${name}: a packet in the clear, or of another key, does not open`, () => {
+  test(`${name} cipher: a plaintext packet or a packet under another key fails to decrypt`, () => {
     const packet = prng(3).bytes(100)
     assert.equal(seal.decrypt(packet), undefined)
     assert.equal(seal.decrypt(sealOf(NEW).encrypt(packet)), undefined)
   })
 
-  test(`${name}: the first key seals and all open`, () => {
+  test(`${name} cipher: the first cluster key encrypts, and every listed key can decrypt`, () => {
     const packet = prng(4).bytes(100)
     const sealed = sealOf(OLD, NEW).encrypt(packet)
     assert.ok(sealOf(NEW, OLD).decrypt(sealed) !== undefined)
