@@ -20,8 +20,8 @@ import { type SimLog, simLog } from '../../../src/sim/ports/log.ts'
 import { simMetrics } from '../../../src/sim/ports/metrics.ts'
 import { simCompactionWorker } from '../../../src/sim/ports/worker.ts'
 import { type ManualClock, manualClock } from '../../unit/storage/support/ports.ts'
-import { controlAlone } from './alone.ts'
 import { MemoryStore } from './memory-store.ts'
+import { controlAlone } from './single-broker-coordinator.ts'
 
 export class MemoryMetadata implements MetadataLog {
   readonly state: MetadataState

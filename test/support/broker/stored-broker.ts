@@ -31,8 +31,8 @@ import {
   manualClock,
   seededRandom,
 } from '../../unit/storage/support/ports.ts'
-import { controlAlone } from './alone.ts'
 import { produceRequest } from './produce-request.ts'
+import { controlAlone } from './single-broker-coordinator.ts'
 
 export const SMALL: LogStoreOptions = {
   walFileBytes: 20 * 1024,

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EastGuardError } from '../../../src/base/errors.ts'
-import { code } from './support/code.ts'
+import { code } from './support/error-code.ts'
 import type { Fate } from './support/fake-broker.ts'
 import { ADDRESS, world } from './support/world.ts'
 

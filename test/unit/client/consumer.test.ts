@@ -5,7 +5,7 @@ import { xxh32 } from '../../../src/base/checksum.ts'
 import { prng } from '../../../src/base/prng.ts'
 import type { Consumer, ConsumerOptions, ConsumerRecord } from '../../../src/client/api.ts'
 import { seedCount } from '../../support/seed-count.ts'
-import { code } from './support/code.ts'
+import { code } from './support/error-code.ts'
 import type { FakePartition } from './support/fake-log.ts'
 import { ADDRESS, type World, world } from './support/world.ts'
 

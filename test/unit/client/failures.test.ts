@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EastGuardError } from '../../../src/base/errors.ts'
-import { code } from './support/code.ts'
+import { code } from './support/error-code.ts'
 import { type ClusterWorld, clusterWorld } from './support/world.ts'
 
 const SEEDS = ['b1:2921', 'b2:2921', 'b0:2921']

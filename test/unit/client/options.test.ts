@@ -7,7 +7,7 @@ import type {
   ConsumerOptions,
   ProducerOptions,
 } from '../../../src/client/api.ts'
-import { code } from './support/code.ts'
+import { code } from './support/error-code.ts'
 import { world } from './support/world.ts'
 
 function refusal(message: string): (error: EastGuardError) => boolean {

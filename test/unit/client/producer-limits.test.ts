@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { getEventListeners } from 'node:events'
 import { test } from 'node:test'
-import { code } from './support/code.ts'
+import { code } from './support/error-code.ts'
 import { world } from './support/world.ts'
 
 test('a full buffer makes send wait and bounds the data in flight', async () => {

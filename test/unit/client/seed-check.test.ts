@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { nodeId } from '../../../src/model/ids.ts'
-import { code } from './support/code.ts'
+import { code } from './support/error-code.ts'
 import { FakeBroker } from './support/fake-broker.ts'
 import { warningLog } from './support/warnings.ts'
 import { type ClusterWorld, clusterWorld, world } from './support/world.ts'

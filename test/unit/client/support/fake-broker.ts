@@ -49,7 +49,7 @@ import { allocateProducerId } from '../../../../src/wire/native/records.ts'
 import { createTopic, deleteTopic } from '../../../../src/wire/native/topics.ts'
 import { FakePartition, type FakeTopic, judge, placed, refusal, topicById } from './fake-log.ts'
 import { listedOffsets } from './fake-offsets.ts'
-import { LoneRuling, type Ruling } from './fake-ruling.ts'
+import { LoneRuling, type Ruling } from './fake-roles.ts'
 import { FakeStreams } from './fake-streams.ts'
 
 const FRAME_BYTES_MAX = 72 * 1024 * 1024

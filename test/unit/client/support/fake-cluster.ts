@@ -18,13 +18,7 @@ import type { Address } from '../../../../src/ports/streams.ts'
 import type { SimNetwork } from '../../../../src/sim/ports/network.ts'
 import { FakeBroker } from './fake-broker.ts'
 import { FakePartition, type FakeTopic } from './fake-log.ts'
-import {
-  brokerView,
-  type FakeBrokerView,
-  type Refused,
-  type Ruling,
-  viewOf,
-} from './fake-ruling.ts'
+import { brokerView, type FakeBrokerView, type Refused, type Ruling, viewOf } from './fake-roles.ts'
 import type { FakeStreams } from './fake-streams.ts'
 
 const PORT = 2921

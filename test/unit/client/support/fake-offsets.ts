@@ -16,7 +16,7 @@ import {
   resumeSearch,
 } from '../../../../src/wire/native/records.ts'
 import { topicById } from './fake-log.ts'
-import type { Ruling } from './fake-ruling.ts'
+import type { Ruling } from './fake-roles.ts'
 
 type Asked = ValueOf<typeof listOffsets.request>['partitions'][number] & {
   readonly fromSegment?: number

@@ -5,7 +5,7 @@ import { consume } from '../../../../src/wire/native/consume.ts'
 import { consumeDataHead, consumeEndFrame } from '../../../../src/wire/native/consume-data.ts'
 import { readRequest, requestIdOf, responseFrame } from '../../../../src/wire/native/header.ts'
 import { type FakeTopic, topicById } from './fake-log.ts'
-import type { Refused, Ruling } from './fake-ruling.ts'
+import type { Refused, Ruling } from './fake-roles.ts'
 
 interface Place {
   readonly topic: FakeTopic

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { create } from './trouble.ts'
+import { create } from './random-events.ts'
 import { type Broker, SHARDS, World } from './world.ts'
 
 const FILES_MAX = 4

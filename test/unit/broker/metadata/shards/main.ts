@@ -2,7 +2,7 @@
 //   node build/test/unit/broker/metadata/shards/main.js --seed S --count N
 
 import { parseArgs } from 'node:util'
-import { runSeed } from './trouble.ts'
+import { runSeed } from './random-events.ts'
 
 const { values } = parseArgs({ options: { seed: { type: 'string' }, count: { type: 'string' } } })
 const first = Number(values.seed ?? 1)

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ShardedLog } from '../../../../../src/broker/metadata/sharded-log.ts'
 import type { MembersChange } from '../../../../../src/core/raft/types.ts'
-import { create } from './trouble.ts'
+import { create } from './random-events.ts'
 import { type Broker, World } from './world.ts'
 
 const SHARD = 0

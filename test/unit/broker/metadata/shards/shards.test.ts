@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { seedCount } from '../../../../support/seed-count.ts'
-import { runSeed } from './trouble.ts'
+import { runSeed } from './random-events.ts'
 
 const SEEDS = seedCount(200)
 

@@ -3,7 +3,7 @@
 // and membership changes. Small snapshots and journal files keep checkpoints running constantly.
 //
 // After the fault phase, all links and brokers recover and every broker must catch up in time. The
-// invariants are in truth.ts.
+// invariants are in invariant-checker.ts.
 
 import { type Prng, prng } from '../../../../../src/base/prng.ts'
 import { openShardedLog, type ShardedLog } from '../../../../../src/broker/metadata/sharded-log.ts'
@@ -18,7 +18,7 @@ import { type Journal, openJournal } from '../../../../../src/storage/journal/jo
 import type { PeerMessage } from '../../../../../src/wire/peer/types.ts'
 import { settling } from '../../../ports/support.ts'
 import { keptLog } from '../../../storage/support/ports.ts'
-import { Truth } from './truth.ts'
+import { Truth } from './invariant-checker.ts'
 
 export const SHARDS = 2
 /** One of them is drawn. Alone, everything rests on one disk. */

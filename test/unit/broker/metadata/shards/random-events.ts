@@ -12,7 +12,7 @@ import {
 } from '../../../../../src/model/cluster/shards.ts'
 import { type NodeId, type TopicId, topicId } from '../../../../../src/model/ids.ts'
 import { createTopic } from '../../../core/metadata/support.ts'
-import { isNever, type TopicTruth, type Truth } from './truth.ts'
+import { isNever, type TopicTruth, type Truth } from './invariant-checker.ts'
 import { type Broker, SHARDS, World } from './world.ts'
 
 const NAMES = 8

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EastGuardError } from '../../../src/base/errors.ts'
 import type { Producer } from '../../../src/client/api.ts'
-import { code } from './support/code.ts'
+import { code } from './support/error-code.ts'
 import { clusterWorld } from './support/world.ts'
 
 const SHAPE = { brokers: 3, partitions: 1, replicationFactor: 2 }

@@ -3,7 +3,7 @@
 //   - Replicas at the same index have the same state.
 //   - A fresh read includes every change acknowledged before it began.
 //   - Ids are unique.
-//   - State reported as durable survives a restart (promises.ts).
+//   - State reported as durable survives a restart (durability-checker.ts).
 
 import { EastGuardError } from '../../../../../src/base/errors.ts'
 import type { ShardedLog } from '../../../../../src/broker/metadata/sharded-log.ts'
@@ -11,7 +11,7 @@ import { encodeSnapshot } from '../../../../../src/core/metadata/snapshot.ts'
 import type { Entry, Message } from '../../../../../src/model/cluster/raft.ts'
 import type { TopicId } from '../../../../../src/model/ids.ts'
 import type { PeerMessage } from '../../../../../src/wire/peer/types.ts'
-import { Promises } from './promises.ts'
+import { Promises } from './durability-checker.ts'
 
 /** The outcome of a change: unknown, applied or definitely rejected. */
 type Outcome = 'open' | 'made' | 'never'

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { ShardedLog } from '../../../../../src/broker/metadata/sharded-log.ts'
-import { create } from './trouble.ts'
+import { create } from './random-events.ts'
 import { type Broker, World } from './world.ts'
 
 const SHARD = 0

@@ -2,8 +2,8 @@
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { segmentsHeld } from '../../../src/model/cluster/segments-held.ts'
-import { nodeId } from '../../../src/model/ids.ts'
+import { segmentsHeld } from '../../../../src/model/cluster/segments-held.ts'
+import { nodeId } from '../../../../src/model/ids.ts'
 
 const A = nodeId('aa'.repeat(16))
 const B = nodeId('bb'.repeat(16))

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EastGuardError } from '../../../src/base/errors.ts'
 import type { CreateTopicOptions, PolicyChanges } from '../../../src/client/api.ts'
-import { code } from './support/code.ts'
+import { code } from './support/error-code.ts'
 import { world } from './support/world.ts'
 
 test('an unknown policy key or createTopic option is refused with a suggestion before any request', async () => {
