@@ -35,7 +35,7 @@ async function fillLog(
   }
 }
 
-test('shutdown does not wait for a seal that does not fit in the log, and acknowledged records survive', async () => {
+test('shutdown does not wait for a seal that does not fit in the WAL, and acknowledged records survive', async () => {
   const sim = simDisk()
   const first = await openStored(sim.mount(), 1)
   const topicId = await makeTopic(first, 't', { partitions: 1 })

@@ -114,7 +114,7 @@ test('a topic without a replication factor gets the default, capped at the numbe
   }
 })
 
-test('the configured minimum replica count applies, except to a topic with fewer replicas', async () => {
+test('the default min_insync_replicas applies, except to a topic with fewer replicas', async () => {
   const full = await create(cluster({ others: THREE, minInsync: 3 }).topics)
   assert.equal(full.policy.minInsyncReplicas, 3)
   const two = cluster({ others: [[SECOND, 'alive', 'member']], minInsync: 3 })

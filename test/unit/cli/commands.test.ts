@@ -231,7 +231,7 @@ test('describe-topic prints the policy and fails when a leader is unreachable', 
   assert.match(err, /^CONNECTION_FAILED: a leader of 't' cannot be reached/)
 })
 
-test('errors give the cause, subject and remedy, also as JSON, with distinct codes', async () => {
+test('CLI errors give the cause, subject and remedy, also as JSON, with distinct codes', async () => {
   const rig = new Rig()
   const plain = await rig.run(['describe-topic', 'none'])
   assert.deepEqual([plain.code, plain.out], [1, ''])

@@ -22,7 +22,7 @@ async function written(write: (out: Output) => unknown): Promise<string> {
   return String(stream.read())
 }
 
-test('lines, tables, notes, warnings and failures escape control characters', async () => {
+test('CLI lines, tables, notes, warnings and failures escape control characters', async () => {
   const writers: ((out: Output) => unknown)[] = [
     (out) => out.line(NAME),
     (out) => out.table(['name'], [[NAME]]),

@@ -46,7 +46,7 @@ test('balanced clusters of one, three and five brokers are reported as settled',
   assert.deepEqual(reasons(five), [])
 })
 
-test('two brokers are reported as waiting for a third, not as moving shards', () => {
+test('a two-broker cluster is reported as waiting for a third, not as moving shards', () => {
   assert.deepEqual(reasons([broker(1, 256, 256), broker(2, 0, 0)]), [
     'one broker keeps all metadata until a third one joins',
   ])

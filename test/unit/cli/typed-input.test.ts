@@ -42,7 +42,7 @@ test('alter-topic refuses 6M, accepts Kafka names, and prints old and new values
   assert.match(json.out, /"previous_policy":\{[^}]*"retention_ms":5400000/)
 })
 
-test('unambiguous timestamps parse without a warning', () => {
+test('unambiguous CLI timestamps parse without a warning', () => {
   for (const [text, timestampMs] of [
     ['0', 0],
     ['1893456000000', 1_893_456_000_000],
@@ -71,7 +71,7 @@ test('a timestamp that looks like a year, date or seconds is read as millisecond
   assert.match(parseTimestamp('01/02/2026 UTC', NOW).warning ?? '', /read as 2026-01-02/)
 })
 
-test('impossible and incomplete times are refused', () => {
+test('impossible and incomplete CLI timestamps are refused', () => {
   for (const text of [
     '2026-02-30',
     '2026-02-29T01:00Z',
@@ -155,7 +155,7 @@ function assertMessage(typed: string, expected: string): void {
   ])
 }
 
-test('the prompt keeps a message as typed unless it is enclosed in quotes', () => {
+test('the CLI prompt keeps a published message as typed unless it is enclosed in quotes', () => {
   for (const typed of [
     '{"a": "b }", "c": [1, 2]}',
     "it's",
@@ -184,7 +184,7 @@ test('scripts keep shell quoting and warn when it alters JSON', async () => {
   assert.match(err, /^warning: line 2: double quotes are removed/)
 })
 
-test('scripts run alike in UTF-8 and UTF-16 with any line end', async () => {
+test('CLI scripts run the same in UTF-8 and UTF-16 with any line ending', async () => {
   for (const end of ['\n', '\r\n', '\r']) {
     const text = ['\ufeffpublish t k é😀', '', 'nope'].join(end)
     for (const bytes of [

@@ -23,7 +23,7 @@ test('command lines are split with shell rules for quotes, backslashes and comme
   assert.deepEqual(splitWords('a#b'), ['a#b'])
 })
 
-test('an unclosed quote is reported', () => {
+test('a command line with an unclosed quote is refused', () => {
   for (const line of [`publish t k "open`, `it's`, 'end\\']) {
     assert.throws(() => splitWords(line), UnfinishedQuote)
   }

@@ -61,7 +61,7 @@ test('the client backs off between connection attempts', async () => {
   await w.until(w.client.close())
 })
 
-test('an aborted call rejects at once', async () => {
+test('an aborted client call rejects at once with ABORTED', async () => {
   const w = await world()
   await w.broker.stop()
   const abort = new AbortController()

@@ -127,7 +127,7 @@ test('a consumer at the tail gets records as they come, and break ends its strea
   await w.until(w.client.close())
 })
 
-test('prefetching is bounded, and all records still arrive', async () => {
+test('consumer prefetching is bounded, and all records still arrive', async () => {
   const w = await world()
   const topic = w.broker.create('t', 1)
   const value = (i: number): string => `${i}`.padStart(1000, ' ')

@@ -76,7 +76,7 @@ test('a second seed address of the same cluster is probed only once', async () =
   await w.until(w.client.close())
 })
 
-test('a silent seed causes a warning and is probed again later', async () => {
+test('an unresponsive seed causes a client warning and is probed again later', async () => {
   const { log, warnings } = warningLog()
   const w = await world(1, { seeds: ['broker', 'other'], log })
   const other = await startAlone(w, 'other')

@@ -79,7 +79,7 @@ test('the cache of encoded entries is cleared once all entries are committed', (
   assert.equal(log.reads, 2)
 })
 
-test('entries evicted from memory are not returned', () => {
+test('the replication entry source does not return entries evicted from memory', () => {
   const { log, source } = make(2)
   log.add(5)
   log.start = 3

@@ -85,7 +85,7 @@ class Run extends Simulation {
   }
 }
 
-test("a follower's tail latency p99 is at most 10 ms above the leader's, for lone records too", async () => {
+test("a follower's tail latency p99 is at most 10 ms above the leader's, also at a low record rate", async () => {
   const wrong = await watched((loop) => new Run(SEED, loop, { latencyMs: [0.1, 0.5] }).whole())
   assert.deepEqual(wrong, [])
 })

@@ -43,7 +43,7 @@ test('enumerated config values ignore case, and log levels accept the names othe
   for (const acks of ['ALL', -1]) assert.equal(configOf({ default_acks: acks }).defaultAcks, 'all')
 })
 
-test('a host may be a bracketed IPv6 address or *', () => {
+test('the host setting accepts a bracketed IPv6 address or *', () => {
   const config = configOf({ host: '[::]', advertise_host: '[::1]' })
   assert.deepEqual([config.host, config.advertiseHost], ['::', '::1'])
   assert.equal(configOf({ host: '*' }).host, '0.0.0.0')
@@ -71,7 +71,7 @@ test('every line ending and Unicode encoding gives the same configuration', () =
     }
   }))
 
-test('a legacy encoding, pasted characters and an unreadable file are reported', () =>
+test('a config file with a legacy encoding, pasted characters or a read error is reported', () =>
   inTempDir(async (dir) => {
     const load = (configPath: string): LoadedConfig =>
       loadConfig({ configPath, readFile: readTextFile })

@@ -131,7 +131,7 @@ test('metadata_shards accepts the maximum shard count and refuses more', () => {
   assert.match(faultOf({ flags: { metadata_shards: String(2 * SHARDS_MAX) } }), /metadata_shards/)
 })
 
-test('names are limited to the length that the inter-broker protocol carries', () => {
+test('broker names and labels are limited to the length that the inter-broker protocol carries', () => {
   const long = 'ä'.repeat(33)
   for (const key of ['display_name', 'host_label'] as const) {
     assert.match(faultOf({ flags: { [key]: long } }), new RegExp(`${key} has 66 bytes: at most 64`))

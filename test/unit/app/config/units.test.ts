@@ -32,7 +32,7 @@ test('ambiguous and malformed durations are refused', () => {
   }
 })
 
-test('single-letter sizes are binary, and GB stays decimal', () => {
+test('single-letter size units such as G are binary, and GB is decimal', () => {
   for (const text of ['1G', '1g', '1Gi', '1.0 GiB', '1024M'])
     assert.equal(parseSize(text), 2 ** 30, text)
   assert.deepEqual(['1GB', '1.1KiB'].map(parseSize), [1e9, 1126])

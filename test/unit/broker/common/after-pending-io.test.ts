@@ -5,7 +5,7 @@ import { manualClock } from '../../storage/support/ports.ts'
 
 const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
-test('a punctual timer runs at once, and a late one runs after pending network input', async () => {
+test('a timer that fires on time runs at once, and a late timer runs after pending network input', async () => {
   const clock = manualClock()
   const order: string[] = []
   afterPendingIo(clock, 20, () => order.push('in time'))

@@ -88,7 +88,7 @@ test('a malformed, oversized or incomplete sync request is closed without a resp
   assert.ok(agreed(all))
 })
 
-test('the oldest pending connections are closed past the limit, and idle ones do not block syncs', async () => {
+test('the cluster port closes the oldest pending connections past its limit, and idle ones do not block syncs', async () => {
   const net = new Net(33)
   const a = await net.start('a')
   const stranger = net.world.process('stranger')
@@ -103,7 +103,7 @@ test('the oldest pending connections are closed past the limit, and idle ones do
   await net.until('a silent one has made room', () => agreed([a, b]), 1000)
 })
 
-test('a sync with an unresponsive peer does not delay other syncs', async () => {
+test('a membership sync with an unresponsive peer does not delay other syncs', async () => {
   const net = new Net(34)
   const a = await net.start('a')
   // It takes connections, and says nothing.

@@ -50,7 +50,7 @@ test('a timestamp lookup over many records yields to the event loop', async () =
   assert.equal(turns, 2)
 })
 
-test('concurrent decompressions share one budget', async () => {
+test('concurrent decompressions stay within the shared memory budget', async () => {
   const budget = new DecompressionBudget()
   let reserved = 0
   let peak = 0

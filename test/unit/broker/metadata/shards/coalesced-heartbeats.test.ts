@@ -110,7 +110,7 @@ test('a coalesced heartbeat is passed to Raft if its leader, term or commit inde
   }
 })
 
-test('a leader that is waiting for its disk sends no coalesced heartbeat', () => {
+test('a Raft leader that is waiting for its disk sends no coalesced heartbeat', () => {
   const [leader] = elected()
   leader.busy = true
   leader.heartbeats.tick(leader, 1200, 0)
