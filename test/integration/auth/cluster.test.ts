@@ -46,7 +46,7 @@ test('a running cluster is secured by rolling restarts and keeps its data', () =
     assert.deepEqual(await read(app, 2), ['off', 'optional'])
   }))
 
-test('revocation reaches idle streams and connections on every broker', () =>
+test('revoking access ends idle streams and connections on every broker', () =>
   secured(3, async (c) => {
     await c.admin.admin().createTopic('t', SMALL)
     const grant = topicGrant('consume', 't')
@@ -78,7 +78,7 @@ test('revocation reaches idle streams and connections on every broker', () =>
     }
   }))
 
-test('raising the tier stops a prefix grant, and lowering it needs the name', () =>
+test('a prefix grant cannot write to a critical topic or lower its tier; an exact grant can', () =>
   secured(1, async (c) => {
     await c.admin.admin().createTopic('pay-1', SMALL)
     const app = await c.user('app', topicGrant('produce', 'pay-*'), topicGrant('reshape', 'pay-*'))
@@ -103,7 +103,7 @@ test('raising the tier stops a prefix grant, and lowering it needs the name', ()
     )
   }))
 
-test('users manage only their own credentials, and a token cannot extend itself', () =>
+test('users manage only their own credentials, and a token login cannot create credentials', () =>
   secured(1, async (c) => {
     const own = (await c.user('app')).access()
     const { token } = await own.createToken('app')
@@ -122,7 +122,7 @@ test('users manage only their own credentials, and a token cannot extend itself'
     )
   }))
 
-test('the password file applies once, unless a reset is configured', () =>
+test('the admin password file is applied only at the first start, unless a reset is configured', () =>
   secured(0, async (c) => {
     await assert.rejects(
       c.start(0, { ...REQUIRED, adminPassword: undefined }),
@@ -141,7 +141,7 @@ test('the password file applies once, unless a reset is configured', () =>
     assert.equal((await app.access().whoami()).user, 'app')
   }))
 
-test('users survive a snapshot, and a late bootstrap changes nothing', () =>
+test('users survive a metadata snapshot, and a repeated admin bootstrap changes nothing', () =>
   secured(1, async (c) => {
     await c.user('app', topicGrant('produce', 'a*'))
     await c.access.setQuota('app', { connections: 3, consumeBytesPerSecond: 9 })
@@ -199,7 +199,7 @@ test('a connection quota counts open connections', () =>
     await second.request(whoami, {}, 5000)
   }))
 
-test('before the login, frames are small and there is a deadline', () =>
+test('before login, a connection is closed on a large frame or after the hello timeout', () =>
   secured(0, async (c) => {
     await c.start(0, REQUIRED, { helloTimeoutMs: 3000 })
     const closesAfter = async (extra: Uint8Array[]): Promise<number> => {
@@ -269,7 +269,7 @@ test('a group member needs only its topic and group, and fails when its user is 
     await assert.rejects(producer.send({ topic: 't', value: 'v' }), FAILED)
   }))
 
-test('a new token removes no valid one while the clock of its broker is ahead', () =>
+test('creating a token on a broker whose clock is ahead does not expire valid tokens', () =>
   secured(3, async (c) => {
     const dayMs = 86_400_000
     await c.access.createUser('app', PASSWORD)

@@ -69,7 +69,7 @@ test('with auth off, ACLs and SASL are refused', () =>
     )
   }, 'off'))
 
-test('after SaslHandshake v0, tokens are bare frames', () =>
+test('after SaslHandshake v0, SASL tokens are exchanged without Kafka request headers', () =>
   securedKafka(async (cluster) => {
     const client = await connectKafka(cluster)
     const send = async (text: string): Promise<string> => {
@@ -102,7 +102,7 @@ test('frame size and time are limited until the login', () =>
     assert.ok(await admin.exchange(large))
   }))
 
-test('a connection counts towards its quota until it closes, and closes with its user', () =>
+test('a connection counts towards its quota while open, and closes when its user is deleted', () =>
   securedKafka(async (cluster) => {
     await cluster.user('app')
     await cluster.access.setQuota('app', { connections: 1 })
@@ -115,7 +115,7 @@ test('a connection counts towards its quota until it closes, and closes with its
     assert.ok((await cluster.timed(() => second.closed)) < 2000)
   }))
 
-test('a denied commit blames the topic or the group, and auto-creation needs create', () =>
+test('a denied commit returns a topic or group authorization error; auto-creation needs a grant', () =>
   securedKafka(async (cluster) => {
     await cluster.admin.admin().createTopic('t')
     await cluster.user('app', topicGrant('describe', '*'), {

@@ -36,7 +36,7 @@ async function setUp() {
   return { open, secret, pause: (ms: number) => world.clock.advance(ms, async () => {}) }
 }
 
-test('PLAIN works only over TLS and only as oneself', async () => {
+test('SASL PLAIN requires TLS and refuses to authorize as another user', async () => {
   const { open } = await setUp()
   const message = Buffer.from(`\0admin\0${PASSWORD}`)
   await assert.rejects(open({ encrypted: false }).sasl('PLAIN', message), /need TLS/)
@@ -60,7 +60,7 @@ test('a bearer token needs TLS or loopback, and expires', async () => {
   await assert.rejects(open().token(secret), /expired/)
 })
 
-test('a certificate or configured name must be an existing user', async () => {
+test('a certificate name or configured user logs in only if that user exists', async () => {
   const { open } = await setUp()
   assert.equal(open({ certificateName: 'admin' }).isRequired, false)
   const login = open({ certificateName: 'unknown' })
@@ -71,7 +71,7 @@ test('a certificate or configured name must be an existing user', async () => {
   assert.equal(login.isRequired, false)
 })
 
-test('an unknown user gets a stable challenge of the usual form', async () => {
+test('an unknown user gets a stable SCRAM challenge that looks like that of a real user', async () => {
   const { open } = await setUp()
   const parameters = async (user: string): Promise<string> => {
     const { response } = await open().sasl('SCRAM-SHA-256', Buffer.from(`n,,n=${user},r=1`))
@@ -84,7 +84,7 @@ test('an unknown user gets a stable challenge of the usual form', async () => {
   assert.equal((await parameters('a')).length, (await parameters('admin')).length)
 })
 
-test('failures are throttled per address, also when they are concurrent', async () => {
+test('failed logins are throttled per address, also when they are concurrent', async () => {
   const { open, pause } = await setUp()
   const outcomes = await Promise.all(
     Array.from({ length: 30 }, () => outcomeOf(open().password('admin', 'wrong'))),

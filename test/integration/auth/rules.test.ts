@@ -13,7 +13,7 @@ import { outcomeOf, REQUIRED } from './support.ts'
 
 type Call = (context: RequestContext, ...args: unknown[]) => unknown
 
-test('only calls without a resource work without a login', async () => {
+test('every broker API call that accesses a resource requires a login', async () => {
   const service = new Proxy({}, { get: () => () => [] })
   const parts = {
     auth: REQUIRED,

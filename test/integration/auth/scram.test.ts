@@ -29,7 +29,7 @@ const credential = await deriveCredential(
   'pencil',
 )
 
-test('client and server match the RFC 7677 vector', async () => {
+test('the SCRAM client and server match the RFC 7677 test vector', async () => {
   assert.deepEqual(parseClientFirst('n,,n=user,r=rOprNGfwEbeRWgbNEkqO'), first)
   const challenge = serverChallenge(nodeHashes, first, credential, SERVER_NONCE)
   assert.equal(challenge.message, SERVER_FIRST)
@@ -40,7 +40,7 @@ test('client and server match the RFC 7677 vector', async () => {
   })
 })
 
-test('the server rejects a replayed, altered or incomplete proof', () => {
+test('the SCRAM server rejects a replayed, altered or incomplete proof', () => {
   assert.equal(
     serverChallenge(nodeHashes, first, credential, 'fresh').verify(CLIENT_FINAL),
     undefined,
@@ -67,7 +67,7 @@ test('channel binding, mandatory extensions and acting as another user are rejec
   }
 })
 
-test('the client rejects a weak, costly or unrelated challenge', async () => {
+test('the SCRAM client rejects a weak, costly or unrelated challenge', async () => {
   for (const challenge of [
     SERVER_FIRST.replace('4096', '1'),
     `${SERVER_FIRST}0000`,
@@ -79,7 +79,7 @@ test('the client rejects a weak, costly or unrelated challenge', async () => {
   }
 })
 
-test('the client rejects a broker that does not know the verifier', async () => {
+test('the SCRAM client rejects a broker that does not know the verifier', async () => {
   const logIn = loginOf(new SecuredCluster().ports(), login('user')) ?? assert.fail()
   const attempt = logIn((frame, respond) => {
     const sent = parseClientFirst(

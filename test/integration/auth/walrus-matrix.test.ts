@@ -84,7 +84,7 @@ for (const [command, needs] of Object.entries(NEEDS)) {
     }))
 }
 
-test('raising the tier stops Walrus PUTs under a wildcard', () =>
+test('a wildcard grant stops allowing Walrus PUTs once the topic is critical', () =>
   secured(1, async (cluster) => {
     const client = await connectAs(cluster, 'admin')
     assert.equal(await client.request('REGISTER t'), 'OK')

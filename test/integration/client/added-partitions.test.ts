@@ -25,13 +25,13 @@ async function sendDuringOutage(outageMs: number): Promise<{ w: World; sent: Pro
   return { w, sent: Promise.all(sends) }
 }
 
-test('sends to an added partition wait for the brokers, and keep their order', async () => {
+test('sends to an added partition wait out a broker outage and keep their order', async () => {
   const { w, sent } = await sendDuringOutage(5000)
   assert.deepEqual(await w.until(sent), [0, 1, 2])
   await w.until(w.client.close())
 })
 
-test('they time out instead of reporting that the partition does not exist', async () => {
+test('in a long outage, sends to an added partition time out with a retriable error', async () => {
   const { w, sent } = await sendDuringOutage(60_000)
   await assert.rejects(w.until(sent), {
     retriable: true,

@@ -96,7 +96,7 @@ test('every synchronous call throws for a wrong argument', () => {
   )
 })
 
-test('values with one clear meaning are accepted', async () => {
+test('the SDK converts unambiguous arguments such as a Map, Set, Date or numeric string', async () => {
   await call(admin, 'createTopic', 'clear', { policy: new Map([['partitions', 1]]) })
   await call(admin, 'addPartitions', 'clear', '2', null)
   const [topic] = await admin.describeTopics('clear' as never, { timeoutMs: Infinity })

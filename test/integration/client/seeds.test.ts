@@ -36,13 +36,13 @@ async function listener(
 }
 
 const FIRST: Readonly<Record<string, (socket: Socket) => void>> = {
-  'says nothing': () => {},
-  'hangs up': (socket) => socket.destroy(),
+  'never responds': () => {},
+  'closes the connection': (socket) => socket.destroy(),
   'speaks HTTP': (socket) => socket.write('HTTP/1.1 400 Bad Request\r\n\r\n'),
 }
 
 for (const [what, met] of Object.entries(FIRST)) {
-  test(`the next seed is asked when the first ${what}`, async (t) => {
+  test(`the client tries the next seed when the first ${what}`, async (t) => {
     const first = await listener(t, met)
     await using client = new EastGuard({ seeds: [first, broker.address] })
     const began = performance.now()
@@ -67,7 +67,7 @@ test('a single seed that is not a broker is reported as such', async (t) => {
   )
 })
 
-test('when a single seed hangs up, the error suggests that it may be the wrong broker port', async (t) => {
+test('when the only seed closes the connection, the error suggests checking the port', async (t) => {
   const first = await listener(t, (socket) => socket.destroy())
   await using client = new EastGuard({ seeds: [first] })
   await assert.rejects(

@@ -72,7 +72,7 @@ for (const [name, code, bad] of CASES) {
     assert.deepEqual(f.events, ['a'])
   })
 
-  test(`${name} is reported in order to an awaited handler, then skipped`, async (t) => {
+  test(`${name} is passed to onUnreadable in offset order, then skipped`, async (t) => {
     const f = await fixture(t, bad)
     await f.read({
       onUnreadable: async ({ offset, nextOffset, error }) => {
@@ -89,7 +89,7 @@ for (const [name, code, bad] of CASES) {
     assert.match(f.events.join('\n'), /^skipped offsets 2 to 2 .*\nb\nskipped offsets 4 to 5 .*$/)
   })
 
-  test(`${name} is not skipped when the handler throws`, async (t) => {
+  test(`${name} is not skipped when onUnreadable throws`, async (t) => {
     const { client } = await fixture(t, bad)
     const onUnreadable = (): Promise<void> => Promise.reject(new Error('stop'))
     const consumer = client.consumer({ topic: 't', from: { offset: 1 }, onUnreadable })
@@ -100,7 +100,7 @@ for (const [name, code, bad] of CASES) {
   })
 }
 
-test('a seek from the handler takes precedence over the skip', async (t) => {
+test('a seek from onUnreadable takes precedence over skipping the unreadable records', async (t) => {
   const { client } = await fixture(t, undefined)
   const consumer = client.consumer({
     topic: 't',
@@ -112,7 +112,7 @@ test('a seek from the handler takes precedence over the skip', async (t) => {
   assert.equal(first.value.offset, 0)
 })
 
-test('a batch that expands too far names the limit', async (t) => {
+test('a batch above the decompression limit fails with an error that names the limit', async (t) => {
   const f = await fixture(t, expandingBatch(257))
   await assert.rejects(f.read(), /offsets 1 to 2 .* decompression limit of 256 MiB/)
 })

@@ -18,7 +18,7 @@ test('a record whose handler throws is not committed', () =>
     assert.deepEqual(await rig.uncommitted(), ['t:0:1', 't:0:2'])
   }))
 
-test('a manual commit includes the current record, except in a callback', () =>
+test('commit() includes the current record in a handler, but not a failed record in onRevoked', () =>
   withGroups(async (rig) => {
     await rig.create('t', 1, 4)
     await rig.start(
@@ -52,7 +52,7 @@ test('commits stop at the first unfinished deferred record, and close waits for 
     assert.deepEqual(await rig.uncommitted(), ['t:0:2', 't:0:3'])
   }))
 
-test('part of a deferred batch can be finished', () =>
+test('advancing within a deferred batch commits only its finished records', () =>
   withGroups(async (rig) => {
     await rig.create('t', 1, 4)
     const consumer = rig.client.consumer({ group: 'g', topics: ['t'], idleTimeoutMs: 1000 })
@@ -83,7 +83,7 @@ test('pause and seek take effect within a batch, and commits follow a seek backw
     assert.deepEqual(await rig.uncommitted(), ['t:0:2', 't:0:3'])
   }))
 
-test("'latest' is resolved once for the group", () =>
+test("from: 'latest' is resolved once per group, not at every consumer start", () =>
   withGroups(async (rig) => {
     await rig.create('t', 1, 2)
     await rig.start({ from: 'latest', stopAtEnd: true, autoCommit: false }).ended
@@ -142,7 +142,7 @@ test('bad input gets a typed error and disturbs no running member', () =>
     assert.deepEqual(app.revoked, [])
   }))
 
-test('a group whose next records were deleted is told how to continue', () =>
+test('a committed offset below the log start fails with a reset hint, unless a reset is set', () =>
   withGroups(async (rig) => {
     await rig.create('t', 1, 5)
     await rig.client.admin().resetOffsets('g', { offset: 1 }, { topic: 't' })
@@ -156,7 +156,7 @@ test('a group whose next records were deleted is told how to continue', () =>
     assert.deepEqual(await rig.uncommitted(), [])
   }))
 
-test('topics with prefetched batches take turns', () =>
+test('a consumer alternates between topics that have prefetched batches', () =>
   withGroups(async (rig) => {
     const topics = ['a', 'b']
     for (const topic of topics) {

@@ -91,7 +91,7 @@ test('a paused pipeline adds nothing after its successor has finished', () =>
     await assertOnce(rig, 2, 30)
   }))
 
-test('a recreated input topic is not mistaken for a replay', () =>
+test('a pipeline does not drop the records of a recreated input topic as duplicates', () =>
   withGroups(async (rig) => {
     await rig.create('out', 1)
     for (const round of [1, 2]) {
@@ -138,7 +138,7 @@ test('a named producer fences its predecessor on every partition and topic', () 
     assert.throws(() => rig.client.producer({ name: 'n', acks: 1 }), { code: 'INVALID_ARGUMENT' })
   }))
 
-test('one of several producers that take a name together keeps it', () =>
+test('when several producers claim one name concurrently, all but one are fenced', () =>
   withGroups(async (rig) => {
     await rig.create('t', 1)
     const producers = numbers(4).map(() => rig.client.producer({ name: 'ledger' }))

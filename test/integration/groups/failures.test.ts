@@ -97,7 +97,7 @@ test('a pipeline dead-letters every kind of failed record and outputs the others
     assert.deepEqual(await rig.uncommitted(), [])
   }))
 
-test('a pipeline commits up to a refused output, and notices a raised limit', () =>
+test('a pipeline commits up to an oversized output, and continues once the limit is raised', () =>
   withGroups(async (rig) => {
     const admin = rig.client.admin()
     await setUp(rig, numbers(20).map(String))
@@ -168,7 +168,7 @@ for (const handler of ['eachRecord', 'eachBatch']) {
     }))
 }
 
-test('batches deliver the records before one that cannot be deserialized', () =>
+test('batches() yields the records before one that cannot be deserialized', () =>
   withGroups(async (rig) => {
     await setUp(rig)
     const { group: _, ...alone } = JSON_GROUP
@@ -210,7 +210,7 @@ test('a record near the size limit is dead-lettered whole, with the headers that
     assert.deepEqual(await rig.uncommitted(), [])
   }))
 
-test('a record above the limit of the dead-letter topic is kept in parts', () =>
+test('a record above the size limit of the dead-letter topic is dead-lettered in parts', () =>
   withGroups(async (rig) => {
     const admin = rig.client.admin()
     const [topic, group] = ['t'.repeat(249), 'é'.repeat(512)]

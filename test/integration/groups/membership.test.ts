@@ -12,7 +12,7 @@ function owned({ consumer }: App): number[] {
     .sort((a, b) => a - b)
 }
 
-test('members share a topic and hand over without repeats; another group reads it all', () =>
+test('members share a topic and rebalance without duplicates; another group reads all of it', () =>
   withGroups(async (rig) => {
     await rig.create('t', 8, 50)
     const audit = rig.start({ group: 'audit' })
@@ -44,7 +44,7 @@ test('crashed members are replaced within 5 s, or after their own session timeou
     await rig.until(() => owned(a).length === 8, 7000)
   }))
 
-test('a blocked member is told and rejoins, with a growing back-off', () =>
+test('a blocked member is evicted, logs a warning and rejoins with a growing back-off', () =>
   withGroups(async (rig) => {
     await rig.create('t', 2)
     const [a, b] = [rig.start(), rig.start()]
@@ -64,7 +64,7 @@ test('a blocked member is told and rejoins, with a growing back-off', () =>
     assert.deepEqual([a.seen.length, b.seen.length], [0, 6])
   }))
 
-test('the only member is warned when it blocks, and continues', () =>
+test('a sole member whose event loop was blocked logs a warning and keeps consuming', () =>
   withGroups(async (rig) => {
     await rig.create('t', 1)
     const a = rig.start()
@@ -77,7 +77,7 @@ test('the only member is warned when it blocks, and continues', () =>
     assert.match(a.warnings.join(), /event loop was blocked/)
   }))
 
-test('a slow handler is not evicted, and delays a hand-over by at most releaseTimeoutMs', () =>
+test('a slow handler causes no eviction, and delays a rebalance by at most releaseTimeoutMs', () =>
   withGroups(async (rig) => {
     await rig.create('t', 2, 1)
     const a = rig.start({ releaseTimeoutMs: 20_000 }, (_, consumer) => consumer.defer())

@@ -20,7 +20,7 @@ async function fallBehind(rig: GroupRig): Promise<void> {
 }
 
 for (const when of ['before it starts', 'in onAssigned', 'later']) {
-  test(`a reset to 'latest' holds for a consumer that pauses ${when}`, () =>
+  test(`an automatic reset to 'latest' is kept when the consumer pauses ${when}`, () =>
     withGroups(async (rig) => {
       await fallBehind(rig)
       const onAssigned = (): unknown => when === 'in onAssigned' && app.consumer.pause()
@@ -52,7 +52,7 @@ for (const autoCommit of [true, false]) {
     }))
 }
 
-test("a reset to 'latest' that waits behind a slow handler holds across a pause", () =>
+test("an automatic reset to 'latest' queued behind a slow handler is kept across a pause", () =>
   withGroups(async (rig) => {
     await rig.create('t', 1, 1)
     const slow = { ...TO_LATEST, prefetchBytes: 1 }

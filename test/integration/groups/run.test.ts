@@ -8,7 +8,7 @@ import { withGroups } from './support.ts'
 
 const GROUP = { group: 'g', topic: 't', stopAtEnd: true }
 
-test('run keeps the order of each key under concurrency and retries', () =>
+test('run() keeps the order of each key under concurrency and retries', () =>
   withGroups(async (rig) => {
     await rig.create('t', 1)
     await rig.client
@@ -36,7 +36,7 @@ test('run keeps the order of each key under concurrency and retries', () =>
     assert.deepEqual(await rig.uncommitted(), [])
   }))
 
-test('a failure ends run before later records of the key, and is not committed', () =>
+test('a failed record ends run() before later records of its key, and is not committed', () =>
   withGroups(async (rig) => {
     await rig.create('t', 1, 4)
     const calls: number[] = []
@@ -109,7 +109,7 @@ for (const handler of ['eachRecord', 'eachBatch']) {
     }))
 }
 
-test('run refuses bad options before it joins', () =>
+test('run() refuses bad options before it joins the group', () =>
   withGroups(async (rig) => {
     const consumer = rig.client.consumer(GROUP)
     const eachRecord = (): void => assert.fail('no record is delivered')
@@ -178,7 +178,7 @@ test('a custom partitioner places records, and a bad result fails only its recor
     )
   }))
 
-test('synchronous handler calls in a row let other work run', () =>
+test('a pipeline yields to the event loop between slow synchronous transform calls', () =>
   withGroups(async (rig) => {
     await rig.create('t', 1, 10)
     await rig.create('out', 1)
@@ -206,7 +206,7 @@ test('a system topic is refused as the dead-letter topic before any record fails
     await assert.rejects(rig.client.consumer(GROUP).run(options), { code: 'TOPIC_PROTECTED' })
   }))
 
-test('a thrown value without a string form still makes a dead letter', () =>
+test('a record is dead-lettered even if the thrown value cannot be converted to a string', () =>
   withGroups(async (rig) => {
     await rig.create('t', 1, 1)
     await rig.create('dead', 1)

@@ -26,7 +26,7 @@ test('partitions that are added while the group is down start at their beginning
     assert.equal((await readToEnd(rig)).length, 400)
   }))
 
-test('added partitions start at their beginning when a new member sees them first', () =>
+test('added partitions are read from the beginning when a new member discovers them first', () =>
   withGroups(async (rig) => {
     await rig.create('t', 2, 3)
     const old = rig.start({ ...LATEST, metadataRefreshMs: 60_000 })
@@ -38,7 +38,7 @@ test('added partitions start at their beginning when a new member sees them firs
     assert.equal(new Set([...old.seen, ...added.seen]).size, 40)
   }))
 
-test('a start time does not apply to added partitions', () =>
+test('from: { timestampMs } does not skip older records in added partitions', () =>
   withGroups(async (rig) => {
     await rig.create('t', 1)
     const from = { timestampMs: 2000 }
@@ -55,7 +55,7 @@ test('a start time does not apply to added partitions', () =>
     assert.deepEqual(await readToEnd(rig, { from }), ['t:1:0', 't:1:1'])
   }))
 
-test('members that start together skip all older records', () =>
+test("members that start concurrently from 'latest' skip all older records and no newer ones", () =>
   withGroups(async (rig) => {
     for (const topic of ['t', 'tt']) await rig.create(topic, 8, 2)
     for (const round of numbers(24)) {
@@ -74,7 +74,7 @@ test('members that start together skip all older records', () =>
     }
   }))
 
-test('a crash during the first start leaves all partitions started or none', () =>
+test("a crash during a group's first start commits start offsets for all partitions or none", () =>
   withGroups(async (rig) => {
     await rig.create('t', 4, 1)
     await readToEnd(rig, { group: 'first' })
@@ -91,7 +91,7 @@ test('a crash during the first start leaves all partitions started or none', () 
     assert.deepEqual(counts, new Set([0, 4]))
   }))
 
-test("a topic that comes to match the group's pattern starts at its beginning; a named one does not", () =>
+test("from 'latest', a new pattern match is read from the beginning; a newly listed topic is not", () =>
   withGroups(async (rig) => {
     await rig.create('t', 1, 1)
     assert.deepEqual(await readToEnd(rig, { pattern: /^t/ }), [])
@@ -101,7 +101,7 @@ test("a topic that comes to match the group's pattern starts at its beginning; a
     assert.deepEqual(await readToEnd(rig, { topics: ['t', 'other'] }), [])
   }))
 
-test('the first topic of a pattern starts at its beginning when a new member sees it first', () =>
+test("a pattern's first topic is read from the beginning when a new member discovers it first", () =>
   withGroups(async (rig) => {
     const old = rig.start({ ...LATEST, pattern: /^t/, metadataRefreshMs: 60_000 })
     await rig.pause(500)
@@ -110,7 +110,7 @@ test('the first topic of a pattern starts at its beginning when a new member see
     assert.deepEqual(old.seen, [])
   }))
 
-test("'latest' applies to the rest of a pattern after a reset of one topic, despite a crash", () =>
+test("after a reset of one topic, a pattern's other topics start at 'latest' despite a crash", () =>
   withGroups(async (rig) => {
     for (const topic of ['t', 'tt']) await rig.create(topic, 2, 1)
     for (const ms of numbers(40)) {
@@ -123,7 +123,7 @@ test("'latest' applies to the rest of a pattern after a reset of one topic, desp
     }
   }))
 
-test('a topic that is recreated under a member starts at its beginning for a new member too', () =>
+test("a new member from 'latest' reads a recreated topic from the beginning", () =>
   withGroups(async (rig) => {
     await rig.create('t', 1, 1)
     const old = rig.start(LATEST)
@@ -135,7 +135,7 @@ test('a topic that is recreated under a member starts at its beginning for a new
     assert.deepEqual(await readToEnd(rig), ['t:0:0', 't:0:1'])
   }))
 
-test("'latest' applies to the partitions that a first reset left out, but not to added ones", () =>
+test("'latest' applies to partitions omitted from a group's first reset, but not to added ones", () =>
   withGroups(async (rig) => {
     const admin = rig.client.admin()
     await rig.create('t', 3, 2)
@@ -145,7 +145,7 @@ test("'latest' applies to the partitions that a first reset left out, but not to
     assert.deepEqual(await readToEnd(rig), ['t:0:1', 't:3:0'])
   }))
 
-test('concurrent first resets of single partitions all take effect', () =>
+test('concurrent resets of different partitions of a new group all take effect', () =>
   withGroups(async (rig) => {
     await rig.create('t', 5, 2)
     await Promise.all(
@@ -158,7 +158,7 @@ test('concurrent first resets of single partitions all take effect', () =>
     assert.deepEqual(await readToEnd(rig), ['t:0:1', 't:1:1', 't:2:1', 't:3:1'])
   }))
 
-test("'latest' applies after members that committed nothing, and beside them", () =>
+test("a member starts at 'latest' if earlier or current members have committed nothing", () =>
   withGroups(async (rig) => {
     await rig.create('t', 2, 1)
     assert.equal((await rig.uncommitted()).length, 2)

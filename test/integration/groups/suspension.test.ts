@@ -1,4 +1,4 @@
-// A member whose process is suspended (SIGSTOP, a frozen VM) in each phase of its life.
+// A member whose process is suspended (SIGSTOP, a frozen VM) in each phase of its membership.
 
 import assert from 'node:assert/strict'
 import { test } from 'node:test'

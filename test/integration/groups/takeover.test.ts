@@ -23,7 +23,7 @@ async function takeoverMs(rig: GroupRig): Promise<number> {
   return rig.world.clock.monotonic() - startMs
 }
 
-test('short jobs read at once after a member was killed longer ago than its timeout', () =>
+test("a new member reads at once if a crashed member's session has already expired", () =>
   withGroups(async (rig) => {
     ;(await owner(rig)).process.kill()
     await rig.pause(20_000)
@@ -35,7 +35,7 @@ test('short jobs read at once after a member was killed longer ago than its time
     }
   }))
 
-test('a member that joins during the timeout waits only for the rest of it', () =>
+test("a new member waits only for the rest of a crashed member's session timeout", () =>
   withGroups(async (rig) => {
     ;(await owner(rig)).process.kill()
     await rig.pause(6000)
@@ -47,7 +47,7 @@ for (const [idleMs, least, most] of [
   [0, 9000, 12_000],
   [20_000, 0, 500],
 ] as const) {
-  test(`the timeout starts again at a broker restart ${idleMs} ms before the join`, () =>
+  test(`a crashed member's session timeout restarts with the broker, ${idleMs} ms before a join`, () =>
     withGroups(async (rig) => {
       ;(await owner(rig)).process.kill()
       await rig.startBroker()
@@ -58,7 +58,7 @@ for (const [idleMs, least, most] of [
 }
 
 for (const shiftMs of [60_000, YEAR_MS, -YEAR_MS]) {
-  test(`a jump of the broker's clock by ${shiftMs} ms takes nothing from a live member`, () =>
+  test(`a jump of the broker's clock by ${shiftMs} ms does not evict a live member`, () =>
     withGroups(async (rig) => {
       const { process } = await owner(rig)
       rig.brokerClock.wallShiftMs = Math.min(0, shiftMs)
@@ -70,7 +70,7 @@ for (const shiftMs of [60_000, YEAR_MS, -YEAR_MS]) {
     }))
 }
 
-test('a crashed member does not keep its group active because the clock was ahead', () =>
+test("a crashed member's session expires even if the broker's clock was ahead at its heartbeat", () =>
   withGroups(async (rig) => {
     const { process } = await owner(rig)
     rig.brokerClock.wallShiftMs = YEAR_MS

@@ -46,7 +46,7 @@ async function produce(client: EastGuardClient, count: number): Promise<void> {
 }
 
 clusterTest(
-  'metrics follow traffic, and a deleted topic loses its series',
+  'metrics count traffic, and the series of a deleted topic are removed',
   async (cluster, machine) => {
     await cluster.start(0, undefined)
     const client = cluster.client()
@@ -79,42 +79,55 @@ clusterTest(
   },
 )
 
-clusterTest('growing lag fires and clears, and names need permission', async (cluster, machine) => {
-  await cluster.start(0, REQUIRED)
-  const group = { operation: 'consume', resource: 'group', name: 'billing', prefix: false } as const
-  const onTopic = (['create', 'produce', 'consume'] as const).map((op) => topicGrant(op, 'orders'))
-  const owner = await cluster.user('owner', group, ...onTopic)
-  await owner.admin().createTopic('orders')
-  await owner.admin().resetOffsets('billing', 'earliest', { topic: 'orders' })
-  for (let minute = 0; minute < 7; minute++) {
-    if (minute === 4) assert.deepEqual(await alerts(owner), [])
-    await produce(owner, 300)
-    await cluster.pause(60_000)
-  }
-  assert.deepEqual(await alerts(owner), ['LagGrowing firing'])
-  assert.deepEqual(await alerts(await cluster.user('other')), [])
-  const text = await machine(0).metrics.render()
-  assert.doesNotMatch(text, /"(orders|billing)"/)
-  assert.match(text, /group_lag_records\{group=""\} 2100\n/)
-  await owner.admin().resetOffsets('billing', 'latest')
-  await cluster.pause(20_000)
-  assert.deepEqual(await alerts(owner), [])
-})
+clusterTest(
+  'the LagGrowing alert fires and clears, and hides names from unauthorized users',
+  async (cluster, machine) => {
+    await cluster.start(0, REQUIRED)
+    const group = {
+      operation: 'consume',
+      resource: 'group',
+      name: 'billing',
+      prefix: false,
+    } as const
+    const onTopic = (['create', 'produce', 'consume'] as const).map((op) =>
+      topicGrant(op, 'orders'),
+    )
+    const owner = await cluster.user('owner', group, ...onTopic)
+    await owner.admin().createTopic('orders')
+    await owner.admin().resetOffsets('billing', 'earliest', { topic: 'orders' })
+    for (let minute = 0; minute < 7; minute++) {
+      if (minute === 4) assert.deepEqual(await alerts(owner), [])
+      await produce(owner, 300)
+      await cluster.pause(60_000)
+    }
+    assert.deepEqual(await alerts(owner), ['LagGrowing firing'])
+    assert.deepEqual(await alerts(await cluster.user('other')), [])
+    const text = await machine(0).metrics.render()
+    assert.doesNotMatch(text, /"(orders|billing)"/)
+    assert.match(text, /group_lag_records\{group=""\} 2100\n/)
+    await owner.admin().resetOffsets('billing', 'latest')
+    await cluster.pause(20_000)
+    assert.deepEqual(await alerts(owner), [])
+  },
+)
 
-clusterTest('damage without another replica fires', async (cluster, machine) => {
-  await cluster.start(0, undefined)
-  const client = cluster.client()
-  await client.admin().createTopic('orders', { policy: { segmentEntries: 1 } })
-  await produce(client, 1)
-  await cluster.pause(5000)
-  const { disk } = machine(0)
-  for (const path of disk.paths().filter((one) => one.includes('topics'))) {
-    const at = Buffer.from(disk.bytesOf(path)).indexOf('some value')
-    if (at >= 0) disk.flipBit(path, at, 0)
-  }
-  await client.admin().scrub()
-  assert.ok((await alerts(client)).includes('DamageFound firing'))
-})
+clusterTest(
+  'the DamageFound alert fires when the only replica is corrupt',
+  async (cluster, machine) => {
+    await cluster.start(0, undefined)
+    const client = cluster.client()
+    await client.admin().createTopic('orders', { policy: { segmentEntries: 1 } })
+    await produce(client, 1)
+    await cluster.pause(5000)
+    const { disk } = machine(0)
+    for (const path of disk.paths().filter((one) => one.includes('topics'))) {
+      const at = Buffer.from(disk.bytesOf(path)).indexOf('some value')
+      if (at >= 0) disk.flipBit(path, at, 0)
+    }
+    await client.admin().scrub()
+    assert.ok((await alerts(client)).includes('DamageFound firing'))
+  },
+)
 
 clusterTest(
   'any broker reports a filling disk, a lost broker and a blocked drain',
@@ -158,7 +171,7 @@ clusterTest(
 )
 
 clusterTest(
-  'a stalled drain logs its causes and ends once they are gone',
+  'a stalled drain reports its causes and completes once they are resolved',
   async (cluster, machine) => {
     await Promise.all([0, 1, 2].map((index) => cluster.start(index, undefined)))
     await cluster.pause(5000)
@@ -186,29 +199,32 @@ clusterTest(
   },
 )
 
-clusterTest('a broker that waits for its seeds counts a time-out', async (cluster, machine) => {
+clusterTest('a long wait for seeds is counted in the timeout metric', async (cluster, machine) => {
   const joining = cluster.start(1, undefined)
   await cluster.pause(35_000)
   assert.match(await machine(1).metrics.render(), /\{state="join"\} 1\n/)
   await Promise.all([joining, cluster.start(0, undefined)])
 })
 
-clusterTest('an evicted group member is counted once', async (cluster, machine) => {
-  await cluster.start(0, undefined)
-  const client = cluster.client()
-  await client.admin().createTopic('orders')
-  const join = (instanceId: string) => {
-    const consumer = client.consumer({ group: 'billing', topic: 'orders', instanceId })
-    void consumer.run({ eachRecord: () => {} })
-    return consumer
-  }
-  const [silent, ...others] = ['a', 'b', 'c'].map(join)
-  await cluster.pause(5000)
-  await silent?.close({ leaveGroup: false })
-  await cluster.pause(10_000)
-  await Promise.all(others.map((consumer) => consumer.close()))
-  assert.match(await machine(0).metrics.render(), /\{state="group_session"\} 1\n/)
-})
+clusterTest(
+  'an evicted group member is counted once in the timeout metric',
+  async (cluster, machine) => {
+    await cluster.start(0, undefined)
+    const client = cluster.client()
+    await client.admin().createTopic('orders')
+    const join = (instanceId: string) => {
+      const consumer = client.consumer({ group: 'billing', topic: 'orders', instanceId })
+      void consumer.run({ eachRecord: () => {} })
+      return consumer
+    }
+    const [silent, ...others] = ['a', 'b', 'c'].map(join)
+    await cluster.pause(5000)
+    await silent?.close({ leaveGroup: false })
+    await cluster.pause(10_000)
+    await Promise.all(others.map((consumer) => consumer.close()))
+    assert.match(await machine(0).metrics.render(), /\{state="group_session"\} 1\n/)
+  },
+)
 
 clusterTest('fetch latency excludes the wait for records', async (cluster, machine) => {
   await cluster.start(0, undefined)

@@ -148,7 +148,7 @@ function clusterTest(name: string, run: (cluster: Cluster) => Promise<void>): vo
   })
 }
 
-clusterTest('leaders are even within a minute of a rolling restart', async (cluster) => {
+clusterTest('leaders are balanced within a minute of a rolling restart', async (cluster) => {
   await cluster.create(12)
   await cluster.restartAll(() => cluster.writeFor(6000))
   assert.equal((await cluster.shares(1))[2], 0)
@@ -157,7 +157,7 @@ clusterTest('leaders are even within a minute of a rolling restart', async (clus
   await cluster.assertNoRolls()
 })
 
-clusterTest('leaders become even while one of three brokers is down', async (cluster) => {
+clusterTest('leaders are rebalanced while one of three brokers is down', async (cluster) => {
   await cluster.create(12)
   await cluster.restartAll(() => cluster.writeFor(6000))
   cluster.processes[1]?.kill()
@@ -172,7 +172,7 @@ clusterTest('leaders become even while one of three brokers is down', async (clu
 })
 
 clusterTest(
-  'a fourth broker has its share within a minute and no sealed data moves',
+  'a new broker gets its share of open segments within a minute, and no sealed data moves',
   async (cluster) => {
     await cluster.create(12)
     await cluster.writeFor(2000)
@@ -232,7 +232,7 @@ clusterTest('an idle topic does not accumulate empty segments', async (cluster) 
   await cluster.writeFor(2000)
 })
 
-clusterTest('topics that are created concurrently start with even leaders', async (cluster) => {
+clusterTest('concurrently created topics start with balanced leaders', async (cluster) => {
   await cluster.create(3)
   const admin = cluster.client.admin()
   const names = Array.from({ length: 90 }, (_, i) => `concurrent-${i}`)

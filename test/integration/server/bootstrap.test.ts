@@ -143,7 +143,7 @@ scenario('different seed lists form no cluster, and the log says why', async (la
   assert.equal(lab.logged('has a different seed list'), 2)
 })
 
-scenario('a wiped first broker waits for its cluster and rejoins it', async (lab) => {
+scenario('a first broker with a wiped disk waits for its cluster and rejoins it', async (lab) => {
   const [a, b, c] = await lab.cluster()
   kill(a, b, c)
   const wiped = lab.start(0, ALL)
@@ -156,7 +156,7 @@ scenario('a wiped first broker waits for its cluster and rejoins it', async (lab
   assert.deepEqual(await lab.admin(0).listTopics(), ['orders'])
 })
 
-scenario('a wiped majority founds no second cluster', async (lab) => {
+scenario('a majority of brokers with wiped disks does not form a second cluster', async (lab) => {
   const [a, b, c] = await lab.cluster()
   kill(a, b, c)
   lab.start(0, ALL)

@@ -126,19 +126,22 @@ scenario('a group formed in a new cluster survives a stall and then a broker kil
   assert.equal((await f.admin.describeGroup('g')).members.length, 1)
 })
 
-scenario('a producer leaves a hung leader that also serves its route lookups', async (f) => {
-  await Promise.all([0, 1, 2].map((i) => f.start(i)))
-  await f.pause(6000)
-  await f.admin.createTopic('t', { policy: { partitions: 3, ranges: 3 } })
-  const producer = f.client.producer()
-  const records = [0, 1, 2].map((partition) => ({ topic: 't', partition, value: 'v' }))
-  await producer.sendBatch(records)
-  f.brokers[0]?.process.pause()
-  const beganMs = f.world.clock.monotonic()
-  await producer.sendBatch(records)
-  const tookMs = f.world.clock.monotonic() - beganMs
-  assert.ok(tookMs < 6000, `${tookMs} ms`)
-})
+scenario(
+  'a producer fails over from a hung leader that also serves its metadata lookups',
+  async (f) => {
+    await Promise.all([0, 1, 2].map((i) => f.start(i)))
+    await f.pause(6000)
+    await f.admin.createTopic('t', { policy: { partitions: 3, ranges: 3 } })
+    const producer = f.client.producer()
+    const records = [0, 1, 2].map((partition) => ({ topic: 't', partition, value: 'v' }))
+    await producer.sendBatch(records)
+    f.brokers[0]?.process.pause()
+    const beganMs = f.world.clock.monotonic()
+    await producer.sendBatch(records)
+    const tookMs = f.world.clock.monotonic() - beganMs
+    assert.ok(tookMs < 6000, `${tookMs} ms`)
+  },
+)
 
 scenario('offsets are served although their leader lost its files', async (f) => {
   await Promise.all([0, 1, 2].map((i) => f.start(i)))
@@ -161,7 +164,7 @@ scenario('offsets are served although their leader lost its files', async (f) =>
   await f.verify()
 })
 
-scenario('offsets follow their partition through a split and a merge', async (f) => {
+scenario('committed offsets survive a split and a merge of the offsets topic', async (f) => {
   await Promise.all([0, 1, 2].map((i) => f.start(i)))
   await f.populate()
   await f.admin.splitRange(OFFSETS_TOPIC, 0)
@@ -171,7 +174,7 @@ scenario('offsets follow their partition through a split and a merge', async (f)
   await f.verify()
 })
 
-scenario('the offsets topic grows and shrinks with the cluster', async (f) => {
+scenario("the offsets topic's replication factor follows the cluster size", async (f) => {
   await f.start(0)
   await f.populate()
   const replication = async (): Promise<unknown> => {

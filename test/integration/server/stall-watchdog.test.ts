@@ -4,7 +4,7 @@ import { reportStalls } from '../../../src/server/lifecycle/stall-watchdog.ts'
 import { driven } from '../../unit/ports/support.ts'
 import { SecuredCluster } from '../auth/support.ts'
 
-test('a recovery is reported only while it makes no progress', async () => {
+test('the stall watchdog reports a recovery only while it makes no progress', async () => {
   const cluster = new SecuredCluster()
   const broker = { ports: cluster.world.process('broker').ports, notReady: '' }
   const recover = async (): Promise<void> => {

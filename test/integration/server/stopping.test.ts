@@ -12,7 +12,7 @@ const RANGES = 12
 /** Less than a lease lasts. */
 const LONGEST_MS = 1500
 
-test('a broker that stops has others coordinate what it coordinated before it writes to its disk what it has in memory', async () => {
+test('a stopping broker hands over coordination before it flushes, so a slow disk stalls no write', async () => {
   const world = simWorld(1)
   const pause = (ms: number): Promise<void> =>
     new Promise((resolve) => {

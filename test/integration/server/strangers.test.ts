@@ -145,5 +145,5 @@ async function visit(seed: number): Promise<void> {
 }
 
 for (let seed = 1; seed <= SEEDS; seed++) {
-  test(`no broker ends for what strangers say to it (seed ${seed})`, () => visit(seed))
+  test(`random well-formed peer messages do not crash a broker (seed ${seed})`, () => visit(seed))
 }

@@ -191,7 +191,7 @@ for (let seed = 1; seed <= seedCount(5, 1); seed++) {
   })
 }
 
-test('a membership sync from a newer release is read without its new fields', () => {
+test('a membership sync from a newer release is decoded, ignoring its new fields', () => {
   const answer = { kind: 'sync-refused', reason: 'old-life', boot: 7 } as const
   assert.deepEqual(readSyncAnswer(withNewerFields(writeSyncAnswer(answer))), answer)
 })

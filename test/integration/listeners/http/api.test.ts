@@ -38,7 +38,7 @@ function withRecords(
   })
 }
 
-test('any broker writes and pages through partitions stored elsewhere, and reports partial failure', () =>
+test('any broker serves HTTP writes and paged reads of remote partitions, and reports partial failure', () =>
   withHttp(3, undefined, async (cluster) => {
     const via = (i: number): HttpClient => new HttpClient(cluster, {}, i % 3)
     await cluster.pause(10_000)
@@ -101,7 +101,7 @@ test('binary, null, empty and Unicode fields round-trip', () =>
     assert.deepEqual((await http.ok<ApiRecordPage>(`${READ}?partition=1`)).records, records)
   }))
 
-test('a read seeks, filters and waits', () =>
+test('an HTTP read seeks by offset or timestamp, filters records and long-polls', () =>
   withRecords(async (http, cluster) => {
     for (const [query, values] of Object.entries({
       'partition=0&offset=3': ['v3', 'v4'],
@@ -131,7 +131,7 @@ test('a tail resumes from Last-Event-ID and ends when the broker stops', () =>
     assert.match(await last, /BROKER_STOPPED/)
   }))
 
-test('tails are limited, and a disconnect frees a slot', () =>
+test('the number of HTTP tails is limited, and a disconnect frees a slot', () =>
   withRecords(async (http, cluster) => {
     await cluster.pause(1)
     const tails = await Promise.all(Array.from({ length: 64 }, () => http.open(TAIL)))
@@ -142,7 +142,7 @@ test('tails are limited, and a disconnect frees a slot', () =>
     await http.ok(TAIL)
   }))
 
-test('a reset moves the lag, and a dry run does not', () =>
+test("an offset reset over HTTP changes the group's lag, and a dry run does not", () =>
   withRecords(async (http) => {
     const name = 'a/b %2F?ü'
     const path = `/v1/groups/${encodeURIComponent(name)}`
@@ -171,7 +171,7 @@ test('topics are searched and paged', () =>
     assert.deepEqual([total, items.map(({ name }) => name)], [3, ['pay-2']])
   }))
 
-test('bad input names its cause and stores nothing', () =>
+test('an invalid HTTP request gets an error that names the cause, and stores nothing', () =>
   withRecords(async (http) => {
     const second = (record: object): object => ({ records: [{ value: 'good' }, record] })
     const cases: [string, unknown, number, RegExp][] = [
@@ -205,7 +205,7 @@ test('bad input names its cause and stores nothing', () =>
     assert.equal(valuesOf(await http.ok(READ)).length, 5)
   }))
 
-test('the hint for an existing topic names the field of the request', () =>
+test('creating an existing topic returns 409 with a hint that names ifNotExists', () =>
   withRecords(async (http) => {
     const { status, body } = await http.send('POST /v1/topics', { name: 't' })
     assert.equal(status, 409)

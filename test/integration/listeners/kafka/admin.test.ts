@@ -12,7 +12,7 @@ import { METADATA } from '../../../../src/wire/kafka/messages/metadata.ts'
 import { withKafkaCluster } from './client.ts'
 import { first } from './partition.ts'
 
-test('CreateTopics names what it refuses, and validation creates nothing', () =>
+test('CreateTopics explains each invalid setting, and validateOnly creates nothing', () =>
   withKafkaCluster(async ({ connect, native }) => {
     const client = await connect()
     for (const [topic, code, message] of [
@@ -143,7 +143,7 @@ for (const featureLevel of [1, 2]) {
     ))
 }
 
-test('Metadata creates a topic only on request, and forgets a deleted id', () =>
+test('Metadata auto-creates a topic only if allowed, and reports a deleted topic id as unknown', () =>
   withKafkaCluster(async ({ connect }) => {
     const client = await connect()
     const topics = [{ name: 't' }]

@@ -11,7 +11,7 @@ import { randomMessage, versionsOf } from '../../../unit/wire/kafka/random-messa
 import { withKafkaCluster } from './client.ts'
 import { withTopic } from './partition.ts'
 
-test('a bad request costs only its own connection', () =>
+test('a bad Kafka request closes only its own connection', () =>
   withKafkaCluster(async ({ connect }) => {
     const bystander = await connect()
     for (const [what, frame] of Object.entries({

@@ -106,7 +106,7 @@ function storeFirstEpoch(t: TestContext): void {
 }
 
 for (const release of ['this release', '0.1.0']) {
-  test(`epochs do not fall when ${release} combines segments`, (t) =>
+  test(`leader epochs do not decrease when ${release} combines segments`, (t) =>
     withKafkaCluster(async (cluster) => {
       if (release === '0.1.0') storeFirstEpoch(t)
       await withTopic(cluster, {
@@ -124,7 +124,7 @@ for (const release of ['this release', '0.1.0']) {
     }))
 }
 
-test('epochs do not fall when ranges with different segment numbers are merged and compacted', () =>
+test('leader epochs do not decrease when ranges with different segment numbers are merged and compacted', () =>
   withKafkaCluster(async (cluster) => {
     const admin = cluster.native.admin()
     await withTopic(cluster, {

@@ -114,7 +114,7 @@ test('a member joins, commits and leaves at every API version', () =>
     }
   }))
 
-test('administration and invalid requests get the error codes that Kafka gives', () =>
+test('group administration and invalid group requests get the same error codes as in Kafka', () =>
   withKafkaCluster(async (cluster) => {
     const client = await setUp(cluster)
     const codes = (topics: readonly { partitions: readonly { errorCode: number }[] }[]): number[] =>
@@ -178,7 +178,7 @@ test('administration and invalid requests get the error codes that Kafka gives',
     assert.equal(await remove(), 0)
   }))
 
-test('native tools describe and reset a Kafka group, and a stopped group switches client', () =>
+test('the SDK describes and resets a Kafka group, and an empty group can switch protocols', () =>
   withKafkaCluster(async (cluster) => {
     const client = await setUp(cluster)
     const { native } = cluster
@@ -215,7 +215,7 @@ test('native tools describe and reset a Kafka group, and a stopped group switche
     assert.equal(await commit(client, next, 0), 0)
   }))
 
-test('negative offsets are returned as committed, and native members start -2 at the log start', () =>
+test('negative committed offsets are returned unchanged, and the SDK reads -2 as the log start', () =>
   withKafkaCluster(async (cluster) => {
     const client = await setUp(cluster)
     const { native } = cluster

@@ -80,6 +80,6 @@ test('a log that ends in lost and compacted records ends with one empty batch', 
   assert.deepEqual(await fetchLost(emptyBatch(15, 18), emptyBatch(18, 20)), [[10, 20, 0]])
 })
 
-test('a fetch gets the error that follows a gap', async () => {
+test('a fetch returns the storage error that follows a gap in the offsets', async () => {
   assert.deepEqual(await fetchLost(emptyBatch(18, 20)), [[KAFKA_ERROR.KAFKA_STORAGE_ERROR]])
 })

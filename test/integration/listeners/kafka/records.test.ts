@@ -100,7 +100,7 @@ test('a batch cannot overtake a first batch that failed with a retriable error',
     assert.deepEqual(timestampsIn(await poll(leader, 0)), [5, 6])
   }))
 
-test('a sequence gap spans the wrap-around, and expires if the retry goes elsewhere', () => {
+test('a producer sequence gap is tracked across the wrap-around, and expires without a retry', () => {
   const gaps = new SequenceGaps()
   const at = (sequence: number): SequencedBatch => ({
     topic: 't',

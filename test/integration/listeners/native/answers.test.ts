@@ -54,7 +54,7 @@ async function greeted(running: Running): Promise<Kept> {
   return kept
 }
 
-test('a fetch answers with the very bytes of the batches, not with copies', async () => {
+test('a fetch response uses the stored batch buffers without copying them', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topicId = await client.createTopic('t', { partitions: 1 })
@@ -115,7 +115,7 @@ test('a consumer that reaches lost records receives the offset to resume from', 
   assert.deepEqual([before, behind], [['0'], ['3']])
 })
 
-test('a topic asked for briefly comes without old segments and offsets, asked for whole with them', async () => {
+test('a brief topic description omits old segments and log start offsets; a full one has them', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const topicId = await client.createTopic('t', { partitions: 2, segmentEntries: 1 })

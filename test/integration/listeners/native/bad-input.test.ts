@@ -1,5 +1,5 @@
-// One bad client after another. For each: the error it gets, whether its connection survives, and that a good client
-// beside it is served as before.
+// Misbehaving clients of the native listener. The tests check the error, whether the connection
+// stays open, and that other clients are still served.
 
 import assert from 'node:assert/strict'
 import { connect, type Socket } from 'node:net'
@@ -61,7 +61,7 @@ async function codeOf(client: RawClient, id: number): Promise<ErrorCode> {
   return errorCodeOf(statusOf(await client.answer(id)))
 }
 
-test('before the hello: anything else is answered and the connection closed', async () => {
+test('anything but a valid hello as the first frame gets an error and closes the connection', async () => {
   await using running = await runBroker()
   const cases: [string, Buffer, number, ErrorCode][] = [
     ['a request', raw(7, 1, 5, Buffer.alloc(0)), 5, 'HELLO_REQUIRED'],
@@ -91,7 +91,7 @@ test('before the hello: anything else is answered and the connection closed', as
   }
 })
 
-test('after the hello: a whole frame that is wrong is answered and the connection lives on', async () => {
+test('after the hello, an invalid request gets an error and the connection stays open', async () => {
   await using running = await runBroker()
   const topic = await withTopic(running)
   const client = await RawClient.ready(running.port)
@@ -119,7 +119,7 @@ test('after the hello: a whole frame that is wrong is answered and the connectio
   client.close()
 })
 
-test('topic names and replication that are not allowed', async () => {
+test('topic creation refuses invalid, reserved or existing names and impossible policies', async () => {
   await using running = await runBroker()
   const client = await RawClient.ready(running.port)
   const create = async (name: string, policy = {}): Promise<string> => {
@@ -144,7 +144,7 @@ test('topic names and replication that are not allowed', async () => {
   client.close()
 })
 
-test('an oversized frame is answered and ends the connection, whatever was in flight is answered first', async () => {
+test('an oversized frame gets an error and closes the connection after in-flight responses', async () => {
   await using running = await runBroker()
   const topic = await withTopic(running)
   const client = await RawClient.ready(running.port)
@@ -157,7 +157,7 @@ test('an oversized frame is answered and ends the connection, whatever was in fl
   await goodClientIsServed(running, topic)
 })
 
-test('a client that says nothing is closed; an idle one after its hello is not', async () => {
+test('a client that sends no hello is disconnected; an idle client that sent one is not', async () => {
   await using running = await runBroker({ helloTimeoutMs: 60, frameTimeoutMs: 60 })
   const idle = await RawClient.ready(running.port)
   const silent = await RawClient.connect(running.port)
@@ -167,7 +167,7 @@ test('a client that says nothing is closed; an idle one after its hello is not',
   idle.close()
 })
 
-test('a client that sends a byte now and then is closed when its frame takes too long', async () => {
+test('a client that sends a frame byte by byte is disconnected at the frame timeout', async () => {
   await using running = await runBroker({ frameTimeoutMs: 150 })
   const topic = await withTopic(running)
   const slow = await RawClient.ready(running.port)
@@ -182,7 +182,7 @@ test('a client that sends a byte now and then is closed when its frame takes too
   assert.ok(at < frame.length, 'all of it was taken')
 })
 
-test('a client that never closes its end after an error is closed', async () => {
+test('a client that keeps its connection half-open after an error is disconnected', async () => {
   await using running = await runBroker({ answerTimeoutMs: 80 })
   const stubborn = connect({ port: running.port, host: '127.0.0.1', allowHalfOpen: true })
   stubborn.on('error', () => {}).resume()
@@ -192,7 +192,7 @@ test('a client that never closes its end after an error is closed', async () => 
   assert.ok(running.log.lines.some(({ message }) => message.includes('did not close its end')))
 })
 
-test('a frame may be long under way when it was the broker that did not read', async () => {
+test('the frame timeout excludes the time during which the broker paused reading', async () => {
   await using running = await runBroker({ requestsInFlightMax: 1, frameTimeoutMs: 100 })
   const topic = await withTopic(running)
   const client = await RawClient.ready(running.port)
@@ -213,7 +213,7 @@ test('a frame may be long under way when it was the broker that did not read', a
   client.close()
 })
 
-test('a client that vanishes in the middle of a frame leaves nothing behind', async () => {
+test('nothing is stored when a client disconnects in the middle of a produce frame', async () => {
   await using running = await runBroker()
   const topic = await withTopic(running)
   const whole = Buffer.concat(produceFrame(1, 9, 255, 1000, [slotOf(topic, 0, batchOf(['half']))]))
@@ -244,7 +244,7 @@ test('in-flight produces of a disconnected client are stored, and other clients 
   good.close()
 })
 
-test('a client that never reads its answers is held back, then closed; others are not slowed', async () => {
+test('a client that never reads its responses is disconnected, and other clients are served', async () => {
   await using running = await runBroker({ answerTimeoutMs: 200, answerBytesMax: 65_536 })
   const topic = await withTopic(running)
   const filler = await RawClient.ready(running.port)
@@ -263,7 +263,7 @@ test('a client that never reads its answers is held back, then closed; others ar
   await goodClientIsServed(running, topic)
 })
 
-test('more requests than allowed in flight are not read until answers have gone out', async () => {
+test('a connection at its in-flight request limit is not read until responses are sent', async () => {
   await using running = await runBroker({ requestsInFlightMax: 10 })
   const topic = await withTopic(running)
   const client = await RawClient.ready(running.port)
@@ -288,7 +288,7 @@ test('more requests than allowed in flight are not read until answers have gone 
   other.close()
 })
 
-test('connections beyond the limit are closed, and a place that is free again is given again', async () => {
+test('connections above the limit are closed, and a disconnect frees a slot', async () => {
   await using running = await runBroker({ connectionsMax: 2 })
   const first = await RawClient.ready(running.port)
   const second = await RawClient.ready(running.port)
@@ -331,7 +331,7 @@ test('random bytes after the hello do not affect other clients', async () => {
   await goodClientIsServed(running, topic)
 })
 
-test('a stop answers what is in flight, and ends long polls and streams', async () => {
+test('shutdown completes an in-flight produce and ends a long poll', async () => {
   await using running = await runBroker()
   const topic = await withTopic(running)
   const client = await RawClient.ready(running.port)

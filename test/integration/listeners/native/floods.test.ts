@@ -80,7 +80,7 @@ function counted<K extends string>(
   return () => times
 }
 
-test('of many fetches in one chunk only as many are taken as may be answered, and the others wait', async () => {
+test("fetches beyond a connection's response memory limit wait for earlier responses", async () => {
   await using running = await runBroker()
   const topicId = await withTopic(running)
   const client = await connected(running)
@@ -100,7 +100,7 @@ test('of many fetches in one chunk only as many are taken as may be answered, an
   assert.deepEqual([taken(), client.paused], [20, false])
 })
 
-test('for a client that does not read, files are not read for all its streams', async () => {
+test('disk reads and queued bytes stay bounded for a client that does not read its 100 streams', async () => {
   await using running = await runBroker()
   const topicId = await withTopic(running)
   const [log] = running.store.logs.values()

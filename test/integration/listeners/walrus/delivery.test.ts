@@ -3,7 +3,7 @@ import { test } from 'node:test'
 import { seedCount } from '../../../support/seed-count.ts'
 import { ALL, numbered, pipeline, simulated } from './cluster.ts'
 
-test('pipelined requests share syncs', () =>
+test('6,000 pipelined Walrus PUTs and GETs complete within a second', () =>
   simulated(async (cluster) => {
     await cluster.startAll()
     const client = await cluster.connect(0)
@@ -103,7 +103,7 @@ test('a topic and its cursor gain replicas as nodes join, and outlive the first 
     assert.equal(await cluster.send(1, 'GET logs'), 'OK b')
   }))
 
-test('a node number cannot be shared or changed', () =>
+test("a broker refuses to start with another broker's node number or a changed one", () =>
   simulated(async (cluster) => {
     await cluster.start(0, 7)
     await assert.rejects(cluster.start(1, 7), { code: 'INVALID_CONFIG', message: /7 belongs to/ })

@@ -70,7 +70,7 @@ async function exchange(
   return received
 }
 
-test('every node responds with the exact bytes, however the requests are split', () =>
+test('every Walrus node returns the expected bytes, however the requests are fragmented', () =>
   simulated(async (cluster) => {
     await cluster.startAll()
     for (const node of ALL) {
@@ -122,7 +122,7 @@ test('STATE and METRICS have the documented fields and the configured node ids',
     assert.deepEqual(states.sort(), ['Follower', 'Follower', 'Leader'])
   }))
 
-test('GET reads native records, skips deleted ones and names what it cannot return', () =>
+test('Walrus GET reads SDK records, skips deleted ones and reports unsupported records and topics', () =>
   simulated(async (cluster) => {
     await cluster.startAll()
     const admin = cluster.sdk.admin()
