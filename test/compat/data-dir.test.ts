@@ -23,7 +23,7 @@ for (const release of releases()) {
     assert.ok(pathsIn(dir).some((path) => path.includes('snap')))
   })
 
-  test(`a ${release} data directory opens whole, takes writes and survives restarts`, async () => {
+  test(`a ${release} data directory opens without loss, accepts writes and survives restarts`, async () => {
     const dir = unpack(release, 'data-dir.json.gz')
     const identity = readFileSync(join(dir, 'node.json'), 'utf8')
     for (const [start, signal] of (['SIGKILL', 'SIGTERM', 'SIGTERM'] as const).entries()) {

@@ -19,7 +19,7 @@ import { pathsIn, releases, unpack } from './fixtures.ts'
 import { verify, write } from './records.ts'
 
 for (const release of releases(FEATURES)) {
-  test(`the groups, users and topics of ${release} open whole and keep working`, async (t) => {
+  test(`the groups, users and topics of ${release} load without loss and keep working`, async (t) => {
     const dir = unpack(release, FEATURES)
     assert.equal(pathsIn(join(dir, 'journal')).filter((path) => path.includes('snap')).length, 2)
 

@@ -95,7 +95,7 @@ for (const release of releases(FORMATS)) {
   const old = await load<Released>(unpack(release, FORMATS, 'build'), 'formats.mjs')
   const { featureLevel } = old.CAPABILITIES
 
-  test(`${release} applies every command of its level alike, and cannot read the others`, () => {
+  test(`${release} reaches the same state for commands of its feature level, and rejects newer ones`, () => {
     const gated = new Set<string>()
     for (let seed = 0; seed < seedCount(400, 30); seed++) {
       const chance = prng(seed)
@@ -119,7 +119,7 @@ for (const release of releases(FORMATS)) {
     assert.ok(gated.size >= 4, `only ${[...gated].join(', ')} were gated`)
   })
 
-  test(`exactly the policy keys that ${release} lacks need a higher level`, () => {
+  test(`exactly the policy keys that ${release} lacks need a higher feature level`, () => {
     for (const key of POLICY_PROPERTIES) {
       const isGated = policyRequirement({ [key]: 1 }).level > featureLevel
       assert.equal(isGated, !old.POLICY_KEYS.includes(policyKeyName(key)), key)

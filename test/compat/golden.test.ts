@@ -12,7 +12,7 @@ import { CODECS, fromJson, readSamples, toJson } from './golden-samples.ts'
 
 const SAMPLES = readSamples()
 
-test('every sample is encoded to its recorded bytes', () => {
+test('every golden sample is encoded to its recorded bytes', () => {
   for (const { codec, value, hex, readOnly } of SAMPLES) {
     if (readOnly) continue
     const actual = Buffer.from(CODECS[codec]?.encode(fromJson(value)) ?? []).toString('hex')
@@ -20,13 +20,13 @@ test('every sample is encoded to its recorded bytes', () => {
   }
 })
 
-test('the recorded bytes of every sample are decoded to its value', () => {
+test('the recorded bytes of every golden sample are decoded to its value', () => {
   for (const { codec, value, hex } of SAMPLES) {
     assert.deepEqual(toJson(CODECS[codec]?.decode(Buffer.from(hex, 'hex'))), value, codec)
   }
 })
 
-test('every operation, peer message and metadata command has a sample', () => {
+test('every operation, peer message and metadata command has a golden sample', () => {
   const kinds = (codec: string, declared: object): string[] =>
     Object.keys(declared).map((kind) => `${codec} ${kind}`)
   const sampled = new Set(

@@ -101,7 +101,7 @@ for (const release of releases()) {
       await assert.rejects(consumer[Symbol.asyncIterator]().next(), { code: 'OFFSET_OUT_OF_RANGE' })
     })
 
-    await t.test('FETCH and RESUME_SEARCH, which the SDK calls above do not send', async () => {
+    await t.test('FETCH and RESUME_SEARCH work with the released codecs', async () => {
       const socket = connect(broker.port, broker.host).unref()
       const call = async (name: MessageName, request: object): Promise<Response> => {
         socket.write(old.requestFrame(old[name], 1, 1, request))

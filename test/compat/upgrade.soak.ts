@@ -22,7 +22,7 @@ async function featureLevelAt({ httpPort }: LocalBroker): Promise<number> {
   return Number(/^eastguard_feature_level(?:\{.*\})? (\d+)/m.exec(text)?.[1])
 }
 
-test('a rolling upgrade with a rollback loses and skips nothing', async (t) => {
+test('a rolling upgrade with a rollback loses and skips no record', async (t) => {
   const release = buildCommit(PREVIOUS)
   const previous = join(release, 'build/bin/eastguard.js')
   const old = await loadModule<Sdk>(release, 'build/src/index.js')

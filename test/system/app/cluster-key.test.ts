@@ -21,7 +21,7 @@ async function scratch(t: TestContext): Promise<string> {
   return dir
 }
 
-test('two processes with one key are a cluster, and a third with another key is told why it is not in it', async (t) => {
+test('brokers with the same cluster key form a cluster; one with another key is refused and logs why', async (t) => {
   const dir = await scratch(t)
   const brokers: BrokerProcess[] = []
   t.after(() => {
@@ -57,7 +57,7 @@ test('two processes with one key are a cluster, and a third with another key is 
   }
 })
 
-test('the configuration is shown with stars in place of the key', async () => {
+test('the printed configuration masks the cluster key', async () => {
   for (const words of [[], ['--json']]) {
     const child = spawn(process.execPath, [PROGRAM, 'config', 'show', ...words], {
       env: { ...process.env, EASTGUARD_CLUSTER_KEY: KEY },

@@ -1,5 +1,5 @@
-// Nothing acknowledged is resurrected after deletion, and deletion frees the disk [I15]: with a broker that is killed
-// as soon as the deletion is answered, and with one that runs on.
+// A deleted topic never reappears and its disk space is freed [I15], whether or not the broker is
+// killed right after it acknowledges the deletion.
 
 import assert from 'node:assert/strict'
 import { mkdtemp, readdir, rm, stat } from 'node:fs/promises'
@@ -50,7 +50,7 @@ async function assertGone(client: EastGuard, topic: string): Promise<void> {
 }
 
 for (const killed of [false, true]) {
-  test(`a deleted topic stays deleted and frees the disk, the broker ${killed ? 'killed at once' : 'running on'}`, async (t) => {
+  test(`a deleted topic stays deleted and frees its disk space when the broker ${killed ? 'is killed at once' : 'keeps running'}`, async (t) => {
     const dataDir = await mkdtemp(join(tmpdir(), 'eastguard-deletion-'))
     const flags = ['--block-bytes', '256KiB', '--flush-age-ms', '50']
     let broker = await spawnBroker({ dataDir, flags })

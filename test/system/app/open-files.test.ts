@@ -5,7 +5,7 @@ import fc from 'fast-check'
 import { clientsMax, clientsWithin, openFilesMax } from '../../../src/app/broker/open-files.ts'
 import { simLog } from '../../../src/sim/ports/log.ts'
 
-test('clients leave half of the open files to all else, or as many as that ever needs', () => {
+test('the client connection limit reserves half of the file descriptors, up to 4,096', () => {
   fc.assert(
     fc.property(
       fc.integer({ min: 2, max: 2 ** 20 }),
@@ -20,7 +20,7 @@ test('clients leave half of the open files to all else, or as many as that ever 
   assert.equal(clientsWithin(undefined, 4096), 4096)
 })
 
-test('the limit that the warning suggests is enough for all configured clients', () => {
+test('the open-file limit that the warning suggests is enough for all configured clients', () => {
   fc.assert(
     fc.property(fc.integer({ min: 2, max: 1e6 }), (wanted) => {
       const log = simLog()
@@ -32,7 +32,9 @@ test('the limit that the warning suggests is enough for all configured clients',
   )
 })
 
-test('the limit of this process is known on Linux', { skip: process.platform !== 'linux' }, () => {
+test("the process's open-file limit is detected on Linux", {
+  skip: process.platform !== 'linux',
+}, () => {
   const soft = Number(execFileSync('sh', ['-c', 'ulimit -n'], { encoding: 'utf8' }))
   assert.equal(openFilesMax(), soft)
 })

@@ -43,7 +43,7 @@ test('a test broker is ready within a second', async () => {
   assert.ok(Math.min(...tookMs) < 1000, `it took ${tookMs.map(Math.round).join(', ')} ms`)
 })
 
-test('a test broker answers health, and leaves nothing behind', async () => {
+test('a test broker serves health checks, and removes its temporary directory when stopped', async () => {
   await using broker = await startBroker()
   assert.equal(await status(broker.httpPort, '/healthz'), 200)
   assert.equal(await status(broker.httpPort, '/readyz'), 200)
@@ -78,7 +78,7 @@ test('acknowledged records survive a restart at the same address, and writes con
   }
 })
 
-test('a retry that crosses a restart is recognised', async (t) => {
+test("an idempotent producer's retry is deduplicated across a broker restart", async (t) => {
   const dataDir = await scratch(t)
   const first = await startBroker({ dataDir })
   const before = await RawClient.ready(first.port)
@@ -99,7 +99,7 @@ test('a retry that crosses a restart is recognised', async (t) => {
   client.close()
 })
 
-test('a data directory that cannot be used is refused, each with its own error', async (t) => {
+test('each kind of unusable data directory is refused with its own error', async (t) => {
   const dir = await scratch(t)
   const dataDir = join(dir, 'data')
   {
@@ -126,7 +126,7 @@ async function topicDirs(dataDir: string): Promise<string[]> {
   return await readdir(join(dataDir, 'topics'))
 }
 
-test('deletion frees the disk, and one that a crash cut short is finished at the next start', async (t) => {
+test('topic deletion removes the files, and is completed at the next start after a crash', async (t) => {
   const dir = await scratch(t)
   const dataDir = join(dir, 'data')
   const config = { flush_age_ms: 10 }

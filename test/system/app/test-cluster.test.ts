@@ -32,7 +32,7 @@ test('a new cluster survives a kill of its first broker, and restarts keep the d
   await assert.rejects(cluster.broker(1).restart(), { code: 'BROKER_STOPPED' })
 })
 
-test('each broker gets its own configuration, and a failed start shows the log', async () => {
+test('each test cluster broker gets its own configuration, and a failed start shows the log', async () => {
   await using cluster = await startCluster({
     brokers: 2,
     config: (index) => ({ display_name: `n${index}` }),
@@ -45,7 +45,7 @@ test('each broker gets its own configuration, and a failed start shows the log',
   await assert.rejects(startCluster({ brokers: 2, config }), /exited with code 4.*EADDRINUSE/s)
 })
 
-test('bad options are refused', async () => {
+test('a test cluster refuses invalid options', async () => {
   for (const options of [3, null, { brokers: 0 }, { brokers: '3' }, { nodes: 3 }, { config: [] }]) {
     await assert.rejects(startCluster(options as TestClusterOptions), { code: 'INVALID_ARGUMENT' })
   }

@@ -99,7 +99,7 @@ test('a TLS client reports that the broker does not use TLS', async (t) => {
   assert.match(await firstFailure(broker.address, { ca }), /not use TLS/)
 })
 
-test('changed files are reloaded, and half-replaced files are not', async (t) => {
+test('changed TLS files are reloaded, and partly replaced ones are not', async (t) => {
   const own = mkdtempSync(path('reload-'))
   const old = { cert: read('broker.crt'), key: read('broker.key') }
   const { tls_cert_file: cert, tls_key_file: key } = writeCertificate(own, old)
@@ -131,7 +131,7 @@ test('changed files are reloaded, and half-replaced files are not', async (t) =>
   assert.match(JSON.stringify(log.lines), /does not match.*reloaded.*expires soon/)
 })
 
-test('an invalid TLS configuration names the key and the cause', () => {
+test('an invalid TLS configuration names the configuration key and the cause', () => {
   for (const [config, message] of [
     [{ tls_ca_file: path('ca.crt') }, /needs both tls_cert_file and tls_key_file/],
     [{ ...FILES, tls_client_auth: 'required' }, /set tls_ca_file/],
@@ -146,7 +146,7 @@ test('an invalid TLS configuration names the key and the cause', () => {
   assert.equal(loadConfig({ env: { TLS_CERT_FILE: 'of-another-program' } }).config.tlsCertFile, '')
 })
 
-test('invalid SDK options are refused without quoting a key', async () => {
+test('invalid SDK TLS options are refused without revealing the private key', async () => {
   for (const [tls, message] of [
     [billing.key, /^tls is of type string; true or an object is needed$/],
     [{ ca: 'ca.crt' }, /not its name/],

@@ -1,4 +1,4 @@
-// The programs as people run them: processes, pipes, exit codes, a real broker.
+// The programs as real processes with a real broker: pipes, output and exit codes.
 
 import assert from 'node:assert/strict'
 import { spawn } from 'node:child_process'
@@ -61,7 +61,7 @@ after(async () => {
   await rm(dir, { recursive: true, force: true })
 })
 
-test('lines of any bytes go in and come out byte for byte, in order', async () => {
+test('produce and consume round-trip binary lines byte for byte and in order', async () => {
   const lines = Array.from({ length: LINES }, (_, i) =>
     i % 1000 === 0 ? Buffer.from([0xff, 0x00, (i & 0x7f) | 0x80, 10]) : Buffer.from(`line ${i}\n`),
   )
@@ -75,7 +75,7 @@ test('lines of any bytes go in and come out byte for byte, in order', async () =
   assert.ok(consumed.out.equals(input))
 })
 
-test('an offset past the end is a failure that says where the records are', async () => {
+test('consuming past the end fails with an error that gives the earliest and latest offsets', async () => {
   await eg(['create-topic', 'short', '--partitions', '1'])
   await eg(['produce', 'short'], 'a\nb\n')
   const consume = (offset: string): Promise<Ended> =>
@@ -87,14 +87,14 @@ test('an offset past the end is a failure that says where the records are', asyn
   assert.deepEqual([atEnd.code, atEnd.out.length, atEnd.err], [0, 0, ''])
 })
 
-test('commands on standard input are a script', async () => {
+test('eg-cli runs commands from standard input as a script', async () => {
   const script = `create-topic s --partitions 2\npublish s user123 "Hello EastGuard!"\nconsume s earliest 1 --raw\n`
   const { code, out, err } = await eg([], script)
   assert.equal(code, 0, err)
   assert.match(out.toString(), /Hello EastGuard!\n$/)
 })
 
-test('a first seed that takes the connection and says nothing costs about a second, to the end of the process', async (t) => {
+test('an unresponsive first seed does not keep eg-cli from succeeding and exiting within 5 s', async (t) => {
   const silent = createServer({ allowHalfOpen: true }, (socket) => {
     socket.on('error', () => {})
     t.after(() => socket.destroy())
@@ -109,13 +109,13 @@ test('a first seed that takes the connection and says nothing costs about a seco
   assert.ok(performance.now() - began < 5000)
 })
 
-test('three replicas on one broker are refused, and the message says how many there are', async () => {
+test('a replication factor above the broker count is refused with that count in the error', async () => {
   const { code, err } = await eg(['create-topic', 'three', '3'])
   assert.equal(code, 1)
   assert.match(err, /NOT_ENOUGH_BROKERS: .*the cluster has 1 broker/)
 })
 
-test('an existing topic is refused unless its policy is equal and that was allowed', async () => {
+test('create-topic fails for an existing topic, except with --if-not-exists and an equal policy', async () => {
   assert.equal((await eg(['create-topic', 'twice', '--partitions', '2'])).code, 0)
   const again = await eg(['create-topic', 'twice', '--partitions', '2'])
   assert.equal(again.code, 1)
@@ -129,7 +129,7 @@ test('an existing topic is refused unless its policy is equal and that was allow
   assert.doesNotMatch(other.err, /--if-not-exists/)
 })
 
-test('what describe-topic and describe-cluster say as JSON', async () => {
+test('describe-topic and describe-cluster print the policy, offsets and brokers as JSON', async () => {
   await eg(['create-topic', 'd', '--partitions', '3', '--config', 'retention_ms=1h'])
   await eg(['publish', 'd', 'k', 'v'])
   const topic = JSON.parse((await eg(['describe-topic', 'd', '--json'])).out.toString()) as {
@@ -205,7 +205,7 @@ test('compact leaves the keys that no tombstone has deleted', async () => {
   assert.match(out.toString(), /^[^\n]*"a\\t4"[^\n]*\n$/)
 })
 
-test('a deleted topic is gone', async () => {
+test('consuming a topic after delete-topic fails with UNKNOWN_TOPIC', async () => {
   await eg(['create-topic', 'gone'])
   assert.equal((await eg(['delete-topic', 'gone', '--yes'])).code, 0)
   const { code, err } = await eg(['consume', 'gone'])
@@ -227,7 +227,7 @@ test('a bad configuration stops the start with exit code 2, naming key, value an
   assert.match(err, /cache_bites is 5 \(file eastguard.yaml\).*did you mean cache_bytes/)
 })
 
-test('a port that is taken ends the start with exit code 4, a data directory in use with 3', async () => {
+test('start-up exits with code 4 if a port is in use, and 3 if the data directory is in use', async () => {
   const others = ['--http-port', '0', '--cluster-port', '0', '--data-port', '0']
   const port = ['--client-port', String(broker.port), ...others]
   const other = join(dir, 'other')

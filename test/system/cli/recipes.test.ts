@@ -47,7 +47,7 @@ test('-K splits at the first separator, -H adds headers, and -f prints them', as
   assert.match(await cli('consume kv -f %x', '', 2), /'%x' is not one of/)
 })
 
-test('a format escapes record contents only for a terminal', () => {
+test('an output format escapes control characters only when printing to a terminal', () => {
   const value = Buffer.from('\x1b[2J')
   const record = {
     topic: 't',
@@ -105,7 +105,7 @@ test('an invalid JSON line is refused with its number and cause', async () => {
   assert.match((await rig.run(['produce', 'bad', '--jsonl'], seconds)).err, /line 1: .* in 1970/)
 })
 
-test('--last and --until bound each partition', async () => {
+test('consume --last and --until limit the records read from each partition', async () => {
   const start = Date.now() - 60_000
   await cli('create-topic window -p 3')
   for (const values of ['0123', '4567', '89']) {
@@ -128,7 +128,7 @@ test('--last and --until bound each partition', async () => {
   assert.match(await cli('consume window --until now --group g', '', 2), /cannot be used with/)
 })
 
-test('a profile replaces the connection variables', async () => {
+test('a connection profile overrides the connection environment variables', async () => {
   const path = join(directory, 'profiles.yaml')
   const env = { EASTGUARD_PROFILES_FILE: path, EASTGUARD_TOKEN: 'of-another-cluster' }
   const profile = (text: string): ReturnType<typeof withProfile> => {
@@ -150,7 +150,7 @@ test('a profile replaces the connection variables', async () => {
   assert.match(await cli('list-topics'), /by-profile/)
 })
 
-test('the bash script completes commands, options and choices', async () => {
+test('the bash completion script completes commands, options and choices', async () => {
   const script = await cli('completion bash')
   const complete = (line: string): string => {
     const call = `COMP_WORDS=(eg-cli ${line}); COMP_CWORD=${line.split(' ').length}; _eg_cli`
@@ -163,7 +163,7 @@ test('the bash script completes commands, options and choices', async () => {
   assert.equal(complete("consume t -p ''"), complete("consume t --partition ''"))
 })
 
-test('a consume that compaction overtakes has every key, or fails with --until', async () => {
+test('consume returns every key if the topic is compacted mid-read, and fails with --until', async () => {
   await cli('create-topic overtaken -p 1 --config cleanup_policy=compact')
   const overwrite = (): Promise<string> => cli('produce overtaken -K:', 'a:1\nb:2\n')
   const slow = new Rig()

@@ -74,7 +74,7 @@ async function serving<T>(work: (seeds: readonly string[]) => Promise<T>): Promi
   }
 }
 
-test('a damaged segment: repair says what is lost, changes nothing, and on acceptance the rest is served', async () => {
+test("repair reports a damaged segment's losses, and makes the rest readable only with --accept-loss", async () => {
   await serving(async (seeds) => {
     await run('eg-cli', [...seeds, 'create-topic', 't', '--partitions', '1'])
     for (let batch = 0; batch < 3; batch++) {
@@ -157,7 +157,7 @@ test('a damaged segment: repair says what is lost, changes nothing, and on accep
   })
 })
 
-test('inspect and repair tell the gaps of a compacted segment from lost records', async () => {
+test('inspect and repair distinguish the gaps of a compacted segment from lost records', async () => {
   dataDir = join(root, 'compacted')
   await serving(async (seeds) => {
     const script = [

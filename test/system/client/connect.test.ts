@@ -10,7 +10,7 @@ import { nodeStreams } from '../../../src/io/tcp/node-streams.ts'
 import { freePort } from '../../support/broker-process.ts'
 import { FakeBroker } from '../../unit/client/support/fake-broker.ts'
 
-test('over TCP, 20,000 records in every shape go out and come back', async () => {
+test('20,000 compressed records with keys and headers round-trip over TCP', async () => {
   const address = { host: '127.0.0.1', port: await freePort() }
   const broker = new FakeBroker(systemClock(), address)
   broker.create('t', 4)
@@ -35,7 +35,7 @@ test('over TCP, 20,000 records in every shape go out and come back', async () =>
   await broker.stop()
 })
 
-test('a process that waits for its broker stays alive until it knows', async () => {
+test('a request to an unreachable broker keeps the process alive until the request fails', async () => {
   const index = pathToFileURL(join('build', 'src', 'index.js')).href
   const script = `
     import { EastGuard } from '${index}'

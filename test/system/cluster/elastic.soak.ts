@@ -116,7 +116,7 @@ test('a topic grows to 8 ranges and returns to 1 without losing or repeating a r
   }
 })
 
-test('examples/elastic runs', async () => {
+test('examples/elastic grows to 8 ranges, shrinks to 1 and receives every record', async () => {
   const { failure, output } = await runNode(['examples/elastic/main.mjs'], 2 * WAIT_MS)
   assert.equal(failure, undefined, output)
   assert.match(output, /ranges: 8[^]*ranges: 1[^]* (\d+) records sent, \1 received/)

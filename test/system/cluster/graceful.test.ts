@@ -114,7 +114,7 @@ async function consumed(topic: string): Promise<readonly string[]> {
   return values
 }
 
-test('a broker that is stopped as asked leads nothing any more when it goes, and no produce fails', async () => {
+test('a graceful shutdown transfers all leadership, and no produce request fails', async () => {
   await using client = new EastGuard({ seeds: cluster.seeds })
   for (const name of TOPICS) await client.admin().createTopic(name, { policy: { partitions: 1 } })
   const writers = TOPICS.map((topic) => new Writer(topic))
@@ -140,7 +140,7 @@ async function stopAndStart(broker: LocalBroker): Promise<void> {
   await replicated()
 }
 
-test('a broker that is stopped while topics are made is given none of them, and goes when it has given away what it had', async () => {
+test('a broker that shuts down during topic creation exits holding none of the new topics', async () => {
   const [, broker] = cluster.brokers
   assert.ok(broker !== undefined)
   const maker = new Maker()

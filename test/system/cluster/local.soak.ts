@@ -59,7 +59,7 @@ test('a topic created on one broker is immediately visible on all others', async
   }
 })
 
-test('when a broker is killed the others make topics within three seconds, and it learns of them', async () => {
+test('after a broker is killed, topics are created within 3 s, and it sees them after its restart', async () => {
   await broker(1).end('SIGKILL')
   const names = Array.from({ length: MEANWHILE }, (_, i) => `meanwhile-${i}`)
   // Its first seed is the one that is down.
@@ -73,7 +73,7 @@ test('when a broker is killed the others make topics within three seconds, and i
   await cluster.until('it is back', SETTLED_MS)
 })
 
-test('a fourth broker takes its part, gives it back when drained, and is gone when removed', async () => {
+test('a fourth broker receives shards, gives them up when drained, and exits when removed', async () => {
   await cluster.add()
   const four = await cluster.until('a fourth', SETTLED_MS)
   const [, , , added] = four.brokers

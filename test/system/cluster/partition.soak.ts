@@ -12,8 +12,14 @@ const trouble = sandboxTrouble()
 const skip = trouble ?? false
 
 for (const [what, fault] of [
-  ['a leader that is cut off answers nobody falsely, and others go on', 'leader-alone'],
-  ['a leader that nobody hears is replaced, and its clients find who leads', 'leader-mute'],
+  [
+    'an isolated leader acknowledges no write falsely, and the other brokers continue',
+    'leader-alone',
+  ],
+  [
+    'a leader whose outgoing traffic is dropped is replaced, and clients find the new leader',
+    'leader-mute',
+  ],
 ] as const) {
   test(what, { skip }, async () => {
     let text = ''

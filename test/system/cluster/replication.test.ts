@@ -66,7 +66,7 @@ async function fullyReplicated(): Promise<void> {
   await within(SETTLED_MS, 'three replicas', async () => (await replicas()).length === 3)
 }
 
-test('a topic of a cluster of three has three replicas, and what is acknowledged is read', async () => {
+test('a topic on three brokers defaults to three replicas, and acknowledged records are readable', async () => {
   await using client = new EastGuard({ seeds: cluster.seeds })
   const topic = await client.admin().createTopic(TOPIC, { policy: { partitions: PARTITIONS } })
   assert.equal(topic.policy.replicationFactor, 3)
@@ -82,7 +82,7 @@ for (const [who, index] of [
   ['a follower', 1],
   ['the leader', 0],
 ] as const) {
-  test(`when ${who} is killed no acknowledged record is lost, and writing goes on`, async () => {
+  test(`when ${who} is killed, no acknowledged record is lost and writes continue`, async () => {
     const victim = (await replicas())[index]
     assert.ok(victim !== undefined)
     await produce(20)
@@ -97,7 +97,7 @@ for (const [who, index] of [
   })
 }
 
-test('when all three are killed at once, they come back with all that was acknowledged', async () => {
+test('all acknowledged records survive killing all three brokers at once', async () => {
   await produce(20)
   await Promise.all(cluster.brokers.map((broker) => broker.end('SIGKILL')))
   await Promise.all(cluster.brokers.map((broker) => cluster.start(broker)))

@@ -55,7 +55,7 @@ test('the console', NEEDS_CHROMIUM, async (t) => {
     await see('Partitions 8 · Active ranges 1')
   })
 
-  await t.test('a split and a merge appear over their partitions', async () => {
+  await t.test('a range split and a merge are displayed over their partitions', async () => {
     const box = async (range: number): Promise<Record<'x' | 'y' | 'width' | 'height', number>> =>
       (await page.locator(`.segment[title^="Range ${range},"]`).last().boundingBox()) ??
       assert.fail()
@@ -160,29 +160,32 @@ test('the console', NEEDS_CHROMIUM, async (t) => {
     await screenshot(page, 'group')
   })
 
-  await t.test('the confirmation shows the partition and headers that are stored', async () => {
-    await page.getByRole('link', { name: topic, exact: true }).first().press('Enter')
-    await press('Publish record')
-    await page.locator('dialog [name=headers]').fill('source: web\nurl=http://shop/?a=1\nflag')
-    await page.locator('dialog [name=partition]').fill('3')
-    await press('Review')
-    await see('This cannot be undone')
-    assert.match(
-      await page.locator('dialog').innerText(),
-      /partition 3 of orders.*Header source: web/s,
-    )
-    await press('Confirm')
-    await see('Stored in partition 3')
-    await press('Close')
-    const path = `/v1/topics/${topic}/records?partition=3&last=1`
-    const response = await fetch(new URL(path, page.url()))
-    const { records } = (await response.json()) as ApiRecordPage
-    assert.deepEqual(records[0]?.headers, [
-      { key: 'source', value: 'web' },
-      { key: 'url', value: 'http://shop/?a=1' },
-      { key: 'flag', value: '' },
-    ])
-  })
+  await t.test(
+    'the publish confirmation shows the partition and headers that are stored',
+    async () => {
+      await page.getByRole('link', { name: topic, exact: true }).first().press('Enter')
+      await press('Publish record')
+      await page.locator('dialog [name=headers]').fill('source: web\nurl=http://shop/?a=1\nflag')
+      await page.locator('dialog [name=partition]').fill('3')
+      await press('Review')
+      await see('This cannot be undone')
+      assert.match(
+        await page.locator('dialog').innerText(),
+        /partition 3 of orders.*Header source: web/s,
+      )
+      await press('Confirm')
+      await see('Stored in partition 3')
+      await press('Close')
+      const path = `/v1/topics/${topic}/records?partition=3&last=1`
+      const response = await fetch(new URL(path, page.url()))
+      const { records } = (await response.json()) as ApiRecordPage
+      assert.deepEqual(records[0]?.headers, [
+        { key: 'source', value: 'web' },
+        { key: 'url', value: 'http://shop/?a=1' },
+        { key: 'flag', value: '' },
+      ])
+    },
+  )
 
   await t.test('the topic list is paged and searched', async () => {
     await Promise.all(
@@ -199,26 +202,29 @@ test('the console', NEEDS_CHROMIUM, async (t) => {
     await see('No matching topics')
   })
 
-  await t.test('traffic, a killed broker, its alert and a lost connection appear', async () => {
-    await follow('Cluster')
-    await stat('Brokers alive3 of 3')
-    const plotted = page.locator('.plots', { hasText: /Written[1-9].*p99[\d.]+ m?s/ })
-    for (let i = 0; !(await plotted.isVisible()); i++) {
-      assert.ok(i < 600, 'the plots show no traffic')
-      await Promise.all([produce(10), page.waitForTimeout(100)])
-    }
-    await screenshot(page, 'cluster')
-    await press('Use dark theme')
-    await cluster.broker(2).kill()
-    await page.getByRole('row', { name: /broker-3 (suspect|dead)/ }).waitFor()
-    await see(/^(Degraded|Data unavailable)$/)
-    await page.getByRole('region', { name: 'Alerts' }).getByText('UnderReplicated').waitFor()
-    await screenshot(page, 'cluster-dark')
-    await cluster.broker(0).kill()
-    await see('The data below is out of date')
-    await page.setViewportSize({ width: 420, height: 760 })
-    await screenshot(page, 'narrow')
-  })
+  await t.test(
+    'traffic, a killed broker, its alert and a lost connection are displayed',
+    async () => {
+      await follow('Cluster')
+      await stat('Brokers alive3 of 3')
+      const plotted = page.locator('.plots', { hasText: /Written[1-9].*p99[\d.]+ m?s/ })
+      for (let i = 0; !(await plotted.isVisible()); i++) {
+        assert.ok(i < 600, 'the plots show no traffic')
+        await Promise.all([produce(10), page.waitForTimeout(100)])
+      }
+      await screenshot(page, 'cluster')
+      await press('Use dark theme')
+      await cluster.broker(2).kill()
+      await page.getByRole('row', { name: /broker-3 (suspect|dead)/ }).waitFor()
+      await see(/^(Degraded|Data unavailable)$/)
+      await page.getByRole('region', { name: 'Alerts' }).getByText('UnderReplicated').waitFor()
+      await screenshot(page, 'cluster-dark')
+      await cluster.broker(0).kill()
+      await see('The data below is out of date')
+      await page.setViewportSize({ width: 420, height: 760 })
+      await screenshot(page, 'narrow')
+    },
+  )
 
   await t.test('passwords and tokens log in, and revocation returns to the login page', () =>
     inTempDir(async (dir) => {

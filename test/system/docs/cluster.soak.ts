@@ -89,7 +89,7 @@ async function walk(): Promise<string> {
   return found.replace(/127\.0\.0\.1:(\d+)/g, (_, port) => `127.0.0.1:${Number(port) + shift}`)
 }
 
-test('a port that is in use is named, and a broker that ends shows the end of its log', async () => {
+test('run_cluster.sh names a port in use, and shows the log of a broker that exits at start-up', async () => {
   const other = createServer()
   await new Promise<void>((resolve) => other.listen(PORTS[1] + shift + 10, '127.0.0.1', resolve))
   const taken = await script('')
@@ -104,7 +104,7 @@ test('a port that is in use is named, and a broker that ends shows the end of it
   )
 })
 
-test('three brokers come up, one is killed and comes back, a fourth comes and goes, as the README says', async () => {
+test("the README's commands start three brokers, kill and restart one, and add and remove a fourth", async () => {
   const up = await script('')
   assert.equal(up.code, 0, up.out + up.err)
   assert.match(up.out, /wipes the data[\s\S]*\nsettled\nproof: published one record/)
@@ -120,7 +120,7 @@ test('three brokers come up, one is killed and comes back, a fourth comes and go
   )
 })
 
-test('a cluster keeps its data over stop and start, and its ports whatever the environment says', async () => {
+test('run_cluster.sh keeps data across stop and start, and ignores EASTGUARD_CLIENT_PORT', async () => {
   const stopped = await script('stop')
   assert.deepEqual(
     stopped.out.match(/stopped broker \d/g),
@@ -134,7 +134,7 @@ test('a cluster keeps its data over stop and start, and its ports whatever the e
   assert.equal(listed.out, 'hello\norders\npayments\n', listed.err)
 })
 
-test('unknown script arguments change nothing', async () => {
+test('run_cluster.sh changes nothing when given unknown arguments', async () => {
   for (const words of ['begin', 'kill', 'kill x', 'kill 9', 'start 9', 'add 2', 'stop 1 2']) {
     const { code, err } = await script(words)
     assert.equal(code, 1, words)

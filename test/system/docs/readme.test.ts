@@ -1,4 +1,4 @@
-// The README's program runs as it stands there, against a real broker, and its types check.
+// Runs the README's program unchanged against a real broker, and type-checks it.
 
 import assert from 'node:assert/strict'
 import { execFile } from 'node:child_process'
@@ -41,7 +41,7 @@ test("the README's program stores a record and reads it back", async (t) => {
   assert.match(stdout, /^stored in partition \d at offset 0\n\d:0 Hello!\n$/)
 })
 
-test("the README's program has the types that it seems to have, with nothing installed or set for them", async (t) => {
+test("the README's program type-checks in strict mode without a tsconfig.json", async (t) => {
   const path = await inPackage('readme.mts', await snippet())
   t.after(() => rm(path, { force: true }))
   const flags = ['--noEmit', '--strict', '--skipLibCheck', '--ignoreConfig']

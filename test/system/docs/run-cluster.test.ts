@@ -104,14 +104,14 @@ function script(words: string, env: Readonly<Record<string, string>> = {}): Prom
   })
 }
 
-test('a broker that reports progress is not timed out, and the script shows what it waits for', async () => {
+test('run_cluster.sh keeps waiting for a broker that reports progress, and prints that progress', async () => {
   const slow = await script('start 1', { HOW: 'slow' })
   assert.equal(slow.code, 0, slow.out + slow.err)
   assert.match(slow.out, /broker 1 is not ready yet: step \d+\n[\s\S]*broker 1 is ready on/)
   await script('clean')
 })
 
-test('help is no failure', async () => {
+test('run_cluster.sh exits with 0 for help and with 1 for an unknown command', async () => {
   for (const word of ['--help', '-h', 'help']) {
     const { code, out } = await script(word)
     assert.equal(code, 0)
@@ -120,14 +120,14 @@ test('help is no failure', async () => {
   assert.equal((await script('halp')).code, 1)
 })
 
-test('a broker that says nothing new is given up', async () => {
+test('run_cluster.sh fails when a starting broker makes no progress', async () => {
   const stuck = await script('start 1', { HOW: 'stuck' })
   assert.equal(stuck.code, 1, stuck.out + stuck.err)
   assert.match(stuck.err, /not ready, and made no progress for 2 s \(thinking\)/)
   await script('clean')
 })
 
-test('a cluster is waited for as long as what it lacks changes', async () => {
+test('run_cluster.sh waits for the cluster to settle only while it makes progress', async () => {
   const later = await script('start', {
     HOW: 'ready',
     SETTLES: '3',

@@ -5,7 +5,7 @@ import { test } from 'node:test'
 import { EXIT_DATA_DIR, EXIT_DISK } from '../../../src/app/broker/exit-codes.ts'
 import { startRig } from './rig.ts'
 
-test('a disk that becomes read-only stops the broker, which says so, does not start on it, and loses nothing', async (t) => {
+test('on a read-only disk the broker stops with the cause, refuses to start and loses no record', async (t) => {
   const rig = await startRig(t)
   rig.addWriters()
   await rig.more(1000, 20_000)

@@ -10,7 +10,7 @@ import { EXIT_DATA_DIR } from '../../../src/app/broker/exit-codes.ts'
 import { EastGuard } from '../../../src/index.ts'
 import { type LocalBroker, LocalCluster } from '../../support/local-cluster.ts'
 
-test('an older copy of a data directory ends its broker with the code of an unusable directory, again and again', async () => {
+test('a broker restored from an outdated data directory exits with EXIT_DATA_DIR at every start', async () => {
   const parent = await mkdtemp(join(tmpdir(), 'eastguard-restored-'))
   const cluster = await LocalCluster.form({
     brokers: 3,

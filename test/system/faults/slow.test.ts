@@ -32,7 +32,7 @@ async function readAll(client: EastGuard): Promise<void> {
   assert.equal(count, 100)
 }
 
-test('syncs of 500 ms: acknowledgements come within a few of them, and reads, questions and health do not wait', async (t) => {
+test('500 ms syncs delay acknowledgements by under five syncs, and do not block reads or health checks', async (t) => {
   // Large files: a roll or a new WAL file is several syncs, one after another, and no group commit.
   const rig = await startRig(t, ['--wal-file-bytes=16MiB', '--default-segment-bytes=64MiB'])
   const { client } = rig

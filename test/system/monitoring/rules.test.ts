@@ -31,7 +31,7 @@ test('every alert has a Prometheus rule, a rule test and a runbook', () => {
   }
 })
 
-test('the table of time-outs has exactly the labels that brokers count', () => {
+test('the timeouts reference page lists exactly the labels of the timeout metric', () => {
   const page = readFileSync(projectFile('docs/reference/timeouts.md'), 'utf8')
   assert.deepEqual(new Set(page.match(/(?<=\| `)\w+(?=` \|$)/gm)), new Set(WAITING_STATES))
 })
@@ -60,7 +60,7 @@ test('the metadata queue alert needs three rising windows and a deep queue', () 
   assert.equal(fires(0, 1, 2, 3), false)
 })
 
-test('a drain fires once after five minutes without progress, and progress clears it', () => {
+test('the DrainStalled alert fires once after five minutes without progress, and progress clears it', () => {
   const events: string[] = []
   let minute = 0
   const tracker = new AlertTracker({
@@ -74,7 +74,7 @@ test('a drain fires once after five minutes without progress, and progress clear
   assert.deepEqual(events, ['fired at 7', 'cleared at 9'])
 })
 
-test('topics beyond the limit share one series', () => {
+test('topics beyond the metrics series limit share one series', () => {
   const meter = new TrafficMeter()
   for (let i = 0; i < NAMED_SERIES_MAX + 7; i++) {
     meter.onProduced({ topic: { name: `t${i}` }, deleted: false }, 1, 10)
@@ -84,7 +84,7 @@ test('topics beyond the limit share one series', () => {
   assert.equal(series.get('')?.producedRecords, 7)
 })
 
-test('the largest values keep their names, escaped', async () => {
+test('groups with the largest values keep their own escaped label, and the rest are summed', async () => {
   const metrics = promMetrics(false)
   const read = () => largest('group', 1, Object.entries({ a: 1, 'b"\\\n': 9, c: 2 }))
   metrics.family({ name: 'lag', help: 'Lag', type: 'gauge', read })

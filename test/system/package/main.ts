@@ -39,7 +39,7 @@ test('three brokers', async () => {
   await cluster.stop()
 })`
 
-test('installed from a git URL', async (t) => {
+test('the package installed from a git URL', async (t) => {
   using project = new Project()
   const head = (await run('.', 'git', 'rev-parse', 'HEAD')).trim()
   await project.run('npm', ...INSTALL, `git+${pathToFileURL(process.cwd()).href}#${head}`)
@@ -57,7 +57,7 @@ test('installed from a git URL', async (t) => {
   })
 })
 
-test('installed from `npm pack` in a fresh clone', async () => {
+test('the package works when installed from `npm pack` in a fresh clone', async () => {
   using source = new Project()
   await source.run('git', 'clone', '--quiet', process.cwd(), 'clone')
   const clone = join(source.dir, 'clone')

@@ -27,7 +27,7 @@ test('the oracle accepts acknowledged records', () => {
   assert.deepEqual(judge(acknowledged(), ALL), [])
 })
 
-test('the oracle finds a lost record, a hole, a double, a stranger and a wrong place', () => {
+test('the oracle detects lost, skipped, duplicated, never-sent and misplaced records', () => {
   assert.match(judge(acknowledged(), ALL.slice(0, 2)).join(), /readable only below 2/)
   assert.match(judge(acknowledged(), [ALL[0], ALL[2]]).join(), /offset 1 was expected/)
   const doubled = judge(acknowledged(), [...ALL, [3, 2]])
@@ -41,7 +41,7 @@ test('the oracle finds a lost record, a hole, a double, a stranger and a wrong p
   assert.match(oracle.violations.join(), /acknowledged twice/)
 })
 
-test('a record is self-verifying: altered bytes match no producer', () => {
+test('a torture test record with altered bytes matches no producer', () => {
   const value = makeValue(5, 2, 17)
   assert.deepEqual(readValue(5, value), { producer: 2, number: 17 })
   for (let at = 0; at < value.length; at++) {

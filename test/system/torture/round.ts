@@ -1,5 +1,5 @@
-// One round: producers write without pause through a broker that is killed at a random moment, perhaps again while it
-// recovers, and then started for good; a reader checks all that is new against the oracle.
+// One round: producers write continuously while the broker is killed at a random moment, and
+// sometimes again during recovery. After the restart, new records are checked against the oracle.
 
 import type { Prng } from '../../../src/base/prng.ts'
 import type { EastGuard, Producer } from '../../../src/index.ts'

@@ -17,7 +17,7 @@ function judged(kind: Kind, creations: Creation[], starvedMs: number = 0): strin
   return bounds.violations.join('\n')
 }
 
-test('three seconds without a creation that succeeds are too long, unless a processor was missing', () => {
+test('over 3 s without a successful topic creation is a violation, unless the CPU was starved', () => {
   const held = [creation(900, 1010), creation(1020, 4500)]
   assert.match(judged('kill', held), /no creation succeeded for 3490 ms/)
   assert.match(judged('pause', held), /no creation succeeded/)
@@ -25,13 +25,13 @@ test('three seconds without a creation that succeeds are too long, unless a proc
   assert.equal(judged('kill', [creation(900, 1010), creation(1020, 3900)]), '')
 })
 
-test('a creation that fails ends no gap, but the last one shows how long it was', () => {
+test('a failed topic creation does not end an availability gap, unless it is the last attempt', () => {
   const failing = [creation(1000, 2000), creation(2000, 4000, 'TIMEOUT')]
   assert.match(judged('kill', [...failing, creation(4000, 5500)]), /for 3500 ms/)
   assert.match(judged('kill', [...failing, creation(4000, 5500, 'TIMEOUT')]), /for 3500 ms/)
 })
 
-test('during a graceful stop of another broker, no creation fails or takes over a second', () => {
+test("a failed or slow topic creation during another broker's graceful stop is a violation", () => {
   assert.equal(judged('stop', [creation(1000, 1900)]), '')
   assert.match(judged('stop', [creation(1000, 2100)]), /t-1000 took 1100 ms/)
   assert.match(judged('stop', [creation(1000, 1100, 'METADATA_UNAVAILABLE')]), /METADATA_UNAVAIL/)

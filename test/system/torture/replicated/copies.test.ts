@@ -91,11 +91,11 @@ async function flipLastByte(): Promise<void> {
   await file.close()
 }
 
-test('two copies that are the same are', async () => {
+test('the replica comparison accepts identical replicas', async () => {
   assert.equal(await judged(async () => {}), '')
 })
 
-test('a flipped bit, a truncated file, a missing file and a wrong digest are detected', async () => {
+test('the replica comparison detects a flipped bit, a truncated or missing file and a wrong digest', async () => {
   assert.match(await judged(flipLastByte), /does not match its checksum/)
   assert.match(await judged(() => truncate(path, 5000)), /has 0 entries of/)
   assert.match(await judged(() => rm(path)), /it has no file/)
@@ -103,7 +103,7 @@ test('a flipped bit, a truncated file, a missing file and a wrong digest are det
   assert.match(await judged(async () => {}, wrong), /the metadata says 0000/)
 })
 
-test('a changed file is reread', async () => {
+test('the replica comparison rereads a file that changed since it was cached', async () => {
   const known: Known = new Map()
   const look = async (map: Known): Promise<string> =>
     (await compareCopies([topic], (node) => join(dir, node), map)).violations.join('\n')
@@ -121,7 +121,7 @@ test('valid entries that differ between replicas are detected, even in an open s
   }
 })
 
-test('a copy that lacks entries is found in a sealed segment only', async () => {
+test('a replica that lacks entries is a violation only in a sealed segment', async () => {
   const cut = (): Promise<void> => truncate(path, 4096)
   assert.match(await judged(cut), /has 0 entries of/)
   assert.equal(await judged(cut, { state: 'open' }), '')

@@ -16,13 +16,13 @@ function judged(made: Lane, numbers: readonly (number | undefined)[]): string {
   return made.violations.join('\n')
 }
 
-test('several readers read the acknowledged records without a violation', () => {
+test('the partition oracle accepts several readers of the acknowledged records', () => {
   const made = lane()
   assert.equal(judged(made, [0, 1, 2]), '')
   assert.equal(judged(made, [0, 1, 2]), '')
 })
 
-test('a lost record, one in another place, a stranger and a hole are found', () => {
+test('the partition oracle detects lost, misplaced, never-sent and skipped records', () => {
   assert.match(judged(lane(), [0, 1]), /only below offset 2, acknowledged is all below 3/)
   assert.match(judged(lane(), [0, 2, 1]), /offset 1: r read record 2/)
   assert.match(judged(lane(), [0, 1, 2, 3]), /never sent/)
@@ -32,7 +32,7 @@ test('a lost record, one in another place, a stranger and a hole are found', () 
   assert.match(holed.violations.join(), /expected offset 0/)
 })
 
-test('a record acknowledged at another offset than its own, or refused, is found', () => {
+test('the partition oracle detects an acknowledgement at the wrong offset and a refused record', () => {
   const made = new Lane('t', 0, 0, true)
   made.acknowledge(made.send(), 1)
   assert.match(made.violations.join(), /record 0 was acknowledged here/)
@@ -40,7 +40,7 @@ test('a record acknowledged at another offset than its own, or refused, is found
   assert.match(made.violations.join(), /record 7 was refused/)
 })
 
-test('an acks=1 lane may lose or duplicate records, but never changes one that was read', () => {
+test('with acks=1, the partition oracle allows loss and duplicates, but no change to a read record', () => {
   assert.equal(judged(lane(false), [0, 1]), '')
   assert.equal(judged(lane(false), [0, 0, 1]), '')
   const changed = lane(false)
