@@ -1,16 +1,16 @@
-// What the cluster simulator must find: each something that src/broker/metadata/shards and what lies under it do, done nearly right.
+// Bugs in src/broker/metadata/shards and the layers below it, which the cluster simulator must detect.
 
 import type { Mutation } from './storage.ts'
 
 export const CLUSTER_MUTATIONS: readonly Mutation[] = [
   {
-    name: 'describe from the local copy without asking the leader',
+    name: 'serve a metadata read from the local replica without a read barrier',
     file: 'src/broker/metadata/shards/shards.js',
     find: 'return this.reads.readBarrier(shard);',
     replace: 'return Promise.resolve();',
   },
   {
-    name: 'answer a proposal when it is accepted, with the result it should have',
+    name: 'answer a proposal with a predicted result before it commits',
     file: 'src/broker/metadata/shards/shards.js',
     find: 'this.leaders.note(shard, message.leader);\n                return this.proposals.onResponse(message);',
     replace:
@@ -35,7 +35,7 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
     },
   },
   {
-    name: "answer a proposal with another's result",
+    name: "answer a proposal with another proposal's result",
     file: 'src/broker/metadata/shards/proposals.js',
     find: 'const pending = this.pending.get(id);\n        if (pending === undefined)\n            return;\n        this.forget(id);',
     replace:
@@ -43,13 +43,13 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
       '        const pending = this.pending.get(id);\n        if (pending === undefined)\n            return;\n        this.forget(id);',
   },
   {
-    name: 'take a proposal twice',
+    name: 'accept a duplicate proposal',
     file: 'src/broker/metadata/shards/proposal-deduplicator.js',
     find: 'return number < one.below || one.taken.has(number);',
     replace: 'return false;',
   },
   {
-    name: 'offer again in a later term before the outcome is known',
+    name: 'resend a proposal in a later term before its outcome is known',
     file: 'src/broker/metadata/shards/proposals.js',
     find: 'if (offered.term !== leader.term || offered.taken)',
     replace:
@@ -57,7 +57,7 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
       '            else if (offered.taken)',
   },
   {
-    name: 'feed entries that have not committed',
+    name: 'send uncommitted entries in the metadata feed',
     file: 'src/broker/metadata/shards/raft-groups.js',
     find: 'replica.raft.appliedIndex, request',
     replace: 'replica.raft.log.lastIndex, request',
@@ -68,7 +68,7 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
     },
   },
   {
-    name: 'apply a feed that leaves a gap',
+    name: 'apply metadata feed entries after a gap',
     file: 'src/broker/metadata/shards/feed-follower.js',
     find: 'if (first > copy.appliedIndex + 1)',
     replace: 'if (false)',
@@ -86,13 +86,13 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
     replace: 'return',
   },
   {
-    name: 'install a snapshot that is older than the copy',
+    name: 'install a snapshot that is older than the applied state',
     file: 'src/broker/metadata/shards/shard-state-machine.js',
     find: 'if (index <= this.appliedIndex)\n            return;',
     replace: '',
   },
   {
-    name: 'release what an idle shard has in the journal only',
+    name: 'release journal entries that an idle shard still needs',
     file: 'src/storage/journal/journal.js',
     find: 'needed = Math.min(needed, shard.first);',
     replace: 'if (shard.last + 20 > this.next) needed = Math.min(needed, shard.first);',
@@ -102,7 +102,7 @@ export const CLUSTER_MUTATIONS: readonly Mutation[] = [
 /** What brokers tell one another is not looked at in that simulator; where it is, brokers have no clients. */
 export const SHARDS_MUTATIONS: readonly Mutation[] = [
   {
-    name: 'send before the journal is synced',
+    name: 'send Raft messages before the journal is synced',
     file: 'src/broker/metadata/shards/raft-scheduler.js',
     find: 'replica.busy = true;',
     replace: 'this.sendAll(replica, effects.messagesAfterSync);\n            replica.busy = true;',

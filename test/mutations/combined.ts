@@ -1,4 +1,4 @@
-// Bugs where retention, compaction and groups meet. The first four were in release 0.1.0.
+// Bugs in how retention, compaction and groups interact. The first four were in release 0.1.0.
 
 import type { Mutation } from './storage.ts'
 
@@ -10,7 +10,7 @@ export const COMBINED_MUTATIONS: readonly Mutation[] = [
     replace: 'newerBytes(range, index - 1) > retentionBytes',
   },
   {
-    name: 'a drop applies to a compaction output that its proposer did not see',
+    name: 'retention deletes a compacted segment that its proposer did not see',
     file: 'src/core/metadata/retention.js',
     find: 'named?.has(storageNumber(one)) === false',
     replace: 'false',

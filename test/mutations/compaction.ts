@@ -5,42 +5,42 @@ import type { JudgedMutation } from './storage.ts'
 
 export const COMPACTION_MUTATIONS: readonly JudgedMutation[] = [
   {
-    name: 'a tombstone dropped early',
+    name: 'drop a tombstone before its retention has passed',
     judge: COMPACTION,
     file: 'src/broker/compaction/plan.js',
     find: '>= deleteRetentionMs',
     replace: '>= 0',
   },
   {
-    name: 'a switch before the copies are durable',
+    name: 'switch to a compacted generation before its replicas are durable',
     judge: COMPACTION,
     file: 'src/broker/compaction/replica.js',
     find: 'await this.context.store.flush();',
     replace: '',
   },
   {
-    name: 'an old generation resurrected by a broker that is cut off',
+    name: 'serve an old generation from an isolated broker',
     judge: { file: 'test/integration/broker/compaction/cluster.test.js', test: 'cut off' },
     file: 'src/broker/read/cursor.js',
     find: 'this.refreshGenerations()',
     replace: 'undefined',
   },
   {
-    name: 'an old generation left on disk',
+    name: 'leave a replaced generation on disk',
     judge: COMPACTION,
     file: 'src/core/metadata/lookup.js',
     find: 'generation < nextGeneration',
     replace: 'false',
   },
   {
-    name: 'keys compared by hash only',
+    name: 'compare keys by hash only',
     judge: { file: 'test/unit/broker/compaction/cleaner.test.js', test: 'plain map' },
     file: 'src/broker/compaction/key-map.js',
     find: 'this.hasKeyAt(at, key)',
     replace: 'true',
   },
   {
-    name: 'the stored epoch of a compacted segment sent to Kafka clients',
+    name: "send a compacted segment's stored leader epoch to Kafka clients",
     judge: {
       file: 'test/integration/listeners/kafka/compacted-fetch.test.js',
       test: '0.1.0 combines',
@@ -50,7 +50,7 @@ export const COMPACTION_MUTATIONS: readonly JudgedMutation[] = [
     replace: 'true',
   },
   {
-    name: 'an epoch lowered by compaction after a merge',
+    name: 'lower the leader epoch when compacting after a merge',
     judge: {
       file: 'test/integration/listeners/kafka/compacted-fetch.test.js',
       test: 'merged and compacted',
@@ -60,7 +60,7 @@ export const COMPACTION_MUTATIONS: readonly JudgedMutation[] = [
     replace: 'this.epoch',
   },
   {
-    name: 'empty batches sent to Kafka clients',
+    name: 'send empty batches to Kafka clients',
     judge: {
       file: 'test/integration/listeners/kafka/compacted-fetch.test.js',
       test: 'no empty batch',
@@ -70,7 +70,7 @@ export const COMPACTION_MUTATIONS: readonly JudgedMutation[] = [
     replace: 'true',
   },
   {
-    name: 'the last record removed',
+    name: "remove a partition's last record in compaction",
     judge: {
       file: 'test/integration/listeners/kafka/compacted-fetch.test.js',
       test: 'last record',
@@ -80,14 +80,14 @@ export const COMPACTION_MUTATIONS: readonly JudgedMutation[] = [
     replace: 'false',
   },
   {
-    name: 'snappy framing changed',
+    name: "change a batch's snappy framing in compaction",
     judge: { file: 'test/integration/listeners/kafka/compacted.test.js', test: 'in each codec' },
     file: 'src/broker/compaction/filter.js',
     find: '!isXerialFrame(stored)',
     replace: 'false',
   },
   {
-    name: 'a read that stops at an end that compaction has passed',
+    name: 'stop a read at its original end offset after compaction has passed it',
     judge: {
       file: 'test/integration/broker/compaction/slow-readers.test.js',
       test: 'overwritten meanwhile',
@@ -97,7 +97,7 @@ export const COMPACTION_MUTATIONS: readonly JudgedMutation[] = [
     replace: 'undefined',
   },
   {
-    name: 'a table that misses an expired tombstone',
+    name: 'do not reload a table that may have missed an expired tombstone',
     judge: { file: 'test/integration/broker/compaction/slow-readers.test.js', test: 'cut off' },
     file: 'src/client/table/table.js',
     find: 'hasGap && ',

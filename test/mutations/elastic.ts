@@ -9,28 +9,28 @@ function onThreeBrokers(test: string): Judge {
 
 export const ELASTIC_MUTATIONS: readonly JudgedMutation[] = [
   {
-    name: 'a child with a wrong offset',
+    name: 'start a child range at a wrong offset',
     judge: ELASTIC,
     file: 'src/core/metadata/ranges.js',
     find: 'nextOffsets.slice(cut)',
     replace: 'nextOffsets.slice(cut).map((offset) => Math.max(0, offset - 1))',
   },
   {
-    name: 'a child without a producer table',
+    name: 'start a child range without its producer state',
     judge: ELASTIC,
     file: 'src/core/producers/range-state.js',
     find: 'if (at >= 0 && at < offsets.length)',
     replace: 'if (false)',
   },
   {
-    name: 'a parent that acknowledges after its end',
+    name: 'let a parent range acknowledge writes after reporting its end',
     judge: ELASTIC,
     file: 'src/core/segment/leader.js',
     find: 'this.isEndPending = true;',
     replace: "if (why === 'policy') this.mode = 'open'; else this.isEndPending = true;",
   },
   {
-    name: 'a merge that proceeds when one parent failed',
+    name: 'merge ranges although one parent has a failed replica',
     judge: {
       file: 'test/unit/core/segment/resize.test.js',
       test: 'one parent has a failed replica',
@@ -40,14 +40,14 @@ export const ELASTIC_MUTATIONS: readonly JudgedMutation[] = [
     replace: "if (given.failed.length > 0 && this.plan.kind === 'split')",
   },
   {
-    name: 'a merge that commits after one parent resumed',
+    name: 'commit a merge after one parent has resumed writes',
     judge: { file: 'test/unit/core/metadata/machine.test.js', test: '[Mm]erge' },
     file: 'src/core/metadata/ranges.js',
     find: 'rangeToSeal(topic, command.right)',
     replace: 'rangeByNumber(topic, command.right.range)',
   },
   {
-    name: 'keep the staged state of a parent',
+    name: 'keep the staged state of a parent range',
     judge: ELASTIC,
     file: 'src/broker/maintenance/storage-garbage-collector.js',
     find: '?? NO_STATE',
@@ -61,7 +61,7 @@ export const ELASTIC_MUTATIONS: readonly JudgedMutation[] = [
     replace: '0',
   },
   {
-    name: 'leave the retention of a parent to its last leader',
+    name: 'leave the retention of a parent range to its last leader',
     judge: onThreeBrokers('retention drops a parent'),
     file: 'src/broker/maintenance/retention.js',
     find: "range.state === 'active' ? [range] : topic.active",

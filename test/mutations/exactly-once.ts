@@ -7,7 +7,7 @@ const TESTS = 'test/integration/groups/exactly-once.test.js'
 
 export const EXACTLY_ONCE_MUTATIONS: readonly JudgedMutation[] = [
   {
-    name: "store a former owner's output",
+    name: "store the output of a partition's former owner",
     file: POSITIONS,
     find: 'if (isAfter(span.first, stored))',
     replace: 'if (true)',
@@ -21,7 +21,7 @@ export const EXACTLY_ONCE_MUTATIONS: readonly JudgedMutation[] = [
     judge: { file: TESTS, test: 'first part is already stored' },
   },
   {
-    name: 'replay into added partitions',
+    name: 'route replayed pipeline output to added partitions',
     file: 'src/client/pipeline/pipeline.js',
     find: 'pinnedId === view.topicId',
     replace: 'false',
@@ -35,7 +35,7 @@ export const EXACTLY_ONCE_MUTATIONS: readonly JudgedMutation[] = [
     judge: { file: 'test/integration/groups/failures.test.js', test: 'records before one' },
   },
   {
-    name: "send without checking the producer's name",
+    name: 'send without checking whether a named producer is fenced',
     file: 'src/client/producer/sender.js',
     find: 'this.sendUnlessFenced(draft)',
     replace: 'this.send(draft)',

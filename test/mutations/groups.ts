@@ -4,7 +4,7 @@ import type { Mutation } from './storage.ts'
 
 export const GROUP_MUTATIONS: readonly Mutation[] = [
   {
-    name: 'read the offset before the claim commits',
+    name: 'read the committed offset before the partition claim commits',
     file: 'src/broker/groups/offset-coordinator.js',
     find: "await this.append({ ...request, type: 'claim' });",
     replace: `const early = await this.read(request.group, (state) => request.partitions.map((each) => positionOf(state, each)));
@@ -12,7 +12,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
       return this.read(request.group, (state) => ({ incarnation: state.header.incarnation, offsets: early }));`,
   },
   {
-    name: 'accept a stale epoch',
+    name: 'accept an offset commit with a stale epoch',
     file: 'src/core/offsets/rules.js',
     find: 'if (epoch >= current)',
     replace: 'if (true)',
@@ -24,7 +24,7 @@ export const GROUP_MUTATIONS: readonly Mutation[] = [
     replace: 'sinceMs',
   },
   {
-    name: 'deliver after the session has lapsed',
+    name: 'deliver records after the session has expired',
     file: 'src/core/group/liveness.js',
     find: 'sentMs + this.leaseMs',
     replace: 'sentMs + 1e6',

@@ -1,5 +1,5 @@
-// Who finds a broken rule: a simulator, seed after seed, or a test. A failure counts only if the unchanged code passes the same
-// seed or test.
+// Runs the simulator or test that must detect a mutation. A failure counts only if the unchanged
+// code passes the same seed or test.
 
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'

@@ -10,7 +10,7 @@ const judge: Judge = {
 
 export const KAFKA_GROUP_MUTATIONS: readonly JudgedMutation[] = [
   {
-    name: 'a generation is issued before it is stored',
+    name: 'a group generation is issued before it is stored',
     judge,
     file: 'src/broker/groups/kafka/loaded-group.js',
     find: 'this.isSaving = true;',

@@ -1,7 +1,7 @@
 // npm run mutations -- [--seeds N] [--judge TEXT] [--only TEXT]
 //
-// Breaks one rule after another in a copy of the compiled code and runs its judge on that. Prints which seed or test found it;
-// exits 1 when one is not found. A rule that can be broken unseen has no judge.
+// Applies each mutation to a copy of the compiled code and runs its judge, a simulator or a test.
+// Prints the seed or test that detected it, and exits with 1 if a mutation goes undetected.
 
 import { cp, mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'

@@ -1,10 +1,10 @@
-// What the simulator of members that come and go must find: rules of membership, of the ring and of whoever follows it.
+// Bugs in membership, the hash ring and shard rebalancing, which the membership simulator must detect.
 
 import type { Mutation } from './storage.ts'
 
 export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
   {
-    name: 'act on an unstable ring',
+    name: 'rebalance shards before the hash ring is stable',
     file: 'src/broker/metadata/shards/shard-rebalancer.js',
     find: 'if (stableSince === undefined || now - stableSince < stableMs)\n            return;',
     replace: '',
@@ -21,7 +21,7 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     replace: "this.registryLoaded !== 'yes'",
   },
   {
-    name: 'make a learner that lags a voter',
+    name: 'promote a lagging learner to voter',
     file: 'src/core/raft/leading.js',
     find: 'if (!this.hasCaughtUp(node))\n            return false;',
     replace: '',
@@ -44,13 +44,13 @@ export const MEMBERSHIP_MUTATIONS: readonly Mutation[] = [
     replace: 'if (true)',
   },
   {
-    name: 'let a suspicion stand',
+    name: 'never refute a suspicion',
     file: 'src/core/swim/membership.js',
     find: 'this.raise(member.incarnation, {});',
     replace: '',
   },
   {
-    name: 'believe an older incarnation',
+    name: 'accept an older incarnation',
     file: 'src/core/swim/order.js',
     find: 'a.incarnation - b.incarnation || RANK[a.state] - RANK[b.state]',
     replace: 'RANK[a.state] - RANK[b.state] || a.incarnation - b.incarnation',

@@ -1,4 +1,4 @@
-// A mutation applied to code.
+// Applies a mutation's edits to compiled code.
 
 import type { Edit, Mutation } from './storage.ts'
 

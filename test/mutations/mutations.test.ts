@@ -1,4 +1,4 @@
-// `npm run mutations` takes minutes and is run by hand; here is only seen that each mutation still fits the code.
+// Checks only that each mutation still applies. `npm run mutations` takes minutes and is run by hand.
 
 import assert from 'node:assert/strict'
 import { readFileSync } from 'node:fs'
@@ -7,12 +7,12 @@ import { editsOf, mutate } from './mutate.ts'
 import { REPLICATION_MUTATIONS } from './replication.ts'
 import { SETS } from './sets.ts'
 
-test('the rules of replication are broken in what brokers run, never in a judge', () => {
+test('replication mutations change only broker code, never a simulator or a test', () => {
   for (const { file } of REPLICATION_MUTATIONS.flatMap(editsOf))
     assert.match(file, /^src\/(?!sim\/)/)
 })
 
-test('every mutation changes what it means to change', () => {
+test('every mutation matches the compiled code exactly once and changes it', () => {
   for (const mutation of Object.values(SETS).flat()) {
     for (const edit of editsOf(mutation)) {
       const code = readFileSync(`build/${edit.file}`, 'utf8')

@@ -11,7 +11,7 @@ const STORE_TESTS = 'test/unit/core/offsets/offset-store.test.js'
 
 export const OFFSETS_MUTATIONS: readonly JudgedMutation[] = [
   {
-    name: 'read the offset without waiting for the claim',
+    name: 'read the committed offset without waiting for the partition claim',
     file: COORDINATOR,
     find: "await this.append({ ...request, type: 'claim' });",
     replace:
@@ -40,14 +40,14 @@ export const OFFSETS_MUTATIONS: readonly JudgedMutation[] = [
     judge: { file: STORE_TESTS, test: 'another topic id' },
   },
   {
-    name: 'take over from a live member',
+    name: 'take over partitions from a live member',
     file: 'src/core/group/heartbeat-ages.js',
     find: 'return this.hasLapsed(member, nowMs);',
     replace: 'return true;',
     judge: { file: TAKEOVER_TESTS, test: 'by 60000 ms' },
   },
   {
-    name: 'count a stall of the broker against its members',
+    name: "count a broker stall towards its members' session timeouts",
     file: 'src/core/group/heartbeat-ages.js',
     find: 'nowMs - this.leadingAtMs > 1.5 * LEADING_CHECK_MS',
     replace: 'this.leadingAtMs < 0',
@@ -61,7 +61,7 @@ export const OFFSETS_MUTATIONS: readonly JudgedMutation[] = [
     judge: { file: START_TESTS, test: 'while the group is down' },
   },
   {
-    name: "commit only one partition's start for the group",
+    name: "commit a group's start offset for only one partition",
     file: GROUP_START,
     find: 'rewind: false, offsets }',
     replace: 'rewind: false, offsets: offsets.slice(0, 1) }',

@@ -1,4 +1,4 @@
-// What the Raft group in virtual time (test/unit/core/raft) must find: each a rule of Raft that is broken.
+// Mutations that break Raft rules. The simulation in test/unit/core/raft must detect them.
 
 import type { Mutation } from './storage.ts'
 
@@ -35,7 +35,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
     replace: 'this.answer(from, round, { ok: true, match });\n    }\n    truncate',
   },
   {
-    name: 'apply past the commit',
+    name: 'apply entries beyond the commit index',
     file: 'src/core/raft/raft.js',
     find: 'const to = Math.min(this.commit, this.synced);',
     replace: 'const to = this.synced;',
@@ -59,7 +59,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
     replace: 'return true;',
   },
   {
-    name: 'keep leading after handing over',
+    name: 'keep leading after a leadership transfer',
     file: 'src/core/raft/leading.js',
     find: 'the lease is no longer valid.\n        this.host.stepDown();',
     replace: 'the lease is no longer valid.\n        this.transfer = undefined;',
@@ -71,7 +71,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
     replace: 'this.history = [{ index: snapshot.index, members: this.members }];',
   },
   {
-    name: 'drop what follows a snapshot that the log agrees with',
+    name: 'discard the entries after a snapshot that matches the log',
     file: 'src/core/raft/raft.js',
     find: 'if (this.log.term(index) === snapshotTerm)\n            this.commitTo(index);',
     replace: '',
@@ -95,13 +95,13 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
     replace: 'true ||',
   },
   {
-    name: 'skip stickiness',
+    name: 'grant votes despite recent contact with a leader',
     file: 'src/core/raft/raft.js',
     find: 'return this.now - this.heardAt < this.options.electionTimeoutMs && !this.isSoleVoter();',
     replace: 'return false;',
   },
   {
-    name: 'skip pre-vote with stickiness off',
+    name: 'skip pre-vote and grant votes despite recent contact with a leader',
     file: 'src/core/raft/raft.js',
     find: 'return this.now - this.heardAt < this.options.electionTimeoutMs && !this.isSoleVoter();',
     replace: 'return false;',
@@ -130,7 +130,7 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
     replace: 'if ((this.termBegun || this.isSoleVoter()) && this.holdsLease(this.host.now)) {',
   },
   {
-    name: 'vote not when it is asked but when it is a voter',
+    name: 'ignore vote requests unless the local membership lists this node as a voter',
     file: 'src/core/raft/raft.js',
     find: 'const { from, pre, term, transfer, lastIndex, lastTerm } = message;',
     replace:
@@ -150,13 +150,13 @@ export const RAFT_MUTATIONS: readonly Mutation[] = [
     replace: 'return { ...raft.remains, deletedUpTo: undefined };',
   },
   {
-    name: 'a wiped disk that votes',
+    name: 'vote under the old identity after a disk wipe',
     file: 'test/unit/core/raft/driver.js',
     find: 'this.disk = emptyDisk(another, NOBODY);',
     replace: 'this.disk = emptyDisk(this.disk.member, NOBODY);',
   },
   {
-    name: 'answer a proposal by log position',
+    name: 'match a proposal to its result by log index instead of id',
     file: 'test/unit/core/raft/driver.js',
     find: "return payload.kind === 'command' && waiting.has(payload.id) ? payload.id : undefined;",
     replace: 'return [...waiting].find(([, index]) => index === at)?.[0];',

@@ -23,34 +23,34 @@ function dialogue(test: string): Judge {
 export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   // Replicas.
   {
-    name: 'acknowledge before one follower',
+    name: 'acknowledge without waiting for one of the followers',
     judge: REPLICATION,
     file: 'src/core/segment/leader.js',
     find: 'for (const { acked } of this.following)',
     replace: 'for (const { acked } of this.following.slice(1))',
   },
-  ofSegments('accept a gap'),
-  ofSegments('serve above the high watermark'),
+  ofSegments('accept an entry after a gap on a follower'),
+  ofSegments('serve reads above the high watermark'),
   {
-    name: 'a follower that answers out of range',
+    name: 'return an out-of-range error from a lagging follower',
     judge: onThreeBrokers('a follower returns an empty read'),
     file: 'src/broker/read/cursor.js',
     find: 'if (this.offset <= end || !this.hasAuthoritativeEnd || this.mayBeSealed)',
     replace: 'if (this.offset <= end)',
   },
-  ofSegments('accept without a lease'),
+  ofSegments('accept writes without a lease'),
   {
-    name: 'accept without asking for the lease',
+    name: 'accept writes without checking the lease',
     judge: onThreeBrokers('a leader without a lease appends nothing'),
     file: 'src/broker/range/leader.js',
     find: 'if (!context.leased(copy.key))\n            return false;',
     replace: '',
   },
-  ofSegments('resume after a time-out with an end outstanding'),
+  ofSegments('resume appends after a timeout while a seal is pending'),
   // Fences.
-  ofSegments('skip the fence'),
+  ofSegments('acknowledge a fence without fencing the follower'),
   {
-    name: 'answer a fence without telling the follower',
+    name: 'answer a fence without fencing the running follower',
     judge: onThreeBrokers('a fenced follower accepts no more entries'),
     file: 'src/broker/control/local-replicas.js',
     find: 'await fenceLive(copy);',
@@ -64,7 +64,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     replace: '',
   },
   {
-    name: 'answer a fence before earlier entries of the same sync',
+    name: 'answer a fence before earlier entries are durable',
     judge: onThreeBrokers('responds to a fence only after its in-flight entries are durable'),
     file: 'src/broker/control/local-replicas.js',
     find: 'await copy.openLog().fence();',
@@ -75,15 +75,15 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
       replace: 'end: log?.end ?? 0,',
     },
   },
-  ofSegments('believe an unsure answer'),
+  ofSegments('trust a fence response from a replica that may have lost entries'),
   {
-    name: "let an answer outlive its sender's boot",
+    name: 'keep a fence response after its sender has restarted',
     judge: dialogue('a fence response from an earlier boot'),
     file: 'src/core/segment/fencing.js',
     find: 'if (held === undefined || held.answer.boot >= boot)\n            return;',
     replace: 'return;',
   },
-  ofSegments('guess the end when no replica responds'),
+  ofSegments("guess a segment's end when no replica responds"),
   // Ends.
   {
     name: 'seal below a reported high watermark',
@@ -93,7 +93,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     replace: 'export function isDamaged() { return false; }\nexport function wasDamaged(',
   },
   {
-    name: 'count an end whose tail is on too few disks',
+    name: 'seal when the staged entries are stored on only one replica',
     judge: REPLICATION,
     file: 'src/broker/staging/stager.js',
     find: 'await Promise.all(stored)',
@@ -111,17 +111,17 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
       '            job.copy.role.onProgress?.();\n' +
       '        }',
   },
-  ofSegments('ignore the attempt'),
+  ofSegments('accept a seal with a stale attempt number'),
   {
-    name: "a new coordinator that acts before its own term's entry",
+    name: 'act as coordinator before applying an entry of the current term',
     judge: SHARDS,
     file: 'src/broker/metadata/shards/raft-groups.js',
     find: 'this.host.copyOf(shard).appliedTerm === raft.term ? raft.term : undefined',
     replace: 'raft.term',
   },
-  ofSegments("drop the old replica before the new one's proof"),
+  ofSegments('drop the old replica before the new one is verified'),
   {
-    name: 'ignore which replicas a change was right for',
+    name: 'apply a replica change that is based on an outdated replica set',
     judge: {
       file: 'test/unit/core/metadata/machine.test.js',
       test: 'based on an outdated replica set',
@@ -140,7 +140,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   },
   // Restarts.
   {
-    name: 'answer from recovery before it is durable',
+    name: 'report recovered entries before they are durable',
     judge: STORAGE,
     file: 'src/storage/segment/writer.js',
     find: 'this.unconfirmed = unconfirmed;',
@@ -155,7 +155,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
   },
   // Latency.
   {
-    name: 'send the entries of all segments first in, first out',
+    name: 'ignore backpressure on the replication connection',
     judge: { file: 'test/unit/broker/transport/data/bounds.test.js', test: 'holds no more memory' },
     file: 'src/broker/transport/data/data-frame-writer.js',
     find: 'this.blocked = !connection.write(buffers);',
@@ -169,7 +169,7 @@ export const REPLICATION_MUTATIONS: readonly JudgedMutation[] = [
     replace: 'this.bulk = this.main;',
   },
   {
-    name: 'tell followers the high watermark late',
+    name: 'delay sending the high watermark to followers',
     judge: {
       file: 'test/integration/broker/replication/tail-latency.test.js',
       test: 'tail latency',

@@ -1,12 +1,12 @@
-// What the segments in virtual time (test/unit/core/segment) must find: rules of replication that are broken, in the machines, and in
-// what those owe whom they work for.
+// Mutations that break replication rules in the segment state machines or in their simulated host.
+// The simulation in test/unit/core/segment must detect them.
 
 import type { Mutation } from './storage.ts'
 
 export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   // Replicas.
   {
-    name: 'acknowledge before one follower',
+    name: 'acknowledge without waiting for one of the followers',
     file: 'src/core/segment/leader.js',
     find: 'for (const { acked } of this.following)',
     replace: 'for (const { acked } of this.following.slice(1))',
@@ -18,19 +18,19 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     replace: 'for (const { acked } of this.following.filter((one) => one.failure === undefined))',
   },
   {
-    name: 'resume after a time-out with an end outstanding',
+    name: 'resume appends after a timeout while a seal is pending',
     file: 'src/core/segment/leader.js',
     find: 'this.wantsCancel = nowMs - this.frozenSinceMs >= timing.frozenTimeoutMs;',
     replace: 'if (nowMs - this.frozenSinceMs >= timing.frozenTimeoutMs) this.unfreeze();',
   },
   {
-    name: 'go on under the attempt that was given',
+    name: 'resume appends without a new seal attempt number',
     file: 'src/core/segment/leader.js',
     find: 'if (news.attempt <= this.attempt)',
     replace: 'if (news.attempt < this.attempt)',
   },
   {
-    name: 'accept a gap',
+    name: 'accept an entry after a gap on a follower',
     file: 'src/core/segment/follower.js',
     find: 'if (entryNumber !== next) {',
     replace: 'if (entryNumber < next) {',
@@ -54,20 +54,20 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     ],
   },
   {
-    name: 'answer a fence before earlier entries of the same sync',
+    name: 'answer a fence before earlier entries are durable',
     file: 'src/core/segment/follower.js',
     find: 'this.fencedAt ??= this.next;',
     replace: 'this.fencedAt ??= this.next; this.fenceIsDurable = true;',
   },
   {
-    name: 'serve above the high watermark',
+    name: 'serve reads above the high watermark',
     file: 'src/core/segment/follower.js',
     find: 'return Math.min(this.heardHighWatermark, this.durableEnd);',
     replace: 'return this.durableEnd;',
   },
   // Leases.
   {
-    name: 'accept without a lease',
+    name: 'accept writes without a lease',
     file: 'src/core/segment/lease-table.js',
     find: 'hasLease(shard, key, appliedIndex, nowMs) {',
     replace: 'hasLease(shard, key, appliedIndex, nowMs) { return true;',
@@ -85,26 +85,26 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     replace: 'return true;',
   },
   {
-    name: 'count an end that was cancelled as given',
+    name: 'keep the reported end of a cancelled seal attempt',
     file: 'src/core/segment/open-segment.js',
     find: 'this.attempt = attempt;\n        this.given = undefined;',
     replace: 'this.attempt = attempt;',
   },
   {
-    name: 'forget at an election what was confirmed before',
+    name: 'ignore leases granted before a coordinator election',
     file: 'src/core/segment/lease-grantor.js',
     find: 'led.last.get(node) ?? led.electedAtMs',
     replace: 'led.last.get(node) ?? Number.NEGATIVE_INFINITY',
   },
   // Ends.
   {
-    name: 'skip the fence',
+    name: 'acknowledge a fence without fencing the follower',
     file: 'src/core/segment/follower.js',
     find: 'this.fencedAt ??= this.next;',
     replace: 'this.fenceIsDurable = true;',
   },
   {
-    name: 'believe an unsure answer',
+    name: 'trust a fence response from a replica that may have lost entries',
     file: 'src/core/segment/fencing.js',
     find: 'if (answer.unsure === undefined && counts(node))',
     replace: 'if (counts(node))',
@@ -115,7 +115,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     },
   },
   {
-    name: 'guess the end when no replica responds',
+    name: "guess a segment's end when no replica responds",
     file: 'src/core/segment/fencing.js',
     find: 'if (end < 0)\n            return undefined;',
     replace: 'if (end < 0)\n            return { end: 0, holders: [...this.replicas] };',
@@ -126,13 +126,13 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     },
   },
   {
-    name: 'ignore the attempt',
+    name: 'accept a seal with a stale attempt number',
     file: 'src/core/metadata/segments.js',
     find: 'if (open.attempt !== given.attempt) {',
     replace: 'if (false) {',
   },
   {
-    name: 'propose before all have stored state and tail',
+    name: 'propose a roll before all new replicas have stored the staged data',
     file: 'test/unit/core/segment/simulation/staging.js',
     find: 'if (job.missing.size > 0 || job.outcome !== undefined)',
     replace: 'if (job.outcome !== undefined)',
@@ -147,13 +147,13 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
   },
   // Sealed segments.
   {
-    name: 'settle when one replica is whole',
+    name: 'settle a segment when only one replica is complete',
     file: 'src/core/segment/sealed-segment-reconciler.js',
     find: 'staying.every((node) => whole.includes(node))',
     replace: 'whole.length > 0',
   },
   {
-    name: "drop the old replica before the new one's proof",
+    name: 'drop the old replica before the new one is verified',
     file: 'src/core/segment/sealed-segment-reconciler.js',
     find: 'const proven = staying.filter((node) => candidates.alive(node) && this.isProven(node, nowMs));',
     replace: 'const proven = staying;',
@@ -171,7 +171,7 @@ export const SEGMENT_MUTATIONS: readonly Mutation[] = [
     },
   },
   {
-    name: 'open what was staged before a restart',
+    name: 'open a segment that was staged before a restart',
     file: 'test/unit/core/segment/simulation/process.js',
     find: '(staged === undefined || staged.boot !== this.boot)',
     replace: '(staged === undefined)',

@@ -40,7 +40,7 @@ export const STORAGE_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
     replace: 'await files.log.sync().catch(() => files.log.sync());',
   },
   {
-    name: 'recycle without a new salt',
+    name: 'recycle a WAL file without a new salt',
     file: 'src/storage/wal/files.js',
     find: 'const salt = getU32(random.bytes(4), 0);',
     replace: 'const salt = 7;',
@@ -52,7 +52,7 @@ export const STORAGE_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
     replace: 'this.env.releaseBelow(wal.nextLsn);',
   },
   {
-    name: 'step over damage',
+    name: 'skip WAL damage without reporting the loss',
     file: 'src/storage/wal/accept.js',
     find: 'lost.push(lostSpan(cursor, endLsn, before, run));',
     replace: '',
@@ -76,7 +76,7 @@ export const STORAGE_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
     replace: 'this.unconfirmed = false;',
   },
   {
-    name: 'believe that what a restart finds in a segment file was synced',
+    name: 'assume that segment data found at a restart was synced',
     file: 'src/storage/segment/open.js',
     find: 'await file.write([bytes], block.position);',
     replace: '',
@@ -107,7 +107,7 @@ export const STORAGE_MUTATIONS: readonly (Mutation | JudgedMutation)[] = [
     replace: 'oldest.tail.evictOne(Number.POSITIVE_INFINITY)',
   },
   {
-    name: 'write the next group over the mark that tells a floor',
+    name: "overwrite the WAL's floor mark with the next group commit",
     // The simulator needs thousands of seeds to tear exactly this write.
     judge: { file: 'test/unit/storage/wal/reuse.test.js', test: 'does not overwrite the mark' },
     file: 'src/storage/wal/group-log.js',

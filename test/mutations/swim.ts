@@ -4,7 +4,7 @@ import type { Mutation } from './storage.ts'
 
 export const SWIM_MUTATIONS: readonly Mutation[] = [
   {
-    name: 'drop the refutation',
+    name: 'never refute a suspicion',
     file: 'src/core/swim/membership.js',
     find: 'this.raise(member.incarnation, {});',
     replace: '',
@@ -22,7 +22,7 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
     replace: 'if (order < 0 && compareBoots(member, known.member) !== 0)\n            return;',
   },
   {
-    name: 'never probe the dead again',
+    name: 'never probe dead members again',
     file: 'src/core/swim/probing.js',
     find: 'if (host.now < known.probeAt)',
     replace: 'if (true)',
@@ -40,13 +40,13 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
     replace: 'a.boot - b.boot',
   },
   {
-    name: 'no indirect probes',
+    name: 'send no indirect probes',
     file: 'src/core/swim/probing.js',
     find: '.slice(0, host.options.settings.helpers)',
     replace: '.slice(0, 0)',
   },
   {
-    name: 'keep a suspicion from the suspect',
+    name: 'do not notify a member that it is suspected',
     file: 'src/core/swim/swim.js',
     find: "member.state === 'suspect' || member.state === 'dead'",
     replace: 'false',
@@ -58,7 +58,7 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
     replace: '0',
   },
   {
-    name: 'never end a suspicion',
+    name: 'never declare a suspected member dead',
     file: 'src/core/swim/membership.js',
     find: 'if (now >= this.diesAt(known))',
     replace: 'if (false)',
@@ -93,7 +93,7 @@ export const SWIM_MUTATIONS: readonly Mutation[] = [
     },
   },
   {
-    name: 'pack more than fits',
+    name: 'exceed the packet size limit with gossip',
     file: 'src/core/swim/gossip.js',
     find: 'bytes > room || count === UPDATES_MAX',
     replace: 'count === UPDATES_MAX',
