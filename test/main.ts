@@ -12,7 +12,7 @@ import { secondsSince } from './support/time.ts'
 const JOBS = availableParallelism() + 1
 const SLOWEST_SHOWN = 10
 /** Files that tell blocked from unblocked calls by their real latency. Nothing runs beside them. */
-const RUN_ALONE = new Set(['system/faults/slow.test.ts'])
+const RUN_ALONE = new Set(['system/faults/slow-disk.test.ts'])
 
 const command = new Command('npm test --')
   .argument('[prefix...]', 'run only the files whose path starts with a prefix, such as core/raft')

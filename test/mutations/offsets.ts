@@ -5,7 +5,7 @@ import type { JudgedMutation } from './storage.ts'
 const RULES = 'src/core/offsets/rules.js'
 const COORDINATOR = 'src/broker/groups/offset-coordinator.js'
 const GROUP_START = 'src/client/group/group-start.js'
-const START_TESTS = 'test/integration/groups/start.test.js'
+const START_TESTS = 'test/integration/groups/start-offsets.test.js'
 const TAKEOVER_TESTS = 'test/integration/groups/takeover.test.js'
 const STORE_TESTS = 'test/unit/core/offsets/offset-store.test.js'
 
@@ -65,7 +65,7 @@ export const OFFSETS_MUTATIONS: readonly JudgedMutation[] = [
     file: GROUP_START,
     find: 'rewind: false, offsets }',
     replace: 'rewind: false, offsets: offsets.slice(0, 1) }',
-    judge: { file: START_TESTS, test: 'start together' },
+    judge: { file: START_TESTS, test: 'start concurrently' },
   },
   {
     name: 'forget a position that moved without a delivery',

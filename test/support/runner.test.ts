@@ -16,7 +16,9 @@ test('test files are selected by prefix, source path or build path', () => {
     assert.ok(filesMatching(path).includes('support/runner.test.ts'), path)
   }
   assert.deepEqual(filesMatching('cluster/partition.'), [])
-  assert.deepEqual(filesMatching('cluster/partition.soak'), ['system/cluster/partition.soak.ts'])
+  assert.deepEqual(filesMatching('cluster/network-partition.soak'), [
+    'system/cluster/network-partition.soak.ts',
+  ])
 })
 
 test('the quick suite excludes real-process tests and simulations', () => {

@@ -1,6 +1,6 @@
 // Clients create, alter, delete and describe a few topics on three real brokers that are killed,
 // stopped and paused. The history must be linearizable and acknowledged topics must exist. While a
-// majority is up, all operations must work and creation delays are bounded (bounds.ts).
+// majority is up, all operations must work and creation delays are bounded (latency-bounds.ts).
 //
 //   clients ├────────────────────────────────────────────────┤ check histories, topics and gaps
 //   cluster   healthy ── fault ── availability check ── healthy
@@ -17,10 +17,10 @@ import { MetadataClient } from '../../../../src/sim/cluster/metadata-client.ts'
 import { checkLinearizable } from '../../../../src/sim/linear/check.ts'
 import { type LocalBroker, LocalCluster, SMALL_WAL } from '../../../support/local-cluster.ts'
 import { pause, secondsSince } from '../../../support/time.ts'
-import { Bounds } from './bounds.ts'
+import { Waits } from './cpu-starvation.ts'
 import { KINDS, type Kind, type Scene, strike } from './faults.ts'
-import { Keeper } from './keeper.ts'
-import { Waits } from './waits.ts'
+import { Bounds } from './latency-bounds.ts'
+import { Keeper } from './topic-creator.ts'
 
 const SHARDS = 256
 const SHARDS_BRIEF = 16

@@ -2,7 +2,7 @@
 //
 //   links    up ── cut ──────────────── restored ── up
 //   writers  ├─ continue through a majority ──────────┤ read acknowledged records at each replica
-//   islander       ├─ isolated: gets errors ─┤├─ can write again
+//   one client     ├─ isolated: gets errors ─┤├─ can write again
 //
 // The cluster must recover without restarting any broker.
 
@@ -12,10 +12,10 @@ import { EastGuard } from '../../../../src/index.ts'
 import type { TopicId } from '../../../../src/model/ids.ts'
 import { type LocalBroker, LocalCluster } from '../../../support/local-cluster.ts'
 import { pause, secondsSince, within } from '../../../support/time.ts'
-import { Waits } from '../metadata/waits.ts'
+import { Waits } from '../metadata/cpu-starvation.ts'
 import { cut, DATA_PORT, type Fault, last, type Roles } from './faults.ts'
 import { type Host, Hosts } from './hosts.ts'
-import { Islander, TOLD_MS, type Told, type Way } from './islander.ts'
+import { Islander, TOLD_MS, type Told, type Way } from './isolated-client.ts'
 import { THINK_MS, TopicLoad } from './load.ts'
 
 const BROKERS = 3

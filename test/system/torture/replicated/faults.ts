@@ -8,8 +8,8 @@ import type { ClusterInfo } from '../../../../src/client/api.ts'
 import { EastGuard } from '../../../../src/index.ts'
 import type { LocalBroker, LocalCluster } from '../../../support/local-cluster.ts'
 import { pause, within } from '../../../support/time.ts'
-import { flipBit, isWhole, settledFile } from './flip.ts'
-import { placesOf, replicasOf } from './places.ts'
+import { flipBit, isWhole, settledFile } from './bit-flip.ts'
+import { placesOf, replicasOf } from './placement.ts'
 
 export const FAULTS = [
   'kill-follower',

@@ -7,7 +7,7 @@ import { EastGuard } from '../../../../src/index.ts'
 import type { LocalBroker } from '../../../support/local-cluster.ts'
 import { within } from '../../../support/time.ts'
 import { readValue } from '../records.ts'
-import type { Lane } from './lane.ts'
+import type { Lane } from './partition-oracle.ts'
 
 const CATCH_UP_MS = 60_000
 const NO_BYTES = new Uint8Array(0)

@@ -4,19 +4,20 @@
 // Each round injects a fault, waits for recovery, pauses the writers, reads from each replica and
 // compares the replicas' files, sometimes after stopping all brokers.
 //
-// lane.ts checks the records, copies.ts the replica files, and places.ts the cluster's recovery.
+// partition-oracle.ts checks the records, replica-comparison.ts the replica files, and placement.ts
+// the cluster's recovery.
 
 import { type Prng, prng } from '../../../../src/base/prng.ts'
 import { EastGuard } from '../../../../src/index.ts'
 import { LocalCluster } from '../../../support/local-cluster.ts'
 import { pause, secondsSince, within } from '../../../support/time.ts'
-import { Waits } from '../metadata/waits.ts'
-import { type Compared, compareCopies, type Known } from './copies.ts'
+import { Waits } from '../metadata/cpu-starvation.ts'
+import { Gaps } from './ack-gaps.ts'
 import { FAULTS, type Fault, strike } from './faults.ts'
-import { Gaps } from './gaps.ts'
-import { Lane } from './lane.ts'
-import { untilWell } from './places.ts'
+import { Lane } from './partition-oracle.ts'
+import { untilWell } from './placement.ts'
 import { Passes, Tailing } from './readers.ts'
+import { type Compared, compareCopies, type Known } from './replica-comparison.ts'
 import { Writers } from './writers.ts'
 
 const TOPICS = ['torture-a', 'torture-b', 'torture-c']

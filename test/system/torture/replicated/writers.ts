@@ -4,8 +4,8 @@
 import { EastGuard, type Producer } from '../../../../src/index.ts'
 import { pause } from '../../../support/time.ts'
 import { makeValue } from '../records.ts'
-import type { Gaps } from './gaps.ts'
-import type { Lane } from './lane.ts'
+import type { Gaps } from './ack-gaps.ts'
+import type { Lane } from './partition-oracle.ts'
 
 const IN_FLIGHT = 4
 const THINK_MS = 4

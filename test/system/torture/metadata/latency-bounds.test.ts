@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Bounds } from './bounds.ts'
 import type { Kind } from './faults.ts'
-import { type Creation, Keeper } from './keeper.ts'
+import { Bounds } from './latency-bounds.ts'
+import { type Creation, Keeper } from './topic-creator.ts'
 
 function creation(beganMs: number, endedMs: number, code?: string): Creation {
   return { name: `t-${beganMs}`, beganMs, endedMs, code }

@@ -1,12 +1,12 @@
 // Measures and bounds topic creation delays on live brokers. Bounds are extended by CPU starvation
-// time (waits.ts), which is also reported.
+// time (cpu-starvation.ts), which is also reported.
 //
 //   kill, pause   at most GAP_MS between successful creations
 //   stop          leadership is transferred first: no creation fails or exceeds CREATE_MS
 
+import type { Waits } from './cpu-starvation.ts'
 import type { Kind } from './faults.ts'
-import type { Keeper } from './keeper.ts'
-import type { Waits } from './waits.ts'
+import type { Keeper } from './topic-creator.ts'
 
 const GAP_MS = 3000
 const CREATE_MS = 1000

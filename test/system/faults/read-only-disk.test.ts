@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import { EXIT_DATA_DIR, EXIT_DISK } from '../../../src/app/broker/exit-codes.ts'
-import { startRig } from './rig.ts'
+import { startRig } from './harness.ts'
 
 test('on a read-only disk the broker stops with the cause, refuses to start and loses no record', async (t) => {
   const rig = await startRig(t)

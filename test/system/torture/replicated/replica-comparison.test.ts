@@ -11,7 +11,7 @@ import { nodeId } from '../../../../src/model/ids.ts'
 import type { SegmentView, TopicView } from '../../../../src/model/topic/metadata.ts'
 import { rangeDir } from '../../../../src/storage/segment/paths.ts'
 import { spawnBroker } from '../../../support/broker-process.ts'
-import { compareCopies, type Known, logFile } from './copies.ts'
+import { compareCopies, type Known, logFile } from './replica-comparison.ts'
 
 const TOPIC = 'compared'
 const STRANGE = 'strange'

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
 import type { EastGuard } from '../../../src/index.ts'
-import { startRig } from './rig.ts'
+import { startRig } from './harness.ts'
 
 const SYNC_MS = 500
 const WATCHED_MS = 3000

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict'
 import { test } from 'node:test'
-import { Lane } from './lane.ts'
+import { Lane } from './partition-oracle.ts'
 
 /** Three records, acknowledged in their places. */
 function lane(firm: boolean = true): Lane {

@@ -6,7 +6,7 @@ import { EXIT_DATA_DIR } from '../../../src/app/broker/exit-codes.ts'
 import { EastGuardError } from '../../../src/base/errors.ts'
 import { within } from '../../support/time.ts'
 import { TOPIC } from '../torture/round.ts'
-import { type Rig, startRig } from './rig.ts'
+import { type Rig, startRig } from './harness.ts'
 
 const PROBE = 'probe'
 

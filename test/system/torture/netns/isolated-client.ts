@@ -47,7 +47,7 @@ export class Islander {
 
   constructor(host: Host, seeds: readonly string[]) {
     const [command, ...words] = [...host.enter, process.execPath]
-    const program = fileURLToPath(new URL('./islander.js', import.meta.url))
+    const program = fileURLToPath(new URL('./isolated-client.js', import.meta.url))
     this.child = spawn(command, [...words, program, ...seeds], {
       stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
     })

@@ -8,8 +8,8 @@ import { HEADER_PAGE_BYTES } from '../../../../src/storage/segment/format.ts'
 import { rangeDir } from '../../../../src/storage/segment/paths.ts'
 import type { LocalBroker, LocalCluster } from '../../../support/local-cluster.ts'
 import { pause } from '../../../support/time.ts'
-import { logFile } from './copies.ts'
-import { placesOf } from './places.ts'
+import { placesOf } from './placement.ts'
+import { logFile } from './replica-comparison.ts'
 
 const LOOK_MS = 200
 const SOME_MS = 60_000
