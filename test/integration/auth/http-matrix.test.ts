@@ -60,7 +60,7 @@ for (const { id, method, path } of ROUTES) {
     }))
 }
 
-test('passwords need TLS, tokens need TLS or loopback, and certificates log in', () =>
+test('HTTP passwords need TLS, tokens need TLS or loopback, and client certificates log in', () =>
   withHttp(1, REQUIRED, async (cluster) => {
     const headers = { authorization: `bearer ${(await cluster.access.createToken('admin')).token}` }
     const cases: [Partial<HttpRequest>, number][] = [

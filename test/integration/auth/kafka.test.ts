@@ -89,7 +89,7 @@ test('after SaslHandshake v0, SASL tokens are exchanged without Kafka request he
     assert.equal((await client.call(METADATA, {})).brokers.length, 1)
   }))
 
-test('frame size and time are limited until the login', () =>
+test('before login, a Kafka connection is closed on a large frame or after the login timeout', () =>
   securedKafka(async (cluster) => {
     const admin = await loggedIn(cluster, 'admin')
     const large = requestFrame(API_VERSIONS, 3, { clientSoftwareName: 'x'.repeat(9000) })

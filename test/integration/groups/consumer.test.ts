@@ -93,7 +93,7 @@ test("from: 'latest' is resolved once per group, not at every consumer start", (
     assert.deepEqual(app.seen, ['t:0:2'])
   }))
 
-test('an abort lets the current record finish; a failing callback ends the loop', () =>
+test('an abort lets the current record finish, and a failing onAssigned stops the consumer', () =>
   withGroups(async (rig) => {
     await rig.create('t', 1, 2)
     const stop = new AbortController()

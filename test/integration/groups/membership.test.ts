@@ -32,7 +32,7 @@ test('members share a topic and rebalance without duplicates; another group read
     assert.deepEqual([...a.warnings, ...b.warnings], [])
   }))
 
-test('crashed members are replaced within 5 s, or after their own session timeout', () =>
+test("a crashed member's partitions are reassigned after its session timeout, within 5 s by default", () =>
   withGroups(async (rig) => {
     await rig.create('t', 8)
     const a = rig.start()
@@ -158,7 +158,7 @@ test('a consumer that closes while it joins leaves no member behind', () =>
     }
   }))
 
-test('an evicted member gets the callbacks of a partition one at a time', () =>
+test('onAssigned and onRevoked do not overlap when a member is evicted and rejoins', () =>
   withGroups(async (rig) => {
     await rig.create('t', 2)
     rig.start()

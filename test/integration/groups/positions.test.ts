@@ -85,7 +85,7 @@ test("a reset to 'earliest' is committed when no record follows", () =>
   }))
 
 for (const stopAtEnd of [true, false]) {
-  test(`a reset from beyond the end is committed, with stopAtEnd ${stopAtEnd}`, () =>
+  test(`an automatic reset after a seek past the end is committed, with stopAtEnd ${stopAtEnd}`, () =>
     withGroups(async (rig) => {
       await rig.create('t', 1, 3)
       const onAssigned = (): void => app.consumer.seek({ ...P0, offset: 100 })

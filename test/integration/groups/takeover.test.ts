@@ -81,7 +81,7 @@ test("a crashed member's session expires even if the broker's clock was ahead at
     assert.equal((await rig.client.admin().describeGroup('g')).state, 'empty')
   }))
 
-test('a member that joins after a stall of the broker evicts nobody', () =>
+test('a member that joins after a stall of the broker does not evict a live member', () =>
   withGroups(async (rig) => {
     const live = await owner(rig)
     rig.broker?.pause()
@@ -96,7 +96,7 @@ test('a member that joins after a stall of the broker evicts nobody', () =>
     assert.ok(!live.revoked.includes('lost 1'))
   }))
 
-test('a crashed member keeps new ones out of a full group only until it times out', () =>
+test("a crashed member counts towards the group's partition limit only until its session expires", () =>
   withGroups(async (rig) => {
     await rig.create('t', 1, 1)
     await rig.create('large', GROUP_PARTITIONS_MAX)

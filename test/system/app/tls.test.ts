@@ -163,7 +163,7 @@ test('invalid SDK TLS options are refused without revealing the private key', as
   }
 })
 
-test('eg-cli takes TLS settings from flags and from its own variables', () => {
+test("eg-cli takes TLS settings from flags and client environment variables, not the broker's", () => {
   assert.deepEqual(takeTlsFlags(['--tls', 'publish', '--', '--tls-insecure']), {
     flags: { '--tls': 'true' },
     rest: ['publish', '--', '--tls-insecure'],

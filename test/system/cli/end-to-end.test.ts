@@ -150,7 +150,7 @@ test('describe-topic and describe-cluster print the policy, offsets and brokers 
   )
 })
 
-test('delete-records trims a topic once it is confirmed and unambiguous', async () => {
+test('delete-records needs confirmation and an unambiguous position, and advances the log start', async () => {
   await eg(['create-topic', 'trim', '--partitions', '1'])
   for (const value of ['first', 'second']) await eg(['publish', 'trim', 'k', value])
   assert.equal((await eg(['delete-records', 'trim', 'latest'])).code, 2)
@@ -181,7 +181,7 @@ test('split-range and merge-ranges print the new ranges, or say why they cannot'
   assert.equal((await eg(['split-range', 'resize', 'first'])).code, 2)
 })
 
-test('compact leaves the keys that no tombstone has deleted', async () => {
+test('eg-cli compact keeps the newest record of each key that no tombstone has deleted', async () => {
   await eg([
     'create-topic',
     'kv',

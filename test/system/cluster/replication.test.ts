@@ -107,7 +107,7 @@ test('all acknowledged records survive killing all three brokers at once', async
   await assertAllThere()
 })
 
-test('a leader paused past its lease loses and reverts nothing when it resumes', async () => {
+test('no acknowledged record is lost when a leader is paused past its lease and resumes', async () => {
   const [leader] = await replicas()
   assert.ok(leader !== undefined)
   await produce(20)

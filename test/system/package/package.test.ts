@@ -33,7 +33,7 @@ test('the packed files work from ESM, CommonJS and TypeScript', async () => {
   await project.run(resolve('node_modules/.bin/publint'), 'run', tarball)
 })
 
-test('errors from another realm are recognised, as those of Node are under Jest', () => {
+test('error codes are read from errors of another JavaScript realm, as under Jest', () => {
   const error: unknown = runInNewContext("Object.assign(new Error('gone'), { code: 'ENOENT' })")
   assert.equal(errorCode(error), 'ENOENT')
 })

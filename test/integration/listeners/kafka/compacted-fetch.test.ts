@@ -185,7 +185,7 @@ test('an expired tombstone stays until it is no longer the last record', () =>
     assert.deepEqual(await spans(), [[1, 3]])
   }))
 
-test('a broker with stale metadata does not lower the epoch of a batch', () => {
+test('a broker with stale metadata does not lower the leader epoch of a batch', () => {
   const state = emptyState()
   apply(state, createTopic(), 1)
   const batch = emptyBatch(4, 5)

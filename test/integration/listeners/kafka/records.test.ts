@@ -114,7 +114,7 @@ test('a producer sequence gap is tracked across the wrap-around, and expires wit
   assert.equal(gaps.isAfterGap(at(1), 30_000), false)
 })
 
-test('a fetch waits for records, and a rack-aware client is sent to its follower', () =>
+test('a fetch waits for records, and a rack-aware client is sent to the follower in its rack', () =>
   withKafkaCluster(async (cluster) => {
     const { leader, other, epoch } = await withTopic(cluster)
     const { clock } = cluster.world

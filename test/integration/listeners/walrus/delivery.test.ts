@@ -86,7 +86,7 @@ test('without a quorum, pipelined requests fail within five seconds', () =>
     await expectErrors(commands)
   }))
 
-test('a topic and its cursor gain replicas as nodes join, and outlive the first node', () =>
+test('a Walrus topic and its cursor gain replicas as nodes join, and survive losing the first node', () =>
   simulated(async (cluster) => {
     cluster.settings = { initialTopic: 'logs' }
     await cluster.start(0)
@@ -113,7 +113,7 @@ test("a broker refuses to start with another broker's node number or a changed o
     await assert.rejects(cluster.start(1, 9), /already has the node number 8/)
   }))
 
-test('a cursor passes deleted records at the end of the log, so that its lag reaches 0', () =>
+test('a Walrus cursor skips deleted records at the end of the log, so that its lag reaches 0', () =>
   simulated(async (cluster) => {
     await cluster.startAll()
     const admin = cluster.sdk.admin()
